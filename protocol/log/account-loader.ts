@@ -146,8 +146,9 @@ async function openAnew(
   const news = newsOps(account, view.takeNews(), 0);
   if (request.save && row !== undefined) {
     await deps.store.commit([...ops, ...news.ops, putAccount(account, clockLast, applied)]);
-    view.isStored(recordsOf(deps, account));
   }
+  // An account that is new here has nothing to save, and may grow as large as any other.
+  if (request.save || row === undefined) view.isStored(recordsOf(deps, account));
   view.saved();
   return { view, lastOutlines: news.last, clockLast, applied, refolded };
 }

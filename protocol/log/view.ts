@@ -30,6 +30,8 @@ const OUTLINES_PER_RECORD = 16;
 interface Slot {
   record: StoredRecord;
   plain?: Records[RecordKind];
+  /** The number of the batch that writes the record; 0 when it was read from the disk. */
+  batch: number;
 }
 
 /** What a holder of the view has to write beside the changed records. */
@@ -50,12 +52,16 @@ export interface StoredView {
 export class FoldedView implements AccountView {
   private readonly slots = new Map<string, Map<string, Slot>>();
   private loaded = 0;
+  private recordsMax = RECORDS_MAX;
   private outlines = new Outlines();
   private times = new Map<string, number>();
   private news: ViewNews = { outlines: new Map(), times: new Map() };
   private read: StoredView['read'] | undefined;
-  /** Changes on their way to the disk. */
-  private saving = 0;
+  /** The number of the batch that changes go into. The store saves batches in order. */
+  private batch = 1;
+  private savedBatch = 0;
+  /** Unsaved records that the last `trim` had to keep. It does not look at them again before a batch is saved. */
+  private pinned = 0;
 
   constructor(
     readonly account: string,
@@ -66,18 +72,18 @@ export class FoldedView implements AccountView {
     for (const { kind, id, applied } of all) this.touch(kind, id, applied, new Set());
   }
 
-  static stored(account: string, { outlines, times, read }: StoredView): FoldedView {
+  static stored(account: string, { outlines, times, read }: StoredView, recordsMax = RECORDS_MAX): FoldedView {
     const view = new FoldedView(account);
+    view.recordsMax = recordsMax;
     view.outlines = outlines;
     view.times = times;
     view.read = read;
     return view;
   }
 
-  /** Everything is on the disk by now: records may be forgotten, and read from there. */
+  /** From now on saved records may be forgotten, and read from the disk. */
   isStored(read: StoredView['read']): void {
     this.read = read;
-    this.trim();
   }
 
   /** Records, shown or not. */
@@ -168,12 +174,13 @@ export class FoldedView implements AccountView {
   takeNews(): ViewNews {
     const { news } = this;
     this.news = { outlines: new Map(), times: new Map() };
-    this.saving += 1;
+    this.batch += 1;
     return news;
   }
 
   saved(): void {
-    this.saving -= 1;
+    this.savedBatch += 1;
+    this.pinned = 0;
     this.trim();
   }
 
@@ -181,29 +188,34 @@ export class FoldedView implements AccountView {
     const known = this.slots.get(kind)?.get(id);
     if (known || !this.read || !this.outlines.get(kind, id)) return known;
     this.trim();
-    return this.hold(this.read(kind, id));
+    return this.hold(this.read(kind, id), 0);
   }
 
-  private hold(record: StoredRecord): Slot {
+  private hold(record: StoredRecord, batch: number): Slot {
     let ofKind = this.slots.get(record.kind);
     if (!ofKind) {
       ofKind = new Map();
       this.slots.set(record.kind, ofKind);
     }
     if (!ofKind.has(record.id)) this.loaded++;
-    const slot: Slot = { record };
+    const slot: Slot = { record, batch };
     ofKind.set(record.id, slot);
     return slot;
   }
 
   private trim(): void {
-    if (this.loaded <= RECORDS_MAX || this.read === undefined || this.saving > 0) return;
+    if (this.loaded - this.pinned <= this.recordsMax || this.read === undefined) return;
+    const before = [...this.slots.values()];
     this.slots.clear();
     this.loaded = 0;
+    for (const slots of before) {
+      for (const { record, batch } of slots.values()) if (batch > this.savedBatch) this.hold(record, batch);
+    }
+    this.pinned = this.loaded;
   }
 
   private put(record: StoredRecord): void {
-    this.hold(record);
+    this.hold(record, this.batch);
     this.draw(record);
     if (record.kind !== 'job' || record.best.outcome === undefined) return;
     // What they hold is what it made.
