@@ -44,6 +44,8 @@ export interface NodeRuntime {
   createHost?: CreateHost;
   stores?: Stores;
   openBlobs?: typeof openBlobStore;
+  /** False: the node has only the tools of `tools.folders`, and installed ones. */
+  bundledTools?: boolean;
   /** Of passwords. */
   hasher?: Hasher | undefined;
   /** Runs the jobs. */
@@ -54,6 +56,7 @@ const MACHINE = {
   createHost: hostOnLibp2p,
   stores: levelStores,
   openBlobs: openBlobStore,
+  bundledTools: true,
   createExecutor: (...given) => new HandlerPool(...given),
 } satisfies Partial<NodeRuntime>;
 

@@ -84,6 +84,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     { datatypes, log: logger, programs },
     {
       folders: [...options['tools.folders']],
+      bundled: core.runtime.bundledTools,
       installed: folder.file(TOOL_FOLDERS.installed),
       cache: folder.file(TOOL_FOLDERS.cache),
       userTools: options['tools.userTools'] !== 'nobody',

@@ -85,9 +85,10 @@ const wordsFor: z.core.$ZodErrorMap = (issue) => {
 
 /**
  * Nobody reads the second thing that is wrong, and a message of 4 MiB can have two million of them: zod would make a
- * gigabyte of issues before it gives the first. Its option for that is undocumented, so a test holds it.
+ * gigabyte of issues before it gives the first. Its option for that is undocumented, so a test holds it. zod copies
+ * this object for each value and sets `async` in the copy, which V8 does much faster when the field is there already.
  */
-const FIRST_ONLY = { error: wordsFor, abortEarly: true };
+const FIRST_ONLY = { error: wordsFor, abortEarly: true, async: false };
 
 function wrongType(expected: readonly string[], input: unknown): string {
   if (input === undefined) return 'is missing';

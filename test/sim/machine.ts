@@ -1,9 +1,9 @@
 /**
  * A machine that the world's faults happen to: a calendar, a disk, a place in the network, and at most one process at a time.
  * A process that is killed reaches nothing any more: its timers are gone, its connections closed, its disk does not answer.
- * What is on the disk is copied at that moment, because a few of its promises may still run.
+ * What is on the disk gets another path at that moment, because a few of its promises may still run.
  */
-import { cpSync, existsSync, mkdirSync, rmSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { hashSync, verifySync } from '@node-rs/argon2';
 import type { Hasher } from '../../node/accounts/passwords.js';
@@ -132,7 +132,7 @@ export abstract class Machine {
     this.disk?.release();
     this.disk = undefined;
     this.rows = this.rows.copy();
-    this.copyFolder();
+    this.moveFolder();
     this.deathIsTold = isTold;
     gone.end();
   }
@@ -140,13 +140,12 @@ export abstract class Machine {
   private deathIsTold = true;
   private disk: ForgetfulDisk | undefined;
 
-  /** What is left of the process goes on with the old one. */
-  private copyFolder(): void {
+  /** What is left of the process knows only the old path. */
+  private moveFolder(): void {
     const before = this.folder;
     this.generation += 1;
-    if (existsSync(before)) cpSync(before, this.folder, { recursive: true, preserveTimestamps: true });
+    if (existsSync(before)) renameSync(before, this.folder);
     else mkdirSync(this.folder, { recursive: true });
-    this.world.time.after(60_000, () => rmSync(before, { recursive: true, force: true }));
   }
 
   protected async begin(): Promise<Process> {

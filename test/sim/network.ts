@@ -69,7 +69,7 @@ export class SimNetwork {
   }
 
   passes(from: string, to: string): boolean {
-    return !this.cuts.has(`${from}>${to}`);
+    return this.cuts.size === 0 || !this.cuts.has(`${from}>${to}`);
   }
 
   delay(): number {
@@ -244,6 +244,8 @@ interface Served {
   handler: StreamHandler;
   open: Map<string, number>;
 }
+
+const STREAM_OVER = new Error('stream over');
 
 /** Every host answers it. */
 const PING = '/ipfs/ping/1.0.0';
@@ -425,6 +427,7 @@ export class SimHost implements Host {
     const stream = end.stream(id, protocol, () => lost());
     try {
       const said = await orAborted(answer, signal, () => signal.reason);
+      lost = () => {};
       if (said === 'not-supported') throw hostErrors('not-supported', { peer, protocol });
       if (said === 'too-many') throw new Error('too many streams');
       return stream;
@@ -446,7 +449,7 @@ export class SimHost implements Host {
     const ended = new AbortController();
     const stream = end.stream(id, protocol, () => {
       served.open.set(peer, (served.open.get(peer) ?? 1) - 1);
-      ended.abort(new Error('stream over'));
+      ended.abort(STREAM_OVER);
     });
     void this.serve(stream, served.handler, ended.signal);
     return 'open';

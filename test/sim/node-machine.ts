@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import { createNode, type Entries, type GalaxyNode, type NodeParts } from '../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../node/options.js';
+import { BUNDLED_TOOLS } from '../../node/toolbox/toolbox.js';
 import { loadConfig } from '../../protocol/runtime/config.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -82,6 +83,7 @@ export class NodeMachine extends Machine {
       'network.listen': [`/ip4/${this.address}/tcp/0`],
       'storage.minFreeBytes': 0,
       'storage.capacityBytes': 2 ** 40,
+      'tools.folders': [join(BUNDLED_TOOLS, 'text', 'cat1.xml')],
       passwordHashing: CHEAP_HASHING,
       ...this.options,
     };
@@ -98,6 +100,7 @@ export class NodeMachine extends Machine {
     };
     const runtime = {
       ...this.surroundings(process),
+      bundledTools: false,
       createExecutor: () => new SimExecutor({ clock: process.clock, chance: this.chance }, { slots: 4 }),
     };
     const node = await process.answer(createNode(options, DataFolder.open(this.folder, 'node'), runtime, entries));

@@ -33,6 +33,9 @@ interface Ended {
 /** One seed gets so long, whatever the machine does besides. */
 const SEED_MS = 10 * 60_000;
 
+/** Workers have a core each and none for helper threads. A failure gets its stack when its seed is played alone. */
+const WORKER_FLAGS = ['--stack-trace-limit=0', '--single-threaded-gc', '--no-flush-bytecode'];
+
 const print = (line: string) => void process.stdout.write(`${line}\n`);
 
 function whole(text: string): number {
@@ -106,7 +109,9 @@ async function playMany({ from, to }: { from: number; to: number }, options: Opt
     let worker: ChildProcess | undefined;
     while (next <= to && performance.now() < endsAt) {
       const seed = next++;
-      worker ??= fork(fileURLToPath(import.meta.url), [...process.argv.slice(2), '--worker']);
+      worker ??= fork(fileURLToPath(import.meta.url), [...process.argv.slice(2), '--worker'], {
+        execArgv: WORKER_FLAGS,
+      });
       const ended = await playAt(worker, seed, endsAt);
       if (ended === undefined) break;
       count += 1;

@@ -7,7 +7,8 @@ export type Word = { bytes: Uint8Array } | { taken: number } | 'end' | { reset: 
 
 export class SimStream implements ByteStream {
   private queue: Uint8Array[] = [];
-  private unread = 0;
+  /** Bytes that the reader took, and the other side has not been told of. */
+  private taken = 0;
   /** Sent, and not taken by the other side's reader. */
   private ahead = 0;
   private remoteEnded = false;
@@ -34,11 +35,8 @@ export class SimStream implements ByteStream {
     if (word === 'end') this.remoteEnded = true;
     else if ('reset' in word) this.fail(new Error(word.reset));
     else if ('taken' in word) this.ahead -= word.taken;
-    else if (this.discarding) this.say({ taken: word.bytes.length });
-    else {
-      this.queue.push(word.bytes);
-      this.unread += word.bytes.length;
-    }
+    else if (this.discarding) this.take(word.bytes);
+    else this.queue.push(word.bytes);
     this.closeWhenDone();
     this.wake();
   }
@@ -51,8 +49,7 @@ export class SimStream implements ByteStream {
       for (;;) {
         const next = this.queue.shift();
         if (next !== undefined) {
-          this.unread -= next.length;
-          if (!this.isOver) this.say({ taken: next.length });
+          this.take(next);
           yield next;
           continue;
         }
@@ -107,8 +104,16 @@ export class SimStream implements ByteStream {
   /** For a handler that is done: the remote may finish. */
   async discardRest(): Promise<void> {
     this.discarding = true;
-    for (const bytes of this.queue.splice(0)) this.say({ taken: bytes.length });
+    for (const bytes of this.queue.splice(0)) this.take(bytes);
     while (!this.isOver && !this.remoteEnded) await this.change();
+  }
+
+  /** As yamux does, the window is opened again when half of it is used. */
+  private take(bytes: Uint8Array): void {
+    this.taken += bytes.length;
+    if (this.isOver || this.taken < STREAM_BUFFER_BYTES_MAX / 2) return;
+    this.say({ taken: this.taken });
+    this.taken = 0;
   }
 
   /** As with libp2p, what came before a proper end can still be read after it. */

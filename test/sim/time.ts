@@ -3,7 +3,7 @@
  * from it is waited for, and only then time goes on. Equal seeds so give equal runs.
  *
  * What follows from an event runs in promises and in `setImmediate`; both are this process's own, so the world owns its
- * globals while it runs: pending immediates are counted, and whatever still asks the system for time (a library, a wait
+ * globals while it runs: immediates wait in its queue, and whatever still asks the system for time (a library, a wait
  * without an injected clock) gets the world's.
  */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
@@ -18,12 +18,39 @@ interface Due {
 }
 
 const realImmediate = globalThis.setImmediate;
+/** Node runs all promises between two immediates of one batch, and asks the kernel for news only between batches. */
+const TURNS_AT_ONCE_MAX = 256;
+
+/** Calls `step` until it returns false. Before each call every promise that can go on has done so. */
+function inTurns(step: () => boolean): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let left = 0;
+    let atOnce = 1;
+    let goesOn = true;
+    const order = () => {
+      for (; left < atOnce; left++) realImmediate(turn);
+      atOnce = Math.min(TURNS_AT_ONCE_MAX, 2 * atOnce);
+    };
+    const turn = () => {
+      if (!goesOn) return;
+      try {
+        goesOn = step();
+      } catch (error) {
+        goesOn = false;
+        reject(error);
+      }
+      if (!goesOn) resolve();
+      else if (--left === 0) order();
+    };
+    order();
+  });
+}
 
 export class VirtualTime {
   private readonly heap: Due[] = [];
   private order = 0;
   private time = 0;
-  private pending = 0;
+  private readonly immediates: (() => void)[] = [];
   /** Waits for what is under way and neither promises nor immediates tell of. */
   readonly outside = new Set<() => Promise<unknown>>();
   /** How many events ran: what a run costs follows from it. */
@@ -52,17 +79,11 @@ export class VirtualTime {
 
   /** Runs what is due until then, or until `done` says so. */
   async runUntil(end: number, done: () => boolean = () => false): Promise<void> {
-    await this.settle();
-    while (!done()) {
-      const next = this.heap[0];
-      if (next === undefined || next.at > end) break;
-      this.pop();
-      if (next.run === undefined) continue;
-      this.time = next.at;
-      this.events += 1;
-      next.run();
+    const next = () => !done() && this.runNext(end);
+    do {
+      await inTurns(() => this.runImmediate() || (this.outside.size === 0 && next()));
       await this.settle();
-    }
+    } while (next());
     if (!done()) this.time = Math.max(this.time, end);
   }
 
@@ -75,9 +96,27 @@ export class VirtualTime {
     }
   }
 
-  private async quiet(): Promise<void> {
-    do await new Promise<void>((resolve) => realImmediate(resolve));
-    while (this.pending > 0);
+  private quiet(): Promise<void> {
+    return inTurns(() => this.runImmediate());
+  }
+
+  private runImmediate(): boolean {
+    const run = this.immediates.shift();
+    run?.();
+    return run !== undefined;
+  }
+
+  /** False when nothing is due until `end`. */
+  private runNext(end: number): boolean {
+    for (let next = this.heap[0]; next !== undefined && next.at <= end; next = this.heap[0]) {
+      this.pop();
+      if (next.run === undefined) continue;
+      this.time = next.at;
+      this.events += 1;
+      next.run();
+      return true;
+    }
+    return false;
   }
 
   /** The process's time is this world's until the returned function is called. */
@@ -98,9 +137,7 @@ export class VirtualTime {
       clearInterval: clear,
       setImmediate: (run: (...args: unknown[]) => void, ...args: unknown[]) => {
         let isWanted = true;
-        this.pending += 1;
-        realImmediate(() => {
-          this.pending -= 1;
+        this.immediates.push(() => {
           if (isWanted) run(...args);
         });
         return timer(() => {
@@ -160,14 +197,12 @@ function isBefore(a: Due, b: Due): boolean {
 }
 
 function every(time: Pick<VirtualTime, 'after'>, intervalMs: number, run: () => void): Cancel {
-  let cancel: Cancel;
-  const next = () => {
-    cancel = time.after(Math.max(1, intervalMs), () => {
-      next();
-      run();
-    });
+  const ms = Math.max(1, intervalMs);
+  const tick = () => {
+    cancel = time.after(ms, tick);
+    run();
   };
-  next();
+  let cancel = time.after(ms, tick);
   return () => cancel();
 }
 
@@ -176,7 +211,6 @@ function every(time: Pick<VirtualTime, 'after'>, intervalMs: number, run: () => 
  * of it stands still while the machine does.
  */
 export class MachineClock implements Clock {
-  private readonly timers = new Set<Cancel>();
   private stopped = false;
 
   constructor(
@@ -194,15 +228,9 @@ export class MachineClock implements Clock {
 
   after(delayMs: number, run: () => void): Cancel {
     if (this.stopped) return () => {};
-    const cancel = this.time.after(delayMs, () => {
-      this.timers.delete(cancel);
-      run();
+    return this.time.after(delayMs, () => {
+      if (!this.stopped) run();
     });
-    this.timers.add(cancel);
-    return () => {
-      this.timers.delete(cancel);
-      cancel();
-    };
   }
 
   every(intervalMs: number, run: () => void): Cancel {
@@ -212,7 +240,5 @@ export class MachineClock implements Clock {
   /** The process is gone: none of its timers runs. */
   stop(): void {
     this.stopped = true;
-    for (const cancel of this.timers) cancel();
-    this.timers.clear();
   }
 }

@@ -10,6 +10,7 @@ import { CoordinatorMachine } from './coordinator-machine.js';
 import { answerFilesAtOnce } from './immediate-files.js';
 import { SimNetwork } from './network.js';
 import { NodeMachine } from './node-machine.js';
+import { signCheaply } from './signatures.js';
 import { VirtualTime } from './time.js';
 import { Trace } from './trace.js';
 
@@ -58,7 +59,7 @@ export class World {
       { monotonic: () => this.time.now, after: (...given) => this.time.after(...given) },
       new Chance(`${seed} network`),
     );
-    const giveBack = [this.time.takeOver(), answerFilesAtOnce()];
+    const giveBack = [this.time.takeOver(), answerFilesAtOnce(), signCheaply()];
     this.release = () => {
       for (const give of giveBack.reverse()) give();
     };

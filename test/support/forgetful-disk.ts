@@ -9,7 +9,7 @@
 import fs from 'node:fs';
 import { open } from 'node:fs/promises';
 import { syncBuiltinESMExports } from 'node:module';
-import { join, relative, sep } from 'node:path';
+import { join, sep } from 'node:path';
 
 /** Device and inode. */
 type Node = string;
@@ -56,10 +56,10 @@ export class ForgetfulDisk {
   }
 
   /** A file or folder of this process was synced. */
-  synced(fd: number): void {
-    const path = fs.readlinkSync(`/proc/self/fd/${fd}`);
-    const [first = ''] = relative(this.root, path).split(sep);
-    if (first === '..' || this.except.includes(first) || !fs.existsSync(path)) return;
+  synced(path: string): void {
+    if (!`${path}${sep}`.startsWith(`${this.root}${sep}`)) return;
+    const [first = ''] = path.slice(this.root.length + 1).split(sep);
+    if (this.except.includes(first) || !fs.existsSync(path)) return;
     this.keep(path);
   }
 
@@ -119,7 +119,8 @@ const disks = new Set<ForgetfulDisk>();
 let unpatch = () => {};
 
 function tell(fd: number): void {
-  for (const disk of disks) disk.synced(fd);
+  const path = fs.readlinkSync(`/proc/self/fd/${fd}`);
+  for (const disk of disks) disk.synced(path);
 }
 
 type Handle = Awaited<ReturnType<typeof open>>;

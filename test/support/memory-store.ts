@@ -6,7 +6,7 @@ import { type Range, type Store, type StoreOp, storeErrors } from '../../protoco
 
 interface Namespace {
   rows: Map<string, Uint8Array>;
-  /** In order; undefined while a key has come or gone since. */
+  /** In order; undefined until somebody asks for a range. */
   keys: string[] | undefined;
 }
 
@@ -26,10 +26,10 @@ export class Rows {
         this.namespaces.set(op.ns, ns);
       }
       if ('delete' in op) {
-        if (ns.rows.delete(op.key)) ns.keys = undefined;
+        if (ns.rows.delete(op.key)) ns.keys?.splice(position(ns.keys, op.key, false), 1);
       } else {
-        if (!ns.rows.has(op.key)) ns.keys = undefined;
-        ns.rows.set(op.key, typeof op.value === 'string' ? Buffer.from(op.value) : Uint8Array.from(op.value));
+        if (!ns.rows.has(op.key)) ns.keys?.splice(position(ns.keys, op.key, false), 0, op.key);
+        ns.rows.set(op.key, typeof op.value === 'string' ? Buffer.from(op.value) : new Uint8Array(op.value));
       }
     }
   }
