@@ -31,6 +31,7 @@ import { DeletionJudges } from './deletion-judges.js';
 import { type Account, Directory } from './directory.js';
 import { Drains } from './drains.js';
 import { coordinatorErrors } from './errors.js';
+import { Forwarding } from './forwarding.js';
 import { Heads } from './heads.js';
 import { Homes } from './homes.js';
 import { Gateway } from './http/gateway.js';
@@ -178,7 +179,16 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
         { network, coordinator: key.peerId, namespace: NAMESPACES.members, membersMax: options.peersMax * 2 },
       ),
     );
-    const directory = lifecycle.add('directory', new Directory({ store, clock, signer: key, counters }));
+    const directory = lifecycle.add(
+      'directory',
+      new Directory({
+        store,
+        clock,
+        signer: key,
+        counters,
+        withNewLease: (account) => forwarding.mark(account, 'lease'),
+      }),
+    );
     const registry = lifecycle.add(
       'registry',
       new Registry(
@@ -259,10 +269,20 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       { listen: options['lobby.listen'], announce: options['lobby.announce'], gossip: false, dht: false },
     );
 
+    const forwarding: Forwarding = new Forwarding({
+      store,
+      accounts: () => repository.accounts.accounts(),
+      homeOf: async (account) => (await directory.byId(account))?.home,
+      isReachable: (peer) => registry.get(peer)?.presence === 'alive',
+      onPeerChange: (listener) => registry.onChange(({ record }) => listener(record.peerId)),
+      offer: (...what) => sources.offer(...what),
+      clock,
+      log,
+    });
     const repository = lifecycle.add(
       'repository',
       new Repository(
-        { store, clock, random, log, signer: key, host, members, directory, registry, openBlobs, bucket },
+        { store, clock, random, log, signer: key, host, members, directory, registry, forwarding, openBlobs, bucket },
         {
           folder: folder.file('blobs'),
           cacheBytes: options['repository.s3.cacheBytes'],
@@ -276,6 +296,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
 
     const reminders = new Reminders({ directory, terms, members, registry, repository, coordinator: key.peerId });
     const sources = lifecycle.add('sources', new MemberSources({ host, repository, clock, log }));
+    lifecycle.add('forwarding', forwarding);
     const rebuild = lifecycle.add(
       'rebuild',
       new Rebuild(

@@ -55,6 +55,15 @@ export interface HomeChange {
   epoch: number;
 }
 
+export interface DirectoryDeps {
+  store: Store;
+  clock: Clock;
+  signer: Signer;
+  counters: Counters;
+  /** What else goes into the batch that gives an existing account another lease. */
+  withNewLease?: (account: string) => StoreOp[];
+}
+
 const UNSURE_MAX = 1000;
 const RENEWED_AT_ONCE = 64;
 
@@ -67,7 +76,7 @@ export class Directory {
   private readonly unsure = new Map<string, string>();
   private readonly listeners = new Listeners<HomeChange>();
 
-  constructor(private readonly deps: { store: Store; clock: Clock; signer: Signer; counters: Counters }) {}
+  constructor(private readonly deps: DirectoryDeps) {}
 
   async start(): Promise<void> {
     for await (const [key] of this.deps.store.iterate(NAMESPACES.homes)) {
@@ -189,7 +198,7 @@ export class Directory {
       if (before.home !== from || from === to) return before;
       const { number: epoch, op } = this.deps.counters.nextEpoch();
       const after: Account = { ...before, home: to, epoch };
-      await this.write(after, [op, accountOp(after), leftOp(before), homeOp(after)]);
+      await this.write(after, [op, accountOp(after), leftOp(before), homeOp(after)], 'new lease');
       this.moved(after);
       return after;
     });
@@ -228,7 +237,7 @@ export class Directory {
       if (before !== undefined && JSON.stringify(after) === JSON.stringify(before)) return before;
       const ops: StoreOp[] = [accountOp(after), ...(await this.renameOps(before, after))];
       if (before !== undefined && before.home !== home) ops.push(leftOp(before));
-      await this.write(after, [...ops, homeOp(after)]);
+      await this.write(after, [...ops, homeOp(after)], 'new lease');
       if (this.home.has(id)) this.moved(after);
       else this.settle(id, home);
       return after;
@@ -241,7 +250,7 @@ export class Directory {
       const before = await this.byId(id);
       if (before?.home !== from || before.epoch >= to.epoch || to.home === from) return;
       const after: Account = { ...before, ...to };
-      await this.write(after, [accountOp(after), leftOp(before), homeOp(after)]);
+      await this.write(after, [accountOp(after), leftOp(before), homeOp(after)], 'new lease');
       this.moved(after);
     });
   }
@@ -272,7 +281,7 @@ export class Directory {
   private async granted(before: Account): Promise<Account> {
     const { number: epoch, op } = this.deps.counters.nextEpoch();
     const after: Account = { ...before, epoch };
-    await this.write(after, [op, accountOp(after), homeOp(after)]);
+    await this.write(after, [op, accountOp(after), homeOp(after)], 'new lease');
     return after;
   }
 
@@ -293,6 +302,12 @@ export class Directory {
     return this.home.get(account);
   }
 
+  /** Whether the node is the account's home under this very epoch. */
+  holds(node: string, { account, epoch }: { account: string; epoch: number }): boolean {
+    const held = this.deps.store.getSync(NAMESPACES.homes, `${node}/${account}`);
+    return held !== undefined && Number(text(held)) === epoch;
+  }
+
   /** How many accounts are at home on a node; one that may be is counted. */
   homes(peer: string): number {
     let unsure = 0;
@@ -304,12 +319,13 @@ export class Directory {
     return this.listeners.add(listener);
   }
 
-  private async write(account: Account, ops: readonly StoreOp[]): Promise<void> {
+  private async write(account: Account, ops: readonly StoreOp[], what?: 'new lease'): Promise<void> {
     // A disk that stays full must not make this list grow with every claim that is tried.
     const [oldest] = this.unsure.keys();
     if (this.unsure.size >= UNSURE_MAX && oldest !== undefined) await this.makeSure(oldest);
     try {
-      await this.deps.store.commit(ops);
+      const also = what && this.deps.withNewLease?.(account.account);
+      await this.deps.store.commit([...ops, ...(also ?? [])]);
     } catch (error) {
       this.unsure.set(account.account, account.home);
       // A full disk stays full for a while; then it is tried when somebody next asks for the account.

@@ -18,6 +18,8 @@ export const NAMESPACES = {
   keys: 'keys',
   /** `<home>/<account>`: the accounts of a home without reading all of them. */
   homes: 'homes',
+  /** Ids of accounts whose home may lack entries that the repository has; see forwarding.ts. */
+  forwarding: 'forwarding',
   /** Ids of single-use tokens, until they would have expired. */
   spent: 'spent',
   /** Drains under way; see inventories.ts. */

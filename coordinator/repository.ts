@@ -24,6 +24,7 @@ import type { Signer } from '../protocol/trust/identity.js';
 import { checkLease, type Lease } from '../protocol/trust/lease.js';
 import type { MemberList } from '../protocol/trust/members.js';
 import type { Directory } from './directory.js';
+import type { Forwarding } from './forwarding.js';
 import type { Registry } from './registry.js';
 
 export interface RepositoryDeps {
@@ -37,7 +38,8 @@ export interface RepositoryDeps {
   /** Undefined: the files are in the folder. */
   bucket?: Bucket | undefined;
   members: Pick<MemberList, 'admits'>;
-  directory: Pick<Directory, 'homeOf' | 'byId'>;
+  directory: Pick<Directory, 'homeOf' | 'byId' | 'holds'>;
+  forwarding?: Pick<Forwarding, 'mark'>;
   registry: Pick<Registry, 'get'>;
 }
 
@@ -70,7 +72,7 @@ export class Repository implements Part {
   }
 
   async start(): Promise<void> {
-    const { store, clock, random, log, signer, host, openBlobs, bucket } = this.deps;
+    const { store, clock, random, log, signer, host, openBlobs, bucket, directory, forwarding } = this.deps;
     const { folder, storeFolder, capacityBytes, minFreeBytes, cacheBytes } = this.options;
     const blobs = await openBlobs(
       { store, clock, random, log, bucket },
@@ -85,6 +87,8 @@ export class Repository implements Part {
         // Home of nobody: it writes no entry of its own.
         leases: { current: () => undefined },
         trust: createSegmentTrust({ signer, coordinator: () => signer.peerId }),
+        withReceived: (key, node) =>
+          directory.holds(node, key) ? [] : (forwarding?.mark(key.account, 'entries') ?? []),
       },
       { folder: storeFolder },
     );

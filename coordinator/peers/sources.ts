@@ -62,6 +62,11 @@ export class MemberSources implements Sources, Part {
     });
   }
 
+  /** The other way: gives a member what it lacks of the account. Resolves with the number of entries. */
+  async offer(peer: string, account: string, signal: AbortSignal): Promise<number> {
+    return (await this.parts.exchange.offerAccount(peer, account, signal)).entries;
+  }
+
   held(peer: string, ids: readonly string[], signal: AbortSignal): Promise<ReadonlySet<string>> {
     const { host, clock } = this.deps;
     return within(

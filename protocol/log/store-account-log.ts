@@ -50,6 +50,8 @@ export interface AccountLogDeps {
   log: Logger;
   leases: LeaseSource;
   trust: SegmentTrust;
+  /** What else goes into the batch that stores new entries of a segment which `node` wrote. */
+  withReceived?: (key: SegmentKey, node: string) => StoreOp[];
 }
 
 export interface AccountLogOptions {
@@ -295,10 +297,11 @@ class StoreAccountLog implements AccountLog {
       if (ahead > CLOCK_SKEW_MAX_MS) {
         this.deps.log.warn({ segment: run.text, aheadMs: ahead }, 'entries are dated in the future');
       }
+      const also = this.deps.withReceived?.(run.key, run.node) ?? [];
       const applied = this.memory.nextApplied(state);
       const { ops, needed } = this.memory.whole(() => stage(state, target, fresh, applied, run.headToken));
       this.needs.tell(needed);
-      await this.memory.commit(state, target, ops);
+      await this.memory.commit(state, target, [...ops, ...also]);
       this.emit({ account, entries: fresh.map(({ entry }) => entry), own: false });
     }
     return { seq: segment.chain.seq, hash: toHex(segment.chain.hash) };

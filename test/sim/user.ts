@@ -46,7 +46,9 @@ export class User {
     tags: new Map(),
     ends: new Map(),
   };
-  private readonly place: { lat: number; lon: number };
+  place: { lat: number; lon: number };
+  /** When set, she uses the page that is open at this node and no other. */
+  staysAt: NodeMachine | undefined;
   /** Her open pages: where she was served, the last first. One may still show a home that was cut off from the others. */
   private windows: NodeMachine[] = [];
   private isBusy = false;
@@ -115,13 +117,13 @@ export class User {
     world.trace.step(`${name} signs up at ${node.name}`);
   }
 
-  private async newHistory(): Promise<void> {
+  async newHistory(): Promise<void> {
     const name = this.called('history');
     const { id } = await this.ask(`makes ${name}`, (parts, account) => parts.histories.create(account, { name }));
     this.memory.histories.set(id, { name });
   }
 
-  private async upload(history: string): Promise<void> {
+  async upload(history: string): Promise<void> {
     const name = this.called('file');
     const text = `${name}\n${Buffer.from(this.chance.bytes(this.chance.int(1, 400))).toString('base64')}\n`;
     const { outputs } = await this.ask(`uploads ${name}`, ({ jobs }, account) =>
@@ -158,7 +160,7 @@ export class User {
     this.memory.tags.set(dataset, tag);
   }
 
-  private async runTool(history: string): Promise<void> {
+  async runTool(history: string): Promise<void> {
     const { chance, memory } = this;
     const inputs = [...memory.uploads].filter(([, { history: its }]) => its === history).map(([id]) => id);
     const input = chance.pick(inputs);
@@ -218,6 +220,7 @@ export class User {
 
   private async home(account: string, end: number): Promise<NodeMachine> {
     const { world, chance } = this;
+    if (this.staysAt !== undefined) return this.staysAt;
     const open = chance.pick(this.windows);
     if (open?.isServing && chance.is(0.7)) return open;
     for (;;) {

@@ -1,0 +1,144 @@
+/**
+ * A directed world: a script says what happens, where a seeded world draws it. What must hold afterwards is left to the same
+ * checks. A script that cannot reach its situation throws a plain error, which is never taken for a broken promise.
+ */
+import { Chance } from '../chance.js';
+import { Broken, jobsEndOnce, nothingIsLost, numbersAreUnique, viewsAreEqual } from '../checks.js';
+import type { Machine } from '../machine.js';
+import type { NodeMachine } from '../node-machine.js';
+import { User } from '../user.js';
+import { World, type WorldOptions } from '../world.js';
+
+const CHECKS = [nothingIsLost, jobsEndOnce, numbersAreUnique, viewsAreEqual];
+const SETTLE_MS = 45_000;
+const WAIT_MAX_MS = 15 * 60_000;
+
+export interface Script {
+  nodes: number;
+  play(scene: Scene): Promise<void>;
+}
+
+/** Rejects with `Broken` when a promise does not hold. */
+export async function playScript(script: Script, options: Partial<WorldOptions> = {}): Promise<void> {
+  const world = await World.create({ seed: 'directed', ...options, nodes: script.nodes });
+  try {
+    await world.found();
+    const scene = new Scene(world);
+    await script.play(scene);
+    await scene.check();
+  } finally {
+    await world.end();
+  }
+}
+
+export class Scene {
+  private readonly users: User[] = [];
+
+  constructor(readonly world: World) {}
+
+  node(name: string): NodeMachine {
+    const node = this.world.nodes.find((one) => one.name === name);
+    if (node === undefined) throw new Error(`this world has no node ${name}`);
+    return node;
+  }
+
+  /** She signs up at that node and makes a history, of which others get their copies. */
+  async user(name: string, at: NodeMachine): Promise<User> {
+    const { world } = this;
+    const user = new User(name, world, new Chance(name));
+    user.place = at.place;
+    this.users.push(user);
+    await world.pass(2000);
+    await world.until(user.act());
+    await world.until(user.newHistory());
+    if (this.homeOf(user) !== at) throw new Error(`${name} did not sign up at ${at.name}`);
+    await world.pass(3000);
+    return user;
+  }
+
+  /** By the coordinator's word. */
+  homeOf({ account = '' }: User): NodeMachine | undefined {
+    const home = this.world.coordinator.parts.directory.homeOf(account);
+    return this.world.nodes.find(({ key }) => key.peerId === home);
+  }
+
+  /** Resolves when she has the answer; the job that makes it a dataset has not ended yet. */
+  upload(user: User): Promise<void> {
+    return this.world.until(user.upload(historyOf(user)));
+  }
+
+  /** An operator gives her another home. */
+  async rehome(user: User, to: NodeMachine): Promise<void> {
+    const { world } = this;
+    await world.until(world.coordinator.running.rehome({ login: user.name }, to.name));
+    await this.untilAt(user, to);
+  }
+
+  untilAt({ name, account = '' }: User, node: NodeMachine): Promise<void> {
+    return this.until(`${name} is at home at ${node.name}`, () => node.parts.homes.status(account).at === 'here');
+  }
+
+  /** Cuts its lines to the others, by default to all. Returns what mends them. */
+  cutOff(machine: Machine, others: Machine[] = [...this.world.nodes, this.world.coordinator]): () => void {
+    const { network, trace } = this.world;
+    const names = others.filter((other) => other !== machine).map(({ name }) => name);
+    const set = (how: 'cut' | 'mend') => {
+      trace.step(`${machine.name} ${how === 'cut' ? 'is cut off from' : 'reaches'} ${names.join(', ')}`);
+      for (const name of names) {
+        network[how](machine.name, name);
+        network[how](name, machine.name);
+      }
+    };
+    set('cut');
+    return () => set('mend');
+  }
+
+  /** Kills it first if it runs. */
+  async restart(machine: Machine & { start(): Promise<void> }): Promise<void> {
+    machine.kill();
+    this.world.trace.step(`${machine.name} starts`);
+    await this.world.until(machine.start());
+  }
+
+  lose(node: NodeMachine): void {
+    this.world.trace.step(`${node.name} is gone with its disk`);
+    node.burn();
+    this.world.remove(node);
+  }
+
+  /** Its disk is wiped once it has its receipt. `meanwhile` happens after the drain has begun. */
+  async drain(node: NodeMachine, meanwhile?: () => Promise<void>): Promise<void> {
+    const { time, trace } = this.world;
+    const ends: (Error | undefined)[] = [];
+    trace.step(`${node.name} is drained`);
+    node.onEnd = (problem) => ends.push(problem);
+    node.command('drain').catch((error: Error) => ends.push(error));
+    await meanwhile?.();
+    await time.runUntil(time.now + WAIT_MAX_MS, () => ends.length > 0);
+    if (ends.length === 0) throw new Broken('a drain ends', `${node.name} cannot leave`, [node.name]);
+    if (ends[0] !== undefined) throw new Broken('a drain ends well', `${node.name}: ${ends[0].message}`, [node.name]);
+    this.lose(node);
+  }
+
+  async until(what: string, holds: () => boolean): Promise<void> {
+    const { time, trace } = this.world;
+    await time.runUntil(time.now + WAIT_MAX_MS, holds);
+    if (!holds()) throw new Error(`the script waited in vain until ${what}`);
+    trace.step(what);
+  }
+
+  /** Everybody comes back by the network's address, the network settles, and every promise is looked at. */
+  async check(): Promise<void> {
+    const { world, users } = this;
+    for (const user of users) user.staysAt = undefined;
+    await world.until(Promise.all(users.map((user) => user.comeBack())));
+    await world.pass(SETTLE_MS);
+    for (const user of users) for (const check of CHECKS) await world.until(check(world, user));
+  }
+}
+
+export function historyOf({ name, memory }: User): string {
+  const [history] = memory.histories.keys();
+  if (history === undefined) throw new Error(`${name} has no history`);
+  return history;
+}

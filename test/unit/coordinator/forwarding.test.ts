@@ -1,0 +1,87 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Forwarding } from '../../../coordinator/forwarding.js';
+import { nextTurn } from '../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { MemoryStore } from '../../support/memory-store.js';
+
+describe('forwarding entries to their home', () => {
+  const clock = new ManualClock();
+  const changes = new Listeners<string>();
+  let store: MemoryStore;
+  let forwarding: Forwarding;
+  let home: string;
+  let down: Set<string>;
+  let offered: string[];
+  let duringOffer: (() => Promise<void>)[];
+
+  const start = () => {
+    forwarding = new Forwarding({
+      ...{ store, clock, log: silentLogger },
+      accounts: async function* () {
+        yield* ['ada', 'bob'];
+      },
+      homeOf: async () => home,
+      isReachable: (peer) => !down.has(peer),
+      onPeerChange: (listener) => changes.add(listener),
+      offer: async (peer, account) => {
+        offered.push(`${account} to ${peer}`);
+        await duringOffer.shift()?.();
+        return 1;
+      },
+    });
+    return forwarding.start();
+  };
+  const restart = () => forwarding.stop().then(start);
+  const entriesCome = () => store.commit(forwarding.mark('ada', 'entries'));
+  const offers = async () => {
+    for (let round = 0; round < 20; round++) {
+      clock.advance(10_000);
+      await nextTurn();
+    }
+    return offered.splice(0);
+  };
+
+  beforeEach(async () => {
+    [store, home, down, offered, duringOffer] = [new MemoryStore(), 'Lyon', new Set(), [], []];
+    await start();
+    // A store without marks may have anything that a home lacks.
+    expect(await offers()).toEqual(['ada to Lyon', 'bob to Lyon']);
+  });
+
+  afterEach(() => forwarding.stop());
+
+  it('asks nothing about idle accounts, whoever restarts', async () => {
+    await restart();
+    changes.tell('Lyon');
+    expect(await offers()).toEqual([]);
+  });
+
+  it('waits for a home that is down, across a restart', async () => {
+    down.add('Lyon');
+    await entriesCome();
+    expect(await offers()).toEqual([]);
+    await restart();
+    expect(await offers()).toEqual([]);
+    down.clear();
+    changes.tell('Lyon');
+    expect(await offers()).toEqual(['ada to Lyon']);
+  });
+
+  it('follows the account to its next home', async () => {
+    down.add('Lyon');
+    await entriesCome();
+    await offers();
+    home = 'Delft';
+    await store.commit(forwarding.mark('ada', 'lease'));
+    expect(await offers()).toEqual(['ada to Delft']);
+  });
+
+  it('goes again after a failure, and for what came meanwhile', async () => {
+    duringOffer = [() => Promise.reject(new Error('the line broke')), entriesCome];
+    await entriesCome();
+    await entriesCome();
+    expect(await offers()).toHaveLength(3);
+  });
+});
