@@ -21,6 +21,7 @@ import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 import {
   type BlobLane,
   type Holders,
+  holderOf,
   reachableHolders,
   servingDomains,
   servingHolders,
@@ -360,5 +361,5 @@ export class DataStep implements Drainable {
 }
 
 export function otherDomains(holders: Holders, own: string): (peer: string) => string | undefined {
-  return servingDomains({ domain: own, list: () => holders.list() });
+  return servingDomains({ domain: own, list: () => holders.list(), get: (peer) => holderOf(holders, peer) });
 }

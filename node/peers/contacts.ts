@@ -10,7 +10,7 @@ import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs, pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 
@@ -20,7 +20,11 @@ const DIALS_AT_ONCE = 8;
 const REDIAL_MS = 250;
 /** Somebody who is no contact and could not be reached is left alone for longer each time. */
 const REST = { firstMs: 1000, mostMs: 600_000 };
+/** After so many failed dials in a row another member stands in for a contact. */
+const FAILURES_MAX = 3;
 const IDLE_MS = 300_000;
+/** A connection that the other side made again is left alone for so long. Its contacts change, so not for ever. */
+const WANTED_MS = 6 * 3_600_000;
 const LOOK_MS = 60_000;
 const USES_LOOKED_AT = 100;
 
@@ -47,14 +51,12 @@ export interface ContactsDeps {
 interface Line {
   failures: number;
   nextDialAt: number;
-  isDialling: boolean;
   /** The connection ended, and since then no try has succeeded or failed. */
   isLost: boolean;
   usedAt: number;
   /** Streams and calls under way. */
   uses: Set<Use>;
-  /** Made again by the other side after this one ended it. */
-  isWanted: boolean;
+  wantedUntil: number;
   endedAt: number;
 }
 
@@ -67,6 +69,10 @@ export interface LostContact {
 
 export class Contacts implements Part {
   private readonly lines = new Map<string, Line>();
+  /** Dials under way. Callers share one, so that it counts as one failure however many wait for it. */
+  private readonly dials = new Map<string, Promise<void>>();
+  /** Members that are no contacts and are left alone after a failed dial, with the timer that ends it. */
+  private readonly resting = new Map<string, Cancel>();
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly releases: Cancel[] = [];
@@ -98,18 +104,23 @@ export class Contacts implements Part {
   async stop(): Promise<void> {
     for (const release of this.releases.splice(0)) release();
     await this.background.stop();
+    for (const cancel of this.resting.values()) cancel();
+    this.resting.clear();
   }
 
-  /** Members, or what is known of them, changed. */
+  /** Members, or what is known of them, changed. Who is back or has other addresses is tried at once, as are the `moved`. */
   choose(moved: readonly string[] = []): void {
     const { host, domain } = this.deps;
-    for (const peer of moved) this.line(peer).nextDialAt = 0;
+    const before = this.members;
     this.members = new Map(this.deps.members().map((member) => [member.peer, member]));
-    for (const peer of this.lines.keys()) if (!this.members.has(peer)) this.lines.delete(peer);
-    const candidates = [...this.members.values()].map((member) => ({
-      ...member,
-      isWell: member.isWell && (host.isConnected(member.peer) || (this.lines.get(member.peer)?.failures ?? 0) < 3),
-    }));
+    for (const [peer, line] of this.lines) {
+      const member = this.members.get(peer);
+      if (member === undefined) this.lines.delete(peer);
+      else if (moved.includes(peer) || isWorthAnotherTry(before.get(peer), member)) line.nextDialAt = 0;
+    }
+    const candidates = [...this.members.values()].map((member) =>
+      this.isOutOfReach(member.peer) ? { ...member, isWell: false } : member,
+    );
     const chosen = chooseContacts({ peer: host.peerId, domain: domain() }, candidates);
     const isSame = chosen.length === this.chosen.size && chosen.every((peer) => this.chosen.has(peer));
     if (!isSame) {
@@ -121,6 +132,16 @@ export class Contacts implements Part {
 
   get contacts(): ReadonlySet<string> {
     return this.chosen;
+  }
+
+  get hasConnection(): boolean {
+    for (const peer of this.chosen) if (this.deps.host.isConnected(peer)) return true;
+    return false;
+  }
+
+  /** Several dials in a row have failed. */
+  isOutOfReach(peer: string): boolean {
+    return (this.lines.get(peer)?.failures ?? 0) >= FAILURES_MAX && !this.deps.host.isConnected(peer);
   }
 
   /** Not one that is connected only while something is sent. */
@@ -141,15 +162,8 @@ export class Contacts implements Part {
     const { host } = this.deps;
     const member = this.members.get(peer);
     if (host.isConnected(peer) || member === undefined || !this.canReach(peer)) return;
-    const line = this.line(peer);
-    try {
-      await host.connect(peer, member.addresses, signal);
-      line.failures = 0;
-      line.usedAt = this.deps.clock.monotonic();
-    } catch (error) {
-      if (!signal.aborted) this.failed(peer, line, error);
-      throw error;
-    }
+    // The dial outlasts an impatient caller: else a machine that never answers would be counted on for ever.
+    await orAborted(this.dials.get(peer) ?? this.dial(member), signal);
   }
 
   /** A connection over which something goes is not idle. */
@@ -178,14 +192,14 @@ export class Contacts implements Part {
   private line(peer: string): Line {
     const known = this.lines.get(peer);
     if (known !== undefined) return known;
-    const line = {
-      ...{ failures: 0, nextDialAt: 0, isDialling: false, isLost: false },
-      ...{
-        usedAt: this.deps.clock.monotonic(),
-        uses: new Set<Use>(),
-        isWanted: false,
-        endedAt: Number.NEGATIVE_INFINITY,
-      },
+    const line: Line = {
+      failures: 0,
+      nextDialAt: 0,
+      isLost: false,
+      usedAt: this.deps.clock.monotonic(),
+      uses: new Set(),
+      wantedUntil: 0,
+      endedAt: Number.NEGATIVE_INFINITY,
     };
     if (this.members.has(peer)) this.lines.set(peer, line);
     return line;
@@ -197,12 +211,15 @@ export class Contacts implements Part {
     line.failures = 0;
     line.isLost = false;
     line.usedAt = now;
-    if (now - line.endedAt < LOOK_MS) line.isWanted = true;
+    line.nextDialAt = 0;
+    if (now - line.endedAt < LOOK_MS && !this.dials.has(peer)) line.wantedUntil = now + WANTED_MS;
   }
 
   private hasEnded(peer: string): void {
     const line = this.line(peer);
     line.uses.clear();
+    // Other connections end because they are idle, and a log partner must not count as out of reach for that.
+    if (!this.chosen.has(peer)) return;
     line.isLost = true;
     line.nextDialAt = this.deps.clock.monotonic() + REDIAL_MS;
   }
@@ -211,35 +228,46 @@ export class Contacts implements Part {
     while (!signal.aborted) {
       const now = this.deps.clock.monotonic();
       let next = Number.POSITIVE_INFINITY;
-      let dialling = [...this.lines.values()].filter((line) => line.isDialling).length;
+      const due: { member: Dialled; line: Line }[] = [];
       for (const peer of this.chosen) {
         const member = this.members.get(peer);
-        if (member === undefined || member.addresses.length === 0 || this.deps.host.isConnected(peer)) continue;
+        if (member === undefined || member.addresses.length === 0) continue;
+        if (this.dials.has(peer) || this.deps.host.isConnected(peer)) continue;
         const line = this.line(peer);
-        if (line.isDialling) continue;
         if (line.nextDialAt > now) next = Math.min(next, line.nextDialAt - now);
-        else if (dialling < DIALS_AT_ONCE) {
-          dialling += 1;
-          this.dial(member, line);
-        }
+        else due.push({ member, line });
+      }
+      // A machine that is off holds its place for the whole deadline. So who has waited longest goes first, and the one
+      // redial by which a death is noticed does not wait at all.
+      for (const { member, line } of due.sort((a, b) => a.line.nextDialAt - b.line.nextDialAt)) {
+        if (line.isLost || this.dials.size < DIALS_AT_ONCE) void this.dial(member);
       }
       await this.wakeup.wait(signal, Number.isFinite(next) ? Math.max(10, next) : undefined);
     }
   }
 
-  private dial({ peer, addresses }: Dialled, line: Line): void {
-    line.isDialling = true;
-    this.background.run(`dial ${peer}`, async (signal) => {
+  /** A failure is noted here, so nobody has to wait for the result. */
+  private dial({ peer, addresses }: Dialled): Promise<void> {
+    const { clock, host } = this.deps;
+    const { signal } = this.background;
+    const line = this.line(peer);
+    // It begins once it is listed: the connection must be known as this node's own when the host tells of it.
+    const dial = Promise.resolve().then(async () => {
       try {
-        await within(this.deps.clock, DIAL_MS, signal, (limit) => this.deps.host.connect(peer, addresses, limit));
+        await within(clock, DIAL_MS, signal, (limit) => host.connect(peer, addresses, limit));
         line.failures = 0;
       } catch (error) {
         if (!signal.aborted) this.failed(peer, line, error);
+        throw error;
       } finally {
-        line.isDialling = false;
+        this.dials.delete(peer);
         this.wakeup.wake();
       }
     });
+    this.dials.set(peer, dial);
+    const ended = dial.catch(() => {});
+    this.background.run(`dial ${peer}`, () => ended);
+    return dial;
   }
 
   private failed(peer: string, line: Line, error: unknown): void {
@@ -255,8 +283,20 @@ export class Contacts implements Part {
       this.losses.tell({ peer, isRefused: isRefusal(error) });
     }
     // Somebody else may have to stand in for it.
-    if (line.failures === 3 && this.members.size > this.chosen.size) this.choose();
-    if (!isContact) this.deps.onChange();
+    if (line.failures === FAILURES_MAX && isContact && this.members.size > this.chosen.size) this.choose();
+    if (!isContact) this.rest(peer, line, restMs);
+    if (!isContact || line.failures === FAILURES_MAX) this.deps.onChange();
+  }
+
+  /** Whoever has something for that member is told when it may be tried again. */
+  private rest(peer: string, line: Line, ms: number): void {
+    this.resting.get(peer)?.();
+    const cancel = this.deps.clock.after(ms, () => {
+      this.resting.delete(peer);
+      line.nextDialAt = 0;
+      this.deps.onChange();
+    });
+    this.resting.set(peer, cancel);
   }
 
   /** Connections that were made for something that is over. One that the other side makes again is of use to it. */
@@ -265,12 +305,16 @@ export class Contacts implements Part {
     const now = clock.monotonic();
     for (const [peer, line] of this.lines) {
       forgetEnded(line.uses);
-      if (this.chosen.has(peer) || line.isWanted || line.uses.size > 0 || !host.isConnected(peer)) continue;
+      if (this.chosen.has(peer) || now < line.wantedUntil || line.uses.size > 0 || !host.isConnected(peer)) continue;
       if (now - line.usedAt < IDLE_MS) continue;
       line.endedAt = now;
       host.disconnect?.(peer).catch((error: unknown) => log.debug({ peer, err: error }, 'disconnecting failed'));
     }
   }
+}
+
+function isWorthAnotherTry(before: Dialled | undefined, now: Dialled): boolean {
+  return before === undefined || (now.isWell && !before.isWell) || before.addresses.join() !== now.addresses.join();
 }
 
 function forgetEnded(uses: Set<Use>): void {

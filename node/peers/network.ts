@@ -216,7 +216,7 @@ export class Network implements Part {
         clock,
         log,
         onOlder: ({ peerId, boot, sequence }) => {
-          const silenceMs = peerParameters(members.list().length).timeoutMs;
+          const silenceMs = peerParameters(members.size).timeoutMs;
           this.detection.heard({ peer: peerId, boot, sequence, silenceMs });
         },
         digest: () => {

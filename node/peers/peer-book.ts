@@ -20,6 +20,7 @@ import { PEERS_MAX } from '../../protocol/wire/limits.js';
 import type { Holder, Holders } from '../replication/holders.js';
 import { Contacts } from './contacts.js';
 import type { Detection } from './detection.js';
+import { Paced } from './paced.js';
 
 /** A status is some 500 bytes. */
 const FILE_BYTES_MAX = 16 * 2 ** 20;
@@ -53,6 +54,9 @@ export class PeerBook implements Holders, Part {
   /** What the file says, without loads: those change each second, and are worth no write. */
   private saved = '';
   private isStale = false;
+  /** The coordinator has said something since `saved` was compared. */
+  private isUpdated = false;
+  private readonly review: Paced;
   /** The repository's free space is not told; it refuses when it is full. */
   private repository: string | undefined;
 
@@ -62,7 +66,16 @@ export class PeerBook implements Holders, Part {
       ...{ host, clock, random, log },
       domain: () => this.domain,
       members: () => this.dialled(),
-      onChange: () => this.emit(),
+      onChange: () => this.review.request(),
+    });
+    this.review = new Paced({
+      clock,
+      members: () => deps.members.size,
+      work: () => {
+        this.save();
+        this.contacts.choose();
+        this.listeners.tell();
+      },
     });
   }
 
@@ -72,10 +85,7 @@ export class PeerBook implements Holders, Part {
       if (status.peerId !== this.deps.host.peerId) this.known.set(status.peerId, status);
     }
     this.saved = this.worthSaving();
-    const changed = () => {
-      this.contacts.choose();
-      this.emit();
-    };
+    const changed = () => this.review.request();
     this.releases.push(this.deps.members.onChange(changed));
     const word = this.deps.word?.();
     if (word !== undefined) this.releases.push(word.onChange(changed));
@@ -85,27 +95,21 @@ export class PeerBook implements Holders, Part {
   async stop(): Promise<void> {
     for (const release of this.releases.splice(0)) release();
     await this.contacts.stop();
+    this.review.stop();
+    this.save();
     // The loads as of now; not a file that somebody has deleted meanwhile.
     if (this.isStale && existsSync(this.deps.file)) this.write();
   }
 
   /** What the coordinator says of others. */
   update(statuses: readonly PeerStatus[]): void {
-    const moved: string[] = [];
-    let isChanged = false;
     for (const status of statuses) {
       if (status.peerId === this.deps.host.peerId) continue;
-      const before = this.known.get(status.peerId);
-      if (before === undefined && this.known.size >= PEERS_MAX) continue;
+      if (!this.known.has(status.peerId) && this.known.size >= PEERS_MAX) continue;
       this.known.set(status.peerId, status);
-      const isBack = before !== undefined && !before.routable && status.routable;
-      if (before?.addresses.join() !== status.addresses.join() || isBack) moved.push(status.peerId);
-      isChanged = true;
+      this.isUpdated = true;
     }
-    if (!isChanged) return;
-    this.save();
-    this.contacts.choose(moved);
-    this.emit();
+    if (this.isUpdated) this.review.request();
   }
 
   /**
@@ -119,6 +123,8 @@ export class PeerBook implements Holders, Part {
     const isOfBefore = known?.boot !== undefined && (heard?.announcement?.boot ?? 0) < known.boot;
     if (heard !== undefined && (word?.counts() || (heard.liveness === 'left' && !isOfBefore))) return heard.liveness;
     if (known === undefined) return undefined;
+    // It died before anybody who runs now had heard of it, so nobody accuses it, and the coordinator's last word is old.
+    if (known.routable && word?.counts() && this.contacts.isOutOfReach(peer) && this.isInformed) return 'dead';
     if (known.routable) return 'alive';
     if (known.state === 'drained') return 'left';
     // It gets no users now, which passes: dead is whom the members do not reach either.
@@ -128,9 +134,7 @@ export class PeerBook implements Holders, Part {
   /** Whether anybody's word is heard: who hears nobody knows nothing of others. */
   get isInformed(): boolean {
     const word = this.deps.word?.();
-    return (
-      word === undefined || !word.counts() || [...this.known.keys()].some((peer) => this.deps.host.isConnected(peer))
-    );
+    return word === undefined || !word.counts() || this.contacts.hasConnection;
   }
 
   /** By the word that counts. `routable`: it answers. */
@@ -150,7 +154,9 @@ export class PeerBook implements Holders, Part {
   }
 
   statuses(): PeerStatus[] {
-    return [...this.known.keys()].flatMap((peer) => this.status(peer) ?? []);
+    // Without the coordinator a member may be known by its own announcement alone.
+    const peers = new Set([...this.known.keys(), ...this.deps.members.list().map(({ peerId }) => peerId)]);
+    return [...peers].flatMap((peer) => this.status(peer) ?? []);
   }
 
   nameOf(peer: string): string {
@@ -163,34 +169,37 @@ export class PeerBook implements Holders, Part {
   }
 
   list(): Holder[] {
-    const now = this.deps.clock.now();
-    const holders: Holder[] = [];
-    for (const { peerId, name } of this.deps.members.list()) {
-      if (peerId === this.deps.host.peerId || !this.deps.members.admits(peerId, now)) continue;
-      const status = this.status(peerId);
-      holders.push({
-        peer: peerId,
-        domain: name,
-        kind: 'node',
-        capacityBytes: status?.capacityBytes ?? 0,
-        freeBytes: status?.freeBytes ?? 0,
-        serving: status?.state === 'serving',
-        connected: this.deps.host.isConnected(peerId),
-        reachable: this.contacts.canReach(peerId),
-      });
-    }
-    if (this.repository !== undefined) {
-      holders.push({
-        peer: this.repository,
+    const peers = this.deps.members.list().map(({ peerId }) => peerId);
+    if (this.repository !== undefined) peers.push(this.repository);
+    return peers.flatMap((peer) => this.get(peer) ?? []);
+  }
+
+  get(peer: string): Holder | undefined {
+    const { host, members, clock } = this.deps;
+    if (peer === this.repository) {
+      return {
+        peer,
         domain: REPOSITORY_DOMAIN,
         kind: 'repository',
         capacityBytes: Number.MAX_SAFE_INTEGER,
         freeBytes: Number.MAX_SAFE_INTEGER,
         serving: true,
-        connected: this.deps.host.isConnected(this.repository),
-      });
+        connected: host.isConnected(peer),
+      };
     }
-    return holders;
+    const member = members.get(peer);
+    if (member === undefined || peer === host.peerId || !members.admits(peer, clock.now())) return undefined;
+    const status = this.status(peer);
+    return {
+      peer,
+      domain: member.credential.name,
+      kind: 'node',
+      capacityBytes: status?.capacityBytes ?? 0,
+      freeBytes: status?.freeBytes ?? 0,
+      serving: status?.state === 'serving',
+      connected: host.isConnected(peer),
+      reachable: this.contacts.canReach(peer),
+    };
   }
 
   onChange(listener: () => void): () => void {
@@ -212,6 +221,8 @@ export class PeerBook implements Holders, Part {
   }
 
   private save(): void {
+    if (!this.isUpdated) return;
+    this.isUpdated = false;
     const now = this.worthSaving();
     this.isStale = now === this.saved;
     if (this.isStale) return;
@@ -248,12 +259,9 @@ export class PeerBook implements Holders, Part {
       .map(({ peerId, state, routable, addresses }) => ({
         peer: peerId,
         domain: this.nameOf(peerId),
-        isWell: routable && state !== 'drained' && addresses.length > 0,
+        // A coordinator that has just started routes to nobody, which is no reason to look for other contacts and partners.
+        isWell: (routable || this.liveness(peerId) === 'suspect') && state !== 'drained' && addresses.length > 0,
         addresses,
       }));
-  }
-
-  private emit(): void {
-    this.listeners.tell();
   }
 }

@@ -1,7 +1,7 @@
 /** Nobody while this node is alone; the network's members from the moment it has joined. */
 
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import type { Holder, Holders } from './holders.js';
+import { type Holder, type Holders, holderOf } from './holders.js';
 
 export class CurrentHolders implements Holders {
   private holders: Holders | undefined;
@@ -21,6 +21,10 @@ export class CurrentHolders implements Holders {
 
   list(): Holder[] {
     return this.holders?.list() ?? [];
+  }
+
+  get(peer: string): Holder | undefined {
+    return this.holders && holderOf(this.holders, peer);
   }
 
   onChange(listener: () => void): () => void {

@@ -32,6 +32,8 @@ export interface Holders {
   readonly domain?: string | undefined;
   /** Everybody but this node, in no order. */
   list(): Holder[];
+  /** One of the list, at a cost that does not grow with it. */
+  get?(peer: string): Holder | undefined;
   onChange(listener: () => void): () => void;
 }
 
@@ -55,10 +57,21 @@ export function reachableHolders(holders: Pick<Holders, 'domain' | 'list'>): Hol
     .sort((a, b) => Number(b.kind === 'repository') - Number(a.kind === 'repository') || (a.peer < b.peer ? -1 : 1));
 }
 
+export function holderOf(holders: Pick<Holders, 'list' | 'get'>, peer: string): Holder | undefined {
+  return holders.get ? holders.get(peer) : holders.list().find((holder) => holder.peer === peer);
+}
+
 /** The domain of a peer while it counts as a holder; undefined for all others, and for those that are not known. */
-export function servingDomains(holders: Pick<Holders, 'domain' | 'list'>): DomainOf {
-  const domains = new Map(servingHolders(holders).map(({ peer, domain }) => [peer, domain]));
-  return (peer) => domains.get(peer);
+export function servingDomains(holders: Pick<Holders, 'domain' | 'list' | 'get'>): DomainOf {
+  // This is asked each second, so only peers that hold something are looked at.
+  const domains = new Map<string, string | undefined>();
+  return (peer) => {
+    if (!domains.has(peer)) {
+      const holder = holderOf(holders, peer);
+      domains.set(peer, holder && whyNoHolder(holder, holders.domain) === undefined ? holder.domain : undefined);
+    }
+    return domains.get(peer);
+  };
 }
 
 export interface LogPush {

@@ -14,7 +14,7 @@ import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 import type { DomainOf } from './holder-sets.js';
-import { type Holders, servingDomains } from './holders.js';
+import { type Holders, holderOf, servingDomains } from './holders.js';
 import { type DurabilityCount, domainsOf, type Ledger } from './ledger.js';
 
 export { blobsNamedBy };
@@ -164,7 +164,6 @@ export class Replication implements Part {
     const content = contentOf(view, dataset);
     const copies = this.options.copies;
     if (content === undefined) return { state: 'accepted', holders: [], copies };
-    const names = new Map(this.deps.holders.list().map((holder) => [holder.peer, holder.domain]));
     const domainOf = servingDomains(this.deps.holders);
     const found = await this.deps.ledger.find(content.files.map(({ blob }) => blob));
     let common: Map<string, number> | undefined;
@@ -178,7 +177,7 @@ export class Replication implements Part {
     if (content.linked) common?.clear();
     const holders = [...(common ?? [])].map(([peer, confirmedAt]) => ({
       peer,
-      name: names.get(peer) ?? peer,
+      name: holderOf(this.deps.holders, peer)?.domain ?? peer,
       confirmedAt,
     }));
     safe &&= this.isLogSafe(view.account, dataset.applied, domainOf);

@@ -47,6 +47,9 @@ function dhtKey(text: string): CID {
   return CID.createV1(RAW_CODEC, createDigest(SHA2_256, createHash('sha256').update(text).digest()));
 }
 
+/** More than a member list holds. */
+const PEER_IDS_MAX = 20_000;
+
 export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHostOptions): Promise<Host> {
   return new Libp2pHost(await createNode(deps, options), deps, options);
 }
@@ -57,6 +60,7 @@ class Libp2pHost implements Host {
   private readonly open = new Set<MuxedStream>();
   private readonly handling = new Set<Promise<void>>();
   private readonly connecting = new Map<string, Promise<void>>();
+  private readonly peerIds = new Map<string, ReturnType<typeof peerIdFromString>>();
   private readonly peerListeners = new Listeners<{ peer: string; connected: boolean }>();
   private readonly deliveries = new Map<string, (from: string, bytes: Uint8Array) => void>();
   private running = false;
@@ -295,7 +299,14 @@ class Libp2pHost implements Host {
   }
 
   private connectionTo(peer: string): Connection | undefined {
-    return this.node.getConnections(peerIdFromString(peer)).find(isUsable);
+    // Reading a PeerId costs far more than looking it up, and every list of holders asks this of every member.
+    let id = this.peerIds.get(peer);
+    if (id === undefined) {
+      if (this.peerIds.size >= PEER_IDS_MAX) this.peerIds.clear();
+      id = peerIdFromString(peer);
+      this.peerIds.set(peer, id);
+    }
+    return this.node.getConnections(id).find(isUsable);
   }
 
   private wrap(stream: Stream, peer: string, onClosed?: () => void): MuxedStream {

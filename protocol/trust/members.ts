@@ -66,6 +66,8 @@ type Item = { kind: 'member'; item: Member } | { kind: 'revoked'; item: Revoked 
 export class MemberList {
   private readonly members = new Map<string, Member>();
   private readonly revocations = new Map<string, Revoked>();
+  /** The tokens of both maps. */
+  private readonly known = new Set<string>();
   private readonly listeners = new Listeners<MemberChange>();
   private readonly merging = new Limit(1);
   private versionNow: MemberVersion | undefined;
@@ -85,6 +87,10 @@ export class MemberList {
 
   get coordinator(): string {
     return this.options.coordinator;
+  }
+
+  get size(): number {
+    return this.members.size;
   }
 
   /** Loads the list; every item is verified again, because the disk is outside too. */
@@ -237,11 +243,8 @@ export class MemberList {
 
   private holds(token: string): boolean {
     // The signature is the costly part: a list that we mostly have already must be cheap to merge.
-    this.known ??= new Set(this.tokens());
     return this.known.has(token);
   }
-
-  private known: Set<string> | undefined;
 
   private current(item: Item): Item | undefined {
     const peer = peerOf(item);
@@ -254,7 +257,10 @@ export class MemberList {
   }
 
   private put(item: Item): void {
-    this.known = undefined;
+    for (const replaced of [this.current(item)?.item, this.members.get(peerOf(item))]) {
+      if (replaced !== undefined) this.known.delete(replaced.token);
+    }
+    this.known.add(item.item.token);
     if (item.kind === 'member') {
       this.members.set(item.item.credential.peerId, item.item);
     } else {

@@ -2,6 +2,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Contacts, type Dialled, dialOnDemand, type LostContact } from '../../../node/peers/contacts.js';
 import type { ByteStream, Host } from '../../../protocol/runtime/host.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { driveUntil, evenRandom } from '../drain/world.js';
 
@@ -12,10 +13,13 @@ class FakeHost implements Pick<Host, 'connect' | 'disconnect' | 'isConnected' | 
   readonly connected = new Set<string>();
   readonly dialled: string[] = [];
   readonly down = new Set<string>();
+  /** Machines that are off: a dial ends by its deadline. */
+  readonly silent = new Set<string>();
   private listener: (event: { peer: string; connected: boolean }) => void = () => {};
 
-  async connect(peer: string): Promise<void> {
+  async connect(peer: string, _: readonly string[], signal: AbortSignal): Promise<void> {
     this.dialled.push(peer);
+    if (this.silent.has(peer)) await orAborted(new Promise(() => {}), signal);
     if (this.down.has(peer)) throw new Error('no way', { cause: Object.assign(new Error(), { code: 'ECONNREFUSED' }) });
     this.turn(peer, true);
   }
@@ -49,6 +53,7 @@ describe('a node among three hundred', () => {
   let host: FakeHost;
   let clock: ManualClock;
   let contacts: Contacts;
+  let changes = 0;
   const signal = new AbortController().signal;
   const members = (): Dialled[] =>
     peers.map((peer) => ({ peer, domain: peer, isWell: true, addresses: ['/ip4/127.0.0.1/tcp/1'] }));
@@ -59,7 +64,15 @@ describe('a node among three hundred', () => {
     host = new FakeHost();
     clock = new ManualClock();
     contacts = new Contacts({
-      ...{ host, clock, members, random: evenRandom, log: silentLogger, domain: () => 'own', onChange: () => {} },
+      ...{
+        host,
+        clock,
+        members,
+        random: evenRandom,
+        log: silentLogger,
+        domain: () => 'own',
+        onChange: () => changes++,
+      },
     });
     await contacts.start();
     await driveUntil(clock, () => host.connected.size === 50);
@@ -107,5 +120,46 @@ describe('a node among three hundred', () => {
     expect(contacts.canReach(contact)).toBe(false);
     // Somebody else stands in for it.
     expect(contacts.contacts.size).toBe(51);
+  });
+
+  it('counts on a member whose idle connection has ended, and ends the next one that it makes itself too', async () => {
+    const other = stranger();
+    for (let round = 0; round < 2; round++) {
+      await contacts.reach(other, signal);
+      for (let second = 0; second < 400 && host.connected.has(other); second++) clock.advance(1000);
+      expect(host.connected.has(other)).toBe(false);
+    }
+    host.turn(other, true);
+    host.turn(other, false);
+    expect(contacts.canReach(other)).toBe(true);
+  });
+
+  it('takes one failed dial for one, however many waited for it, and says when the next may be tried', async () => {
+    const other = stranger();
+    host.down.add(other);
+    await Promise.allSettled(Array.from({ length: 10 }, () => contacts.reach(other, signal)));
+    const before = changes;
+    clock.advance(2000);
+    expect(contacts.canReach(other)).toBe(true);
+    expect(changes).toBe(before + 1);
+  });
+
+  it('finds out that a machine is off although the caller did not wait for it', async () => {
+    const other = stranger();
+    host.silent.add(other);
+    await expect(contacts.reach(other, AbortSignal.abort(new Error('impatient')))).rejects.toThrow('impatient');
+    await driveUntil(clock, () => !contacts.canReach(other));
+  });
+
+  it('notices a death at once while thirty machines that are off are dialled', async () => {
+    const lost: LostContact[] = [];
+    contacts.onLost((one) => lost.push(one));
+    const all = [...contacts.contacts];
+    const dead = all.at(-1) as string;
+    host.down.add(dead);
+    for (const peer of all.slice(0, 30)) host.silent.add(peer);
+    for (const peer of [...host.silent, dead]) host.turn(peer, false);
+    await driveUntil(clock, () => lost.length > 0);
+    expect(lost).toEqual([{ peer: dead, isRefused: true }]);
   });
 });
