@@ -1,0 +1,102 @@
+/** Names, fetches and verifies blobs: docs/protocol/blob.md. */
+import assert from 'node:assert/strict';
+import type { Connection } from '@libp2p/interface';
+import { blake3 } from '@napi-rs/blake-hash';
+import { base32 } from 'multiformats/bases/base32';
+import { Frames, Refusal } from './frames.js';
+import { encode, Fields } from './protobuf.js';
+
+const CHUNK_BYTES = 2 ** 20;
+const HEADER_BYTES = 16;
+const HASH_BYTES = 32;
+/** Up to 16 are allowed; with two, a file of three chunks already takes a second request. */
+const CHUNKS_PER_GET = 2;
+/** Version 1, `raw`, `blake3`, 32 bytes. */
+const CID_PREFIX = Buffer.from('01551e20', 'hex');
+
+const REQUEST = { get: 2 };
+const GET = { id: 1, manifest: 2, start: 3, count: 4 };
+const REPLY = { refusal: 1, size: 2, count: 3 };
+const PIECE = { chunk: 2, givenUp: 3 };
+const REFUSAL = { code: 1, reason: 2 };
+
+function headerOf(size: number): Buffer {
+  const header = Buffer.alloc(HEADER_BYTES);
+  header.write('GBM1');
+  header.writeBigUInt64BE(BigInt(size), 4);
+  header.writeUInt32BE(CHUNK_BYTES, 12);
+  return header;
+}
+
+/** The one manifest of these bytes. */
+export function manifestOf(content: Buffer): Buffer {
+  const parts = [headerOf(content.length)];
+  for (let at = 0; at < content.length; at += CHUNK_BYTES) parts.push(blake3(content.subarray(at, at + CHUNK_BYTES)));
+  return Buffer.concat(parts);
+}
+
+/** The id of the blob that has this manifest. */
+export function idOf(manifest: Buffer): string {
+  return base32.encode(Buffer.concat([CID_PREFIX, blake3(manifest)]));
+}
+
+/** The request for the chunks from `start` on; the first asks for the manifest too. */
+export function getRequest(id: string, start: number): Buffer {
+  const get = encode({
+    [GET.id]: Buffer.from(id),
+    [GET.manifest]: Number(start === 0),
+    [GET.start]: start,
+    [GET.count]: CHUNKS_PER_GET,
+  });
+  return encode({ [REQUEST.get]: get });
+}
+
+function throwIfRefused(refusal: Buffer | undefined): void {
+  if (!refusal) return;
+  const fields = new Fields(refusal);
+  throw new Refusal({ code: `${fields.bytes(REFUSAL.code) ?? ''}`, message: `${fields.bytes(REFUSAL.reason) ?? ''}` });
+}
+
+/** What a fetch needs of a stream. */
+export type BlobStream = Pick<Frames, 'read' | 'readRaw' | 'write'>;
+
+async function ask(stream: BlobStream, id: string, start: number): Promise<number> {
+  await stream.write(getRequest(id, start));
+  const reply = new Fields(await stream.read());
+  throwIfRefused(reply.bytes(REPLY.refusal));
+  const size = reply.number(REPLY.size);
+  const count = Math.min(CHUNKS_PER_GET, Math.ceil(size / CHUNK_BYTES) - start);
+  assert(reply.number(REPLY.count) === count, 'The reply has another count than was asked for.');
+  return size;
+}
+
+/** Gets a blob over an open stream: the manifest is held against the id, each chunk against the manifest. */
+export async function readBlob(stream: BlobStream, id: string): Promise<Buffer> {
+  const size = await ask(stream, id, 0);
+  const count = Math.ceil(size / CHUNK_BYTES);
+  const manifest = await stream.readRaw(HEADER_BYTES + HASH_BYTES * count);
+  assert(idOf(manifest) === id, 'The manifest is of another blob.');
+  assert(headerOf(size).equals(manifest.subarray(0, HEADER_BYTES)), 'The manifest is of another size.');
+  const chunks: Buffer[] = [];
+  for (let index = 0; index < count; index++) {
+    if (index > 0 && index % CHUNKS_PER_GET === 0) await ask(stream, id, index);
+    const piece = new Fields(await stream.read());
+    throwIfRefused(piece.bytes(PIECE.givenUp));
+    assert(piece.number(PIECE.chunk) === index, `Another chunk came in place of ${index}.`);
+    const chunk = await stream.readRaw(Math.min(CHUNK_BYTES, size - index * CHUNK_BYTES));
+    const at = HEADER_BYTES + HASH_BYTES * index;
+    assert(blake3(chunk).equals(manifest.subarray(at, at + HASH_BYTES)), `Chunk ${index} has wrong bytes.`);
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks);
+}
+
+/** Gets a blob from a node or from the repository, into memory. */
+export async function fetchBlob(connection: Connection, id: string): Promise<Buffer> {
+  const frames = await Frames.open(connection, '/galaxy/blob/1');
+  try {
+    return await readBlob(frames, id);
+  } finally {
+    await frames.close();
+  }
+}

@@ -1,0 +1,62 @@
+/** The member list: step 5 of docs/PROTOCOL.md. */
+import assert from 'node:assert/strict';
+import { createHash } from 'node:crypto';
+import type { Connection } from '@libp2p/interface';
+import { z } from 'zod';
+import { call } from './frames.js';
+import {
+  type Credential,
+  type Invitation,
+  isOfKind,
+  type Revocation,
+  readCredential,
+  readRevocation,
+} from './tokens.js';
+
+const PAGES_MAX = 100;
+
+const pageSchema = z.object({
+  version: z.object({ digest: z.string(), members: z.int(), revocation: z.int() }),
+  tokens: z.array(z.string()),
+  next: z.string().optional(),
+});
+
+/** The digest of a list with these tokens, in whatever order they are given. */
+export function digestOf(tokens: string[]): string {
+  const hash = createHash('sha256');
+  for (const token of [...tokens].sort()) hash.update(`${token}\n`);
+  return hash.digest('hex');
+}
+
+/** The version of a list with nothing in it. */
+export const EMPTY_LIST = { digest: digestOf([]), members: 0, revocation: 0 };
+
+async function allPages(connection: Connection): Promise<z.infer<typeof pageSchema>> {
+  const tokens: string[] = [];
+  let after: string | undefined;
+  for (let pages = 0; pages < PAGES_MAX; pages++) {
+    const body = { version: EMPTY_LIST, after };
+    const page = pageSchema.parse(await call(connection, '/galaxy/members/1', { call: 'members', body }));
+    tokens.push(...page.tokens);
+    if (page.next === undefined) return { version: page.version, tokens };
+    after = page.next;
+  }
+  throw new Error('The member list does not end.');
+}
+
+/** Asks a member for its whole list; verifies each token, and the version that is claimed for them all. */
+export async function fetchMembers(
+  connection: Connection,
+  invitation: Invitation,
+): Promise<{ members: Credential[]; revoked: Revocation[] }> {
+  const { version, tokens } = await allPages(connection);
+  const members: Credential[] = [];
+  const revoked: Revocation[] = [];
+  for (const token of tokens) {
+    if (isOfKind(token, 'revocation')) revoked.push(await readRevocation(token, invitation));
+    else members.push(await readCredential(token, invitation));
+  }
+  const revocation = Math.max(0, ...revoked.map(({ number }) => number));
+  assert.deepEqual(version, { digest: digestOf(tokens), members: members.length, revocation });
+  return { members, revoked };
+}

@@ -1,0 +1,71 @@
+/** Registers for as long as it takes to learn where the others are: step 4 of docs/PROTOCOL.md. */
+import { randomBytes } from 'node:crypto';
+import type { Connection } from '@libp2p/interface';
+import { z } from 'zod';
+import { type Membership, VERSION } from './client.js';
+import { Frames, Refusal, refusalSchema } from './frames.js';
+import { EMPTY_LIST } from './members.js';
+
+const MESSAGES_MAX = 30;
+const IDLE = {
+  slots: 0,
+  queued: 0,
+  running: 0,
+  freeBytes: 0,
+  atRiskBytes: 0,
+  publicUrl: null,
+  logPartners: [],
+  heads: [],
+};
+
+const peerSchema = z.object({
+  peerId: z.string(),
+  state: z.string(),
+  routable: z.boolean(),
+  addresses: z.array(z.string()),
+});
+const downSchema = z.discriminatedUnion('kind', [
+  refusalSchema.extend({ kind: z.literal('refused') }),
+  z.object({ kind: z.literal('peers'), peers: z.array(peerSchema) }),
+  z.object({ kind: z.enum(['welcome', 'members', 'reachable', 'beat', 'command']) }),
+]);
+
+/** How a member is doing, and where it can be dialled. */
+export type Peer = z.infer<typeof peerSchema>;
+
+/** The hello of a first start; this client keeps nothing, so it never has a second. */
+function hello(credential: string): object {
+  return {
+    kind: 'hello',
+    boot: 1,
+    bootNonce: randomBytes(16).toString('hex'),
+    storeId: randomBytes(16).toString('hex'),
+    time: Date.now(),
+    version: VERSION,
+    publicUrl: null,
+    addresses: [],
+    capacityBytes: 0,
+    credential,
+    members: EMPTY_LIST,
+  };
+}
+
+/** Gives the peers by their PeerIds, once the coordinator has taken a digest and calls this member routable. */
+export async function register(coordinator: Connection, { token, credential }: Membership): Promise<Map<string, Peer>> {
+  const frames = await Frames.open(coordinator, '/galaxy/register/1');
+  const peers = new Map<string, Peer>();
+  try {
+    await frames.writeJson(hello(token));
+    for (let sequence = 1; sequence <= MESSAGES_MAX; sequence++) {
+      const message = downSchema.parse(await frames.readJson());
+      if (message.kind === 'refused') throw new Refusal(message);
+      if (message.kind === 'peers') for (const peer of message.peers) peers.set(peer.peerId, peer);
+      if (peers.get(credential.peerId)?.routable) return peers;
+      // The coordinator says something each second, so answering it needs no timer.
+      await frames.writeJson({ kind: 'digest', state: 'joining', sequence, ...IDLE });
+    }
+    throw new Error('The coordinator does not call this member routable.');
+  } finally {
+    await frames.close();
+  }
+}

@@ -1,0 +1,87 @@
+/** The client of test/conformance/second-client, which shares no code with the product, against real processes. */
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
+import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { fetchBlob, idOf, manifestOf } from '../conformance/second-client/blobs.js';
+import { connect, createHost, join, type Membership } from '../conformance/second-client/client.js';
+import { fetchMembers } from '../conformance/second-client/members.js';
+import { type Peer, register } from '../conformance/second-client/registration.js';
+import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { CHEAP_PASSWORDS, newVisitor } from '../support/stand-alone.js';
+
+const SMALL = 'hello\n';
+/** It has three chunks that differ, the last one short. */
+const LARGE = Array.from({ length: 350_000 }, (_, line) => `${line}\n`).join('');
+const SOURCES = ['the repository', 'a node'] as const;
+/** Uploads, their copies and changes of the member list arrive in their own time. */
+const PATIENCE = { timeout: 30_000, interval: 300 };
+
+const scratch = scratchFolder('galaxy-second-client-');
+const network = new DemoNetwork({
+  folder: scratch.path,
+  logLevel: 'warn',
+  port: 0,
+  nodeArguments: ['--set', CHEAP_PASSWORDS],
+});
+const host = await createHost();
+const other = await createHost();
+let line: string;
+let membership: Membership;
+let peers: Map<string, Peer>;
+
+const idOfText = (text: string) => idOf(manifestOf(Buffer.from(text)));
+
+function reach(source: (typeof SOURCES)[number]) {
+  if (source === 'the repository')
+    return connect(host, membership.invitation.coordinator, membership.coordinatorAddresses);
+  const { peerId } = network.node('uppsala').ready;
+  return connect(host, peerId, peers.get(peerId)?.addresses ?? []);
+}
+
+beforeAll(async () => {
+  const [, node] = await Promise.all([network.startCoordinator(), network.startNode('uppsala', PLACES.uppsala)]);
+  [line] = await Promise.all([network.invite('Reader', undefined), network.join('uppsala')]);
+  const { visitor, history } = await newVisitor(node.ready.url, 'ada');
+  for (const text of [SMALL, LARGE]) await visitor.paste(history, text, { ext: 'txt' });
+});
+
+afterAll(async () => {
+  await Promise.all([host.stop(), other.stop(), endAllPrograms()]);
+  scratch.remove();
+});
+
+describe('a client that shares no code with the product', () => {
+  it('joins by an invitation line, which no other key can use afterwards', async () => {
+    membership = await join(host, line);
+    expect(membership.credential).toMatchObject({ network: 'demo', name: 'Reader', nodeNumber: 2 });
+    await expect(join(other, line)).rejects.toMatchObject({ code: 'join/used-invitation' });
+  });
+
+  it('registers, and learns who serves', async () => {
+    peers = await register(await reach('the repository'), membership);
+    expect(peers.get(network.node('uppsala').ready.peerId)?.state).toBe('serving');
+    expect(await network.peers()).toContainEqual(expect.objectContaining({ name: 'Reader', state: 'joining' }));
+  });
+
+  it('gets a member list with a revocation from both, and computes the same version of it', async () => {
+    const { credential } = await join(other, await network.invite('Former', undefined));
+    await callControl(network.folderOf('coordinator'), 'revoke', { who: credential.peerId, reason: 'it has left' });
+    for (const source of SOURCES) {
+      await vi.waitFor(async () => {
+        const { members, revoked } = await fetchMembers(await reach(source), membership.invitation);
+        expect(members.map(({ name }) => name).sort()).toEqual(['Reader', PLACES.uppsala.name]);
+        expect(revoked).toMatchObject([{ peerId: credential.peerId }]);
+      }, PATIENCE);
+    }
+  });
+
+  it.each(SOURCES)('fetches and verifies a small blob and one of several chunks from %s', async (source) => {
+    for (const text of [SMALL, LARGE]) {
+      const bytes = await vi.waitFor(async () => fetchBlob(await reach(source), idOfText(text)), PATIENCE);
+      expect(bytes.equals(Buffer.from(text))).toBe(true);
+    }
+    await expect(fetchBlob(await reach(source), idOfText('unknown'))).rejects.toMatchObject({
+      code: 'blobs/not-found',
+    });
+  });
+});

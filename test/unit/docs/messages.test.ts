@@ -1,0 +1,48 @@
+/** The protocol's pages have every call and field that the schemas have. */
+import { describe, expect, it } from 'vitest';
+import type { z } from 'zod';
+import { PROTOCOLS } from '../../../protocol/wire/limits.js';
+import { definitions } from '../fuzz/calls.js';
+import { expectSection, filesBelow, textOf } from './markdown.js';
+import { shapesOf } from './shapes.js';
+
+const PAGE = 'docs/protocol/messages.md';
+/** The pages of protocols that have none under their own name. */
+const PAGES: Record<string, string[]> = { members: ['register', 'membership'] };
+
+const { calls, channels } = await definitions();
+
+const lines = (arrow: string, schema: z.ZodType) => shapesOf(schema).map((shape) => `  - ${arrow} \`${shape}\``);
+const exchange = (title: string, up: z.ZodType, down: z.ZodType) =>
+  [`- **${title}**`, ...lines('→', up), ...lines('←', down)].join('\n');
+
+describe('the pages of the protocol', () => {
+  it('give the shape of each JSON message', () => {
+    const parts = Object.entries(PROTOCOLS).flatMap(([name, id]) => {
+      const exchanges = [
+        ...calls
+          .filter(({ protocol }) => protocol === name)
+          .map((call) => exchange(call.name, call.request, call.response)),
+        ...channels
+          .filter(({ protocol }) => protocol === name)
+          .map(({ up, down }) => exchange('conversation', up, down)),
+      ];
+      return exchanges.length === 0 ? [] : [`## \`${id}\`\n\n${exchanges.sort().join('\n')}`];
+    });
+    expectSection(PAGE, 'json', parts.join('\n\n'));
+  });
+
+  it('give each protobuf message', () => {
+    const blocks = filesBelow('protocol/wire/messages', '.proto').map((file) => {
+      return `\`\`\`proto\n${textOf(file).replaceAll(' [jstype = JS_NUMBER]', '')}\`\`\``;
+    });
+    expectSection(PAGE, 'protobuf', blocks.join('\n\n'));
+  });
+
+  it('name each call on the page of its protocol', () => {
+    const missing = calls.filter(({ protocol, name }) =>
+      (PAGES[protocol] ?? [protocol]).every((page) => !textOf(`docs/protocol/${page}.md`).includes(`\`${name}\``)),
+    );
+    expect(missing.map(({ protocol, name }) => `${protocol}: ${name}`)).toEqual([]);
+  });
+});

@@ -1,0 +1,120 @@
+/** Other implementations rely on these values, so they are read from the page and never rewritten by UPDATE_DOCS. */
+import assert from 'node:assert/strict';
+import { blake3 } from '@noble/hashes/blake3.js';
+import { describe, expect, it } from 'vitest';
+import { chunkCount, encodeManifest, manifestId } from '../../../protocol/blobs/manifest.js';
+import { silentLogger as log } from '../../../protocol/runtime/logger.js';
+import { issueCredential } from '../../../protocol/trust/credential.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
+import { issueInvitation, parseInvitation } from '../../../protocol/trust/invitation.js';
+import { MemberList } from '../../../protocol/trust/members.js';
+import { CHUNK_BYTES } from '../../../protocol/wire/limits.js';
+import { BlobGetReply, BlobPiece, BlobRequest } from '../../../protocol/wire/messages/blob.pb.js';
+import { type BlobStream, getRequest, idOf, manifestOf, readBlob } from '../../conformance/second-client/blobs.js';
+import { frame } from '../../conformance/second-client/frames.js';
+import { digestOf } from '../../conformance/second-client/members.js';
+import { readCredential, readInvitation } from '../../conformance/second-client/tokens.js';
+import { MemoryStore } from '../../support/memory-store.js';
+import { filesBelow, section, textOf } from './markdown.js';
+
+const PAGE = 'docs/PROTOCOL.md';
+const ISSUED_AT = 1_800_000_000_000;
+const BLOBS = {
+  empty: Buffer.alloc(0),
+  small: Buffer.from('hello\n'),
+  large: Buffer.alloc(2_097_153, Uint8Array.from(Array(251).keys())),
+};
+
+const coordinator = await NodeKey.fromSeed(Buffer.alloc(32, 1));
+const member = await NodeKey.fromSeed(Buffer.alloc(32, 2));
+const subject = { network: 'example', peerId: member.peerId, name: 'Reader', nodeNumber: 1, location: null };
+
+function value(name: string): string {
+  const found = new RegExp(`^${name} += (.+)$`, 'm').exec(section(PAGE, 'test values'))?.[1];
+  assert(found !== undefined, `${PAGE} has no test value "${name}"`);
+  return found;
+}
+
+const bytesOf = (name: string) => Buffer.from(value(name).replaceAll(' ', ''), 'hex');
+
+/** A source that answers with these bytes, in which no frame is longer than 127. */
+function answering(bytes: Buffer): BlobStream {
+  let at = 0;
+  const readRaw = async (length: number) => {
+    at += length;
+    return bytes.subarray(at - length, at);
+  };
+  return { readRaw, read: async () => readRaw((await readRaw(1)).readUInt8()), write: async () => {} };
+}
+
+describe('the test values of docs/PROTOCOL.md', () => {
+  it('have tokens that the product signs and the second client verifies', async () => {
+    expect([coordinator.peerId, member.peerId]).toEqual([value('coordinator'), value('member')]);
+    expect(issueInvitation(coordinator, parseInvitation(value('invitation')))).toBe(value('invitation'));
+    expect(issueCredential(coordinator, subject, ISSUED_AT).token).toBe(value('credential'));
+    const credential = await readCredential(value('credential'), await readInvitation(value('invitation')));
+    expect(credential.peerId).toBe(member.peerId);
+  });
+
+  it.each([
+    ['empty list', []],
+    ['list of one', [value('credential')]],
+  ])('have the digest of the %s', async (name, tokens) => {
+    const options = { network: 'example', coordinator: coordinator.peerId, namespace: 'members' };
+    const list = new MemberList({ store: new MemoryStore(), log }, options);
+    await list.merge(tokens);
+    expect([list.version().digest, digestOf(tokens)]).toEqual([value(name), value(name)]);
+  });
+
+  it.each(Object.entries(BLOBS))('have the id of the %s blob', (name, bytes) => {
+    const hashes = Array.from({ length: chunkCount(bytes.length) }, (_, chunk) =>
+      blake3(bytes.subarray(chunk * CHUNK_BYTES, (chunk + 1) * CHUNK_BYTES)),
+    );
+    expect(manifestId(encodeManifest(bytes.length, Buffer.concat(hashes)))).toBe(value(`${name} id`));
+    expect(idOf(manifestOf(bytes))).toBe(value(`${name} id`));
+  });
+
+  it('have the bytes of a get', async () => {
+    const id = value('small id');
+    expect(frame(BlobRequest.encode({ get: { id, manifest: true, start: 0, count: 2 } }))).toEqual(
+      bytesOf('get request'),
+    );
+    expect(frame(getRequest(id, 0))).toEqual(bytesOf('get request'));
+    const reply = frame(BlobGetReply.encode({ size: 6, count: 1 }));
+    const piece = frame(BlobPiece.encode({ item: 0, chunk: 0 }));
+    expect(Buffer.concat([reply, bytesOf('small manifest'), piece, BLOBS.small])).toEqual(bytesOf('get answer'));
+    expect(await readBlob(answering(bytesOf('get answer')), id)).toEqual(BLOBS.small);
+  });
+
+  it('stand beside the field numbers that blob.proto has', () => {
+    const proto = textOf('protocol/wire/messages/blob.proto')
+      .replace(/\/\/.*| \[jstype.*\]/g, '')
+      .replace(/\s+/g, ' ');
+    const messages = textOf(PAGE).match(/^message Blob.*$/gm) ?? [];
+    expect(messages).toHaveLength(5);
+    for (const message of messages) expect(proto).toContain(message);
+  });
+});
+
+describe('the second client', () => {
+  it('refuses the manifest of another blob, and a changed chunk', async () => {
+    const answer = bytesOf('get answer');
+    await expect(readBlob(answering(answer), value('large id'))).rejects.toThrow('another blob');
+    await expect(readBlob(answering(answer.fill(0, answer.length - 1)), value('small id'))).rejects.toThrow(
+      'wrong bytes',
+    );
+  });
+
+  it('refuses a credential that the coordinator did not sign', async () => {
+    const invitation = await readInvitation(value('invitation'));
+    const { token } = issueCredential(member, subject, ISSUED_AT);
+    await expect(readCredential(token, invitation)).rejects.toThrow("not the coordinator's");
+    const renamed = [value('credential').split('.')[0], ...token.split('.').slice(1)].join('.');
+    await expect(readCredential(renamed, invitation)).rejects.toThrow('signature');
+  });
+
+  it('imports nothing of the project', () => {
+    for (const file of filesBelow('test/conformance/second-client', '.ts'))
+      expect(textOf(file), file).not.toContain('../');
+  });
+});

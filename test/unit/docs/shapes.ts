@@ -1,0 +1,63 @@
+/** Writes a schema in the short notation that docs/protocol/messages.md explains. */
+import { z } from 'zod';
+import { networkSchema } from '../../../protocol/trust/credential.js';
+import { multiaddrs, peerId, publicUrl, time, token } from '../../../protocol/wire/calls/shapes.js';
+
+type Schema = z.core.JSONSchema.JSONSchema;
+
+const NAMED = { network: networkSchema, multiaddrs, PeerId: peerId, url: publicUrl, time, token };
+const NAMES = new Map<unknown, string>(Object.entries(NAMED).map(([name, schema]) => [schema, name]));
+
+/** The shapes that a schema allows: one, or one for each member of a union. */
+export function shapesOf(schema: z.ZodType): string[] {
+  const json = z.toJSONSchema(schema, {
+    io: 'input',
+    unrepresentable: 'any',
+    override({ zodSchema, jsonSchema }) {
+      const name = NAMES.get(zodSchema);
+      if (name !== undefined) jsonSchema.title = name;
+    },
+  });
+  return (json.oneOf ?? json.anyOf ?? [json]).map(shape);
+}
+
+function shape(schema: Schema | boolean | undefined): string {
+  if (typeof schema !== 'object') return 'any';
+  if (schema.title !== undefined) return schema.title;
+  const values = schema.const === undefined ? schema.enum : [schema.const];
+  if (values !== undefined) return values.map((value) => JSON.stringify(value)).join(' | ');
+  const choices = schema.oneOf ?? schema.anyOf;
+  if (choices !== undefined) return choices.map(shape).join(' | ');
+  switch (schema.type) {
+    case 'object':
+      return `{${fields(schema).join(', ')}}`;
+    case 'array':
+      return `[${(schema.prefixItems ?? [schema.items].flat()).map(shape).join(', ')}]${range(schema.minItems, schema.maxItems)}`;
+    case 'string':
+      return text(schema);
+    case 'integer': {
+      const least = typeof schema.exclusiveMinimum === 'number' ? schema.exclusiveMinimum + 1 : schema.minimum;
+      return `${least !== undefined && least >= 0 ? 'uint' : 'int'}${range(least, schema.maximum)}`;
+    }
+    default:
+      return [schema.type ?? 'any'].flat().join(' | ');
+  }
+}
+
+function fields({ properties, required = [], propertyNames, additionalProperties }: Schema): string[] {
+  if (properties === undefined) return [`[${shape(propertyNames)}]: ${shape(additionalProperties)}`];
+  return Object.entries(properties).map(
+    ([name, field]) => `${name}${required.includes(name) ? '' : '?'}: ${shape(field)}`,
+  );
+}
+
+function text({ pattern, format, minLength, maxLength }: Schema): string {
+  const digits = /^\^\[0-9a-f\]\{([\d,]+)\}\$$/.exec(pattern ?? '')?.[1];
+  if (digits !== undefined) return `hex(${digits.replace(',', '..')})`;
+  return `${format ?? (pattern === undefined ? 'string' : `/${pattern}/`)}${range(minLength, maxLength)}`;
+}
+
+function range(least: number | undefined, most: number | undefined): string {
+  const [from, to] = [least, most].map((bound) => (bound && Math.abs(bound) < Number.MAX_SAFE_INTEGER ? bound : ''));
+  return from === '' && to === '' ? '' : `(${from}..${to})`;
+}
