@@ -1,11 +1,13 @@
 /**
- * `npm run bench -- dispatch | transfer | tools | workflows | detect | open | ledger`: measures and prints, a table for people
- * or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
+ * `npm run bench -- dispatch | transfer | tools | workflows | detect | failover | interfere | open | ledger`: measures and prints,
+ * a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
  */
 import '../../protocol/runtime/polyfill.js';
 import { Command, InvalidArgumentError } from 'commander';
 import { benchDetect } from './bench-detect.js';
 import { benchDispatch } from './bench-dispatch.js';
+import { benchFailover } from './bench-failover.js';
+import { benchInterfere } from './bench-interfere.js';
 import { benchLedger } from './bench-ledger.js';
 import { benchOpen } from './bench-open.js';
 import { benchTools } from './bench-tools.js';
@@ -114,6 +116,34 @@ program
   .action(async (options: CommonOptions & Omit<WorkflowsOptions, 'runs'>) => {
     const machine = thisMachine();
     show({ bench: 'workflows', machine, rows: await benchWorkflows(options, interrupted.signal) }, options);
+  });
+
+program
+  .command('failover')
+  .description('From the death of a home until its user is answered, and until a download begins at the new one.')
+  .option('--json', 'print one JSON object')
+  .option('--runs <count>', 'each figure is the median of so many runs', whole, 1)
+  .option('--large-mib <size>', 'size of the dataset', whole, 1024)
+  .addHelpText('after', '\nExample:\n  npm run bench -- failover --large-mib 128')
+  .action(async (options: CommonOptions & { largeMib: number }): Promise<void> => {
+    const machine = thisMachine();
+    const rows = await benchFailover({ ...options, say, signal: interrupted.signal });
+    show({ bench: 'failover', machine, rows }, options);
+  });
+
+program
+  .command('interfere')
+  .description('What a user waits for the API while her node sends copies without a cap, and at rest.')
+  .option('--json', 'print one JSON object')
+  .option('--runs <count>', 'each figure is the median of so many runs', whole, 1)
+  .option('--large-mib <size>', 'size of the dataset that is copied', whole, 1024)
+  .option('--requests <count>', 'requests a second', whole, 50)
+  .option('--seconds <count>', 'so long the API is measured at rest', whole, 20)
+  .addHelpText('after', '\nExample:\n  npm run bench -- interfere --large-mib 256 --seconds 10')
+  .action(async (options: CommonOptions & { largeMib: number; requests: number; seconds: number }): Promise<void> => {
+    const machine = thisMachine();
+    const rows = await benchInterfere({ ...options, say, signal: interrupted.signal });
+    show({ bench: 'interfere', machine, rows }, options);
   });
 
 program

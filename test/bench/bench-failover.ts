@@ -1,0 +1,76 @@
+/**
+ * A user's home is killed: how long until the network's address gives her her history again, and how long until the
+ * download of a large dataset begins at a new home that has no byte of it.
+ */
+import { stat } from 'node:fs/promises';
+import { blobFiles } from '../../bin/demo/hashes.js';
+import type { RunningNode } from '../../bin/demo/network.js';
+import { sleep, systemClock } from '../../protocol/runtime/clock.js';
+import { Figures, type Row } from './rows.js';
+import { MiB, SmallNetwork, STEP_MS } from './small-network.js';
+import { until } from './transfer/programs.js';
+
+export interface FailoverOptions {
+  runs: number;
+  largeMib: number;
+  say: (line: string) => void;
+  signal: AbortSignal;
+}
+
+/** The repository's copy is the only one, so whichever node takes over lacks the dataset. */
+const ONE_COPY = ['--set', 'replication.copies=1'];
+/** A coordinator moves no home in its first 15 s (`liveness.startGraceMs`). */
+const START_GRACE_MS = 15_000;
+
+export async function benchFailover(options: FailoverOptions): Promise<Row[]> {
+  const figures = new Figures();
+  for (let run = 0; run < options.runs; run++) {
+    const setting = { signal: options.signal, homeArguments: ONE_COPY };
+    const rows = await SmallNetwork.run(setting, (network, home) => failOver(network, home, options));
+    for (const row of rows) figures.add(row);
+  }
+  return figures.medians();
+}
+
+async function failOver(network: SmallNetwork, home: RunningNode, options: FailoverOptions): Promise<Row[]> {
+  const { largeMib, say, signal } = options;
+  const { user, history } = network;
+  const now = systemClock.monotonic;
+  const graceEnd = now() + START_GRACE_MS;
+  const others = [await network.addNode('Second', ONE_COPY), await network.addNode('Third', ONE_COPY)];
+  say(`uploading ${largeMib} MiB, and waiting until they are safe`);
+  const { id, sha256 } = await network.upload(largeMib);
+  await network.untilSafe(home);
+  await sleep(systemClock, Math.max(0, graceEnd - now()), signal);
+
+  say('the home is killed');
+  const killed = now();
+  await home.program.killGroup();
+  const isAnswered = async () => {
+    signal.throwIfAborted();
+    const items = await user.contents(history).catch(() => []);
+    return items.some((item) => item.id === id && item.state === 'ok');
+  };
+  await until('a good answer', isAnswered, STEP_MS);
+  const answered = now();
+  for (const node of others) await assertLacks(node, largeMib * MiB);
+
+  const asked = now();
+  let firstByte = Number.POSITIVE_INFINITY;
+  const got = await user.download(id, () => {
+    firstByte = Math.min(firstByte, now());
+  });
+  if (got.sha256 !== sha256) throw new Error('the download is not what was uploaded');
+  return [
+    { case: 'ours', metric: 'first_answer', value: (answered - killed) / 1000, unit: 's' },
+    { case: 'ours', metric: 'first_byte', value: (firstByte - asked) / 1000, unit: 's' },
+    { case: 'ours', metric: 'download', value: got.bytes / 1000 / (now() - asked), unit: 'MB/s' },
+  ];
+}
+
+async function assertLacks(node: RunningNode, bytes: number): Promise<void> {
+  for (const file of await blobFiles(node.folder, { unfinished: true })) {
+    if ((await stat(file)).size === bytes)
+      throw new Error(`${node.place.name} had the dataset before it was asked for`);
+  }
+}

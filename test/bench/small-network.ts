@@ -1,0 +1,88 @@
+/** A coordinator and a few nodes as processes, and one user who reaches them through the network's address alone. */
+import { createHash, randomFillSync } from 'node:crypto';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DemoNetwork, type RunningNode } from '../../bin/demo/network.js';
+import { endAllPrograms } from '../../bin/demo/processes.js';
+import { Visitor } from '../../bin/demo/visitor.js';
+import { until } from './transfer/programs.js';
+
+export const MiB = 2 ** 20;
+/** No step takes this long unless something is broken. */
+export const STEP_MS = 600_000;
+const LOOK_MS = 250;
+
+export class SmallNetwork {
+  readonly user = new Visitor('', { timeoutMs: STEP_MS });
+  history = '';
+  private readonly network: DemoNetwork;
+
+  private constructor(
+    private readonly folder: string,
+    private readonly signal: AbortSignal,
+  ) {
+    this.network = new DemoNetwork({ folder, logLevel: 'info', port: 0, publicUrls: false });
+  }
+
+  /** Gives `work` a network whose only node is the user's home, and leaves no process and no file behind. */
+  static async run<T>(
+    { signal, homeArguments = [] }: { signal: AbortSignal; homeArguments?: string[] },
+    work: (network: SmallNetwork, home: RunningNode) => Promise<T>,
+  ): Promise<T> {
+    signal.throwIfAborted();
+    const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-network-'));
+    const interrupt = () => void endAllPrograms();
+    signal.addEventListener('abort', interrupt);
+    try {
+      const small = new SmallNetwork(folder, signal);
+      await small.network.startCoordinator();
+      const home = await small.addNode('Home', homeArguments);
+      small.user.base = small.network.networkUrl;
+      await small.user.signUp('ada@example.org', 'ada', 'a password for the bench');
+      small.history = (await small.user.currentHistory()).id;
+      return await work(small, home);
+    } catch (error) {
+      throw signal.aborted ? signal.reason : error;
+    } finally {
+      signal.removeEventListener('abort', interrupt);
+      await endAllPrograms();
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+
+  async addNode(name: string, more: string[] = []): Promise<RunningNode> {
+    this.signal.throwIfAborted();
+    const address = `127.0.4.${this.network.nodes.size + 11}`;
+    const node = await this.network.startNode(name, { name, at: '0,0', address }, more);
+    await this.network.join(name);
+    return node;
+  }
+
+  /** A dataset of random bytes, which nobody else can have. */
+  async upload(mib: number): Promise<{ id: string; sha256: string }> {
+    const file = join(this.folder, 'random.bin');
+    const hash = createHash('sha256');
+    function* blocks() {
+      for (let written = 0; written < mib; written++) {
+        const block = randomFillSync(Buffer.allocUnsafe(MiB));
+        hash.update(block);
+        yield block;
+      }
+    }
+    await writeFile(file, blocks(), { signal: this.signal });
+    const { id } = await this.user.uploadFile(this.history, file, 'random.bin', { ext: 'binary' });
+    await rm(file);
+    const { state, misc_info } = await this.user.waitForDataset(id, STEP_MS);
+    if (state !== 'ok') throw new Error(`the upload ended as ${state}: ${misc_info}`);
+    return { id, sha256: hash.digest('hex') };
+  }
+
+  untilSafe(node: RunningNode): Promise<void> {
+    const isSafe = async () => {
+      const { atRisk, logEntriesAtRisk } = (await node.status()).copies;
+      return atRisk.objects + logEntriesAtRisk === 0;
+    };
+    return until('copying everything', isSafe, STEP_MS, LOOK_MS);
+  }
+}
