@@ -2,7 +2,9 @@
  * What a running node works with, between its core and its doors: tools, jobs, workflows under way, and everything that
  * users have. Part of the composition root (node.ts).
  */
+
 import { totalmem } from 'node:os';
+import type { OnComing } from '../protocol/blobs/blob.js';
 import { Scrub } from '../protocol/blobs/scrub.js';
 import { Deletion } from '../protocol/deletion/deletion.js';
 import { DAY_MS } from '../protocol/deletion/verdict.js';
@@ -105,7 +107,8 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
       },
     ),
   );
-  const bringBlob = (_account: string, blob: string, signal: AbortSignal) => neighbours.now.bringBlob(blob, signal);
+  const bringBlob = (_account: string, blob: string, signal: AbortSignal, onComing?: OnComing) =>
+    neighbours.now.bringBlob(blob, signal, onComing);
   const jobs = lifecycle.add(
     'jobs',
     new JobManager(

@@ -4,6 +4,7 @@
  */
 
 import type { AccountView } from '../protocol/account/records.js';
+import type { OnComing } from '../protocol/blobs/blob.js';
 import { type DomainError, isDomainError } from '../protocol/runtime/errors.js';
 import type { ByteStream } from '../protocol/runtime/host.js';
 import { Lifecycle, type Part } from '../protocol/runtime/lifecycle.js';
@@ -472,8 +473,8 @@ export class Joined implements NetworkNeighbours, Part {
       askMayDelete({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, holder, limit),
     );
 
-  bringBlob(blob: string, signal: AbortSignal): Promise<void> {
-    return this.network.lanes.fetch(blob, signal);
+  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing): Promise<void> {
+    return this.network.lanes.fetch(blob, signal, onComing);
   }
 
   /** Registered, again or for the first time. */

@@ -3,6 +3,7 @@
  * runs, joined.ts does. Whoever asks looks up who answers at each question (`CurrentNeighbours.now`), takes the part that it
  * needs, and never asks which of the two it is.
  */
+import type { OnComing } from '../protocol/blobs/blob.js';
 import type { LeaseSource } from '../protocol/log/account-log.js';
 import { defineErrors } from '../protocol/runtime/errors.js';
 import type { Reachability } from '../protocol/wire/calls/join.js';
@@ -45,7 +46,7 @@ export interface Neighbours {
   readonly absence: Absence | undefined;
 
   /** Into the own store. Errors: `node/alone`, `blobs/unavailable`. */
-  bringBlob(blob: string, signal: AbortSignal): Promise<void>;
+  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing): Promise<void>;
   readonly mayDelete: OtherJudge;
   /** What becomes of entries that other nodes wrote for accounts at home here. */
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;

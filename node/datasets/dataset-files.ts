@@ -3,7 +3,8 @@
  * files that were linked, which stay at their node.
  */
 import type { MainFile } from '../../protocol/account/entries.js';
-import type { BlobStore } from '../../protocol/blobs/blob.js';
+import type { BlobStore, OnComing } from '../../protocol/blobs/blob.js';
+import { type Reading, ReadThrough } from '../../protocol/blobs/read-through.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { sourceErrors } from '../remote/errors.js';
@@ -15,7 +16,7 @@ export interface DatasetFilesDeps {
   clock: Clock;
   blobs: Pick<BlobStore, 'has' | 'path' | 'read'>;
   /** Brings a blob of the account from another holder; absent on a stand-alone node. Resolves when it is here. */
-  bringBlob?: ((account: string, blob: string, signal: AbortSignal) => Promise<void>) | undefined;
+  bringBlob?: ((account: string, blob: string, signal: AbortSignal, onComing?: OnComing) => Promise<void>) | undefined;
   /** Absent where nothing is linked. */
   links?: LinkedFiles | undefined;
 }
@@ -28,8 +29,14 @@ export interface Awaited {
   signal?: AbortSignal | undefined;
 }
 
+type Range = { start: number; end: number };
+
 export class DatasetFiles {
-  constructor(private readonly deps: DatasetFilesDeps) {}
+  private readonly through: ReadThrough;
+
+  constructor(private readonly deps: DatasetFilesDeps) {
+    this.through = new ReadThrough(deps);
+  }
 
   /** What can be read at once; undefined: it is not here, or not as it was linked. */
   async here(file: MainFile | undefined, name: string): Promise<SeenFile | undefined> {
@@ -56,12 +63,38 @@ export class DatasetFiles {
     return { id, path: blobs.path(id) };
   }
 
+  /**
+   * Gives what reads the file, as soon as a holder has begun to send it. `ms` is the wait for each piece, not for the whole.
+   * Errors: those of `bring`.
+   */
+  async open(file: MainFile, awaited: Awaited): Promise<(range?: Range) => AsyncIterable<Uint8Array>> {
+    const { blobs, bringBlob } = this.deps;
+    const { id, size, linked } = file;
+    const { account, name, ms: waitMs, signal } = awaited;
+    if (linked !== undefined || bringBlob === undefined || blobs.has(id)) {
+      await this.bring(file, awaited);
+      return (range) => this.read(file, name, range);
+    }
+    const { through } = this;
+    const reading: Reading = {
+      id,
+      waitMs,
+      signal,
+      fetch: (limit, onComing) => bringBlob(account, id, limit, onComing),
+    };
+    const elsewhere = (cause: unknown) => datasetErrors('elsewhere', { name }, { cause });
+    await through.open(reading).catch((cause: unknown) => Promise.reject(elsewhere(cause)));
+    return async function* (range = { start: 0, end: size }) {
+      try {
+        yield* through.read(reading, range);
+      } catch (cause) {
+        throw elsewhere(cause);
+      }
+    };
+  }
+
   /** The bytes from `start` up to and without `end` of a file that `bring` has found here. */
-  read(
-    { id, size, linked }: MainFile,
-    name: string,
-    range?: { start: number; end: number },
-  ): AsyncIterable<Uint8Array> {
+  read({ id, size, linked }: MainFile, name: string, range?: Range): AsyncIterable<Uint8Array> {
     if (size === 0) return nothing();
     return linked ? this.linksFor(linked, name).read(linked, name, range) : this.deps.blobs.read(id, range);
   }

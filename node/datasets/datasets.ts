@@ -264,7 +264,7 @@ export class Datasets {
   }
 
   /**
-   * The content, or one of its extra files. Waits for bytes that are only elsewhere.
+   * The content, or one of its extra files. Bytes that are only elsewhere are read while they come.
    * Errors: `datasets/purged`, `datasets/not-ready`, `datasets/no-content`, `datasets/no-such-file`, `datasets/elsewhere`.
    */
   async open(
@@ -285,14 +285,15 @@ export class Datasets {
       throw datasetErrors('no-such-file', { name, file: options.file });
     }
     if (main === undefined) throw noContent(facts);
-    await this.files.bring(main, { account: view.account, name, ms: FETCH_DEADLINE_MS, signal: options.signal });
+    const awaited = { account: view.account, name, ms: FETCH_DEADLINE_MS, signal: options.signal };
+    const stream = await this.files.open(main, awaited);
     const { id: blob, size } = main;
     return {
       facts,
       file: other ?? { role: 'primary', path: '', blob, size },
       size,
       mimetype: (other ? undefined : this.deps.datatypes.get(facts.extension)?.mimetype) ?? 'application/octet-stream',
-      stream: (range) => this.files.read(main, name, range),
+      stream,
     };
   }
 

@@ -1,5 +1,5 @@
 /** Replication's two lanes on the network: entries over `/galaxy/log/1`, bytes over `/galaxy/blob/1`. */
-import type { BlobStore } from '../../protocol/blobs/blob.js';
+import type { BlobStore, OnComing } from '../../protocol/blobs/blob.js';
 import { BlobFetcher, type BlobSource } from '../../protocol/blobs/fetch.js';
 import { askHeld } from '../../protocol/blobs/held.js';
 import { type PushDeps, pushBlobs } from '../../protocol/blobs/push.js';
@@ -10,7 +10,7 @@ import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/host.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { startDeadline, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import type { LogCourier } from '../accounts/gathering.js';
 import type { BlobLane, BlobPushResult, LogLane, LogPush, SegmentLane } from '../replication/holders.js';
 
@@ -33,6 +33,8 @@ export const laneErrors = defineErrors('lane', {
 });
 
 const DHT_MS = 3000;
+/** A lookup that meets a dead node takes all its time, so the fetch begins after this much of it. */
+const DHT_HEAD_START_MS = 150;
 const DHT_SOURCES_MAX = 8;
 
 export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier, Part {
@@ -106,51 +108,50 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
    * that lies or stalls is dropped. A small blob, which has no record there, from likely holders, and by DHT only when
    * none of them has it: looking up every small file would be slow.
    */
-  async fetch(blob: string, signal: AbortSignal): Promise<void> {
-    if (this.deps.blobs.has(blob)) return;
-    const likely = this.deps.likelyHolders(blob);
-    const isLarge = await this.deps.isLarge(blob);
-    const named = isLarge ? await this.providers(blob, signal) : [];
-    let failure: unknown;
-    const sources = [...named, ...likely.filter(({ peer }) => !named.some((known) => known.peer === peer))];
-    if (sources.length > 0) {
-      try {
-        return await this.fetchFrom(blob, named.length > 0 ? 'dht' : 'asked', sources, signal);
-      } catch (error) {
-        signal.throwIfAborted();
-        failure = error;
-      }
-    }
-    const found = isLarge ? [] : await this.providers(blob, signal);
-    if (found.length === 0) throw failure ?? laneErrors('no-holder', { blob });
-    await this.fetchFrom(blob, 'dht', found, signal);
-  }
-
-  private async fetchFrom(
-    blob: string,
-    by: keyof FetchCounts,
-    sources: readonly BlobSource[],
-    signal: AbortSignal,
-  ): Promise<void> {
-    await this.fetcher.fetch({ id: blob, sources }, signal);
-    this.fetched[by] += 1;
-    this.deps.log.info({ blob, by, sources: sources.length }, 'a blob was fetched');
-  }
-
-  private async providers(blob: string, signal: AbortSignal): Promise<BlobSource[]> {
-    const found: BlobSource[] = [];
+  async fetch(blob: string, signal: AbortSignal, onComing?: OnComing): Promise<void> {
+    const { blobs, host, clock, log } = this.deps;
+    if (blobs.has(blob)) return;
+    const fetchFrom = (all: readonly BlobSource[]) => {
+      if (all.length === 0) throw laneErrors('no-holder', { blob });
+      const sources = [...all].sort((a, b) => Number(host.isConnected(b.peer)) - Number(host.isConnected(a.peer)));
+      return this.fetcher.fetch({ id: blob, sources, onComing }, signal);
+    };
+    const ended = new AbortController();
+    const named: BlobSource[] = [];
+    const lookUp = () => this.findProviders(blob, named, [signal, ended.signal]);
+    const lookup = (await this.deps.isLarge(blob)) ? lookUp() : undefined;
+    if (lookup !== undefined) await waitAtMost(clock, DHT_HEAD_START_MS, lookup);
     try {
-      await within(this.deps.clock, DHT_MS, signal, async (limit) => {
-        for await (const { peer, addresses } of this.deps.host.findProviders(blob, limit)) {
-          found.push({ peer, addresses });
-          if (found.length >= DHT_SOURCES_MAX) break;
-        }
-      });
+      await fetchFrom([...named, ...this.deps.likelyHolders(blob)]);
     } catch (error) {
       signal.throwIfAborted();
-      this.deps.log.debug({ blob, err: error }, 'the DHT gave no more providers');
+      const tried = named.length;
+      await (lookup ?? lookUp());
+      signal.throwIfAborted();
+      if (named.length === tried) throw error;
+      await fetchFrom(named.slice(tried));
+    } finally {
+      ended.abort(new Error('the fetch has ended'));
     }
-    return found;
+    const by = named.length > 0 ? 'dht' : 'asked';
+    this.fetched[by] += 1;
+    log.info({ blob, by }, 'a blob was fetched');
+  }
+
+  /** Adds whom the DHT names to `found`, and to the fetch if it runs already. Never rejects. */
+  private async findProviders(blob: string, found: BlobSource[], signals: AbortSignal[]): Promise<void> {
+    const limit = startDeadline(this.deps.clock, DHT_MS, ...signals);
+    try {
+      for await (const { peer, addresses } of this.deps.host.findProviders(blob, limit.signal)) {
+        found.push({ peer, addresses });
+        this.fetcher.addSources(blob, [{ peer, addresses }]);
+        if (found.length >= DHT_SOURCES_MAX) break;
+      }
+    } catch (error) {
+      this.deps.log.debug({ blob, err: error }, 'the DHT gave no more providers');
+    } finally {
+      limit.cancel();
+    }
   }
 
   async send(peer: string, ids: readonly string[], signal: AbortSignal): Promise<BlobPushResult> {

@@ -34,11 +34,28 @@ export interface PartialBlob {
   missing(): number[];
   /** Verifies before it writes; a wrong chunk throws `blobs/wrong-bytes` and changes nothing. */
   write(chunk: number, bytes: Bytes): Promise<void>;
+  /**
+   * A chunk that it has, verified again; undefined once the file has gone to the shelf. A chunk that the disk has changed
+   * throws `blobs/damaged`, and is missing from then on.
+   */
+  read(chunk: number): Promise<Uint8Array | undefined>;
   /** All chunks there: fsync, rename, record. Errors: `blobs/incomplete`. */
   finish(): Promise<void>;
   /** Closes the file; what is verified stays for the next try. */
   release(): Promise<void>;
 }
+
+/** A blob that is being fetched, for those who read it meanwhile. */
+export interface ComingBlob {
+  /**
+   * A verified chunk, which is fetched before others if it is missing. Undefined when the whole blob is in the store.
+   * Errors: those of the fetch, the signal's reason.
+   */
+  chunk(index: number, signal: AbortSignal): Promise<Uint8Array | undefined>;
+}
+
+/** Called when a source has given the manifest. */
+export type OnComing = (coming: ComingBlob) => void;
 
 /** An open file of a blob, or what reads like one. */
 export interface BlobFile {

@@ -2,8 +2,8 @@
  * A blob on its way in. A large one has its data and, beside it, a bitmap of the chunks that are fsynced, so that a
  * fetch goes on after a crash where it was; a blob of one chunk is simply fetched again.
  *
- * The bitmap is overwritten in place: bits only ever go from 0 to 1, after their chunk was synced, so a torn write of
- * it still tells nothing that is not true.
+ * The bitmap is overwritten in place: a bit is set only after its chunk was synced, so a torn write of it promises
+ * nothing new that is not true.
  *
  *   open → finished (on the shelf)
  *   open → released (what is verified stays for the next try)
@@ -14,9 +14,10 @@ import type { Limit } from '../runtime/waiting/limit.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
 import { Bitmap, bitmapBytes } from './bitmap.js';
 import type { BlobId, Bytes, Manifest, PartialBlob } from './blob.js';
-import { asSpaceError, type Disk } from './disk.js';
+import { asSpaceError, type Disk, errnoOf } from './disk.js';
 import { blobErrors } from './errors.js';
 import { chunkLength, chunkMatches, lengthOf } from './manifest.js';
+import { readFully } from './recover.js';
 import type { Shelf } from './shelf.js';
 import type { Reservation } from './space.js';
 
@@ -101,6 +102,21 @@ export class PartialFile implements PartialBlob {
     const write = written.finally(() => this.writing.delete(chunk));
     this.writing.set(chunk, write);
     return write;
+  }
+
+  async read(chunk: number): Promise<Uint8Array | undefined> {
+    // A handle of its own, because the writer's is closed whenever the last chunk has come.
+    const file = await open(this.paths.data, 'r').catch((error: unknown) => {
+      if (errnoOf(error) !== 'ENOENT') throw error;
+    });
+    if (file === undefined) return undefined;
+    const bytes = Buffer.allocUnsafeSlow(chunkLength(this.manifest.size, chunk));
+    const length = await readFully(file, bytes, chunk * CHUNK_BYTES).finally(() => file.close());
+    if (length === bytes.length && chunkMatches(this.manifest, chunk, bytes)) return bytes;
+    this.chunks.delete(chunk);
+    // Makes `release` write the bitmap, so that the next try fetches the chunk again.
+    this.unsyncedBytes += bytes.length;
+    throw blobErrors('damaged', { blob: this.id, reason: `chunk ${chunk} changed on the disk after it was fetched` });
   }
 
   finish(): Promise<void> {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Bitmap } from '../../../protocol/blobs/bitmap.js';
-import { FetchPlan } from '../../../protocol/blobs/fetch-plan.js';
+import { FetchPlan, OVERTAKEN_CHUNKS } from '../../../protocol/blobs/fetch-plan.js';
 
 describe('a fetch plan', () => {
   it('hands each chunk that lacks out once while there are new ones', () => {
@@ -11,6 +11,25 @@ describe('a fetch plan', () => {
     expect(plan.take('b', 2)).toEqual({ start: 6, count: 2 });
     expect(plan.take('a', 16)).toEqual({ start: 8, count: 2 });
     expect(plan.unasked).toBe(0);
+  });
+
+  it('goes on from the chunk that a reader waits for, and comes back for the rest', () => {
+    const plan = new FetchPlan(Bitmap.empty(8));
+    plan.take('a', 2);
+    plan.want(5);
+    expect([1, 2, 3, 4].map(() => plan.take('a', 2)?.start)).toEqual([5, 7, 2, 4]);
+  });
+
+  it('asks another source for a reader’s chunk once many others have overtaken it', () => {
+    const plan = new FetchPlan(Bitmap.empty(1000));
+    plan.take('hangs', 2);
+    plan.want(0);
+    for (let chunk = 2; chunk < 2 + OVERTAKEN_CHUNKS; chunk++) {
+      expect(plan.take('b', 1)?.start).toBe(chunk);
+      plan.got(chunk);
+    }
+    expect(plan.take('b', 4)).toEqual({ start: 0, count: 2 });
+    expect(plan.take('c', 1)?.start).toBe(2 + OVERTAKEN_CHUNKS);
   });
 
   it('hands out again what a dropped source did not bring', () => {
