@@ -20,6 +20,8 @@ export interface Resolved {
   home: Peer | undefined;
   reasons: string[];
   retryAfterMs: number;
+  /** For the user, while her home is waited for: why, and how long at most. */
+  hold?: string;
 }
 
 /** Somebody who may not have it moved now asks again after this. */
@@ -85,7 +87,9 @@ export class Homes {
     });
     if (!decision.rehome) {
       const serves = decision.homeServes ? home : undefined;
-      return { account, home: serves, reasons: decision.reasons, retryAfterMs: decision.retryAfterMs };
+      const { reasons, retryAfterMs, isHold } = decision;
+      const hold = `${reasons[0]}. It is waited for ${Math.ceil(retryAfterMs / 1000)} s more at most, then another node may take over`;
+      return { account, home: serves, reasons, retryAfterMs, ...(isHold ? { hold } : {}) };
     }
     if (!mayMove()) return { account, home: undefined, reasons: decision.reasons, retryAfterMs: MOVE_AGAIN_MS };
     const moved = await directory.rehome(account.account, account.home, decision.to);

@@ -62,7 +62,9 @@ export function presenceOf(heard: Heard, nowMs: number, rules: PresenceRules): P
     return { presence: 'away', lostAtMs, reason: 'it has not registered since the coordinator started' };
   }
   const quietMs = nowMs - heard.lastHeardMs;
-  if (!heard.open && heard.closedAtMs !== undefined) {
+  // The coordinator hangs up on a silent node. That must not begin the wait for its death anew.
+  const wasSilent = (heard.closedAtMs ?? heard.lastHeardMs) - heard.lastHeardMs > silentMs + loopLateMs;
+  if (!heard.open && heard.closedAtMs !== undefined && !wasSilent) {
     const goneMs = nowMs - heard.closedAtMs;
     if (heard.redialed === 'refused') return lost(heard.closedAtMs, 'its connection closed and a redial was refused');
     if (heard.redialed === undefined && goneMs > rules.redialMs + loopLateMs) {

@@ -37,7 +37,13 @@ export interface RehomeQuestion extends Omit<RoutingQuestion, 'home' | 'exclude'
 
 export type RehomeDecision =
   | { rehome: true; to: string; reasons: string[] }
-  | { rehome: false; homeServes: boolean; reasons: string[]; retryAfterMs: number };
+  | {
+      rehome: false;
+      homeServes: boolean;
+      reasons: string[];
+      retryAfterMs: number /** A wait for the home, which ends after `retryAfterMs` at the latest. */;
+      isHold?: true;
+    };
 
 /** Share of the servers above which a silence is doubted, when at least two fell silent. */
 const MASS_SHARE = 0.3;
@@ -81,16 +87,18 @@ export function decideRehome(question: RehomeQuestion): RehomeDecision {
 
 /** Others may reach what this process does not. Its users cannot be served through them, so that is believed for a minute. */
 function doubted(
-  { home, witnesses: { reach, isAsking }, thresholds }: RehomeQuestion,
+  { home, witnesses: { reach, awaited = [], isAsking }, thresholds }: RehomeQuestion,
   lostMs: number,
 ): RehomeDecision | undefined {
   if (isAsking) return stay(`other nodes are asked whether they reach ${home.name}`, WITNESSES_MS);
-  if (reach.length === 0 || lostMs >= thresholds.massHoldMs) return undefined;
-  const who = reach.join(' and ');
-  return stay(
-    `${who} ${reach.length === 1 ? 'reaches' : 'reach'} ${home.name}, and only the coordinator does not`,
-    thresholds.massHoldMs - lostMs,
-  );
+  const leftMs = thresholds.massHoldMs - lostMs;
+  if (leftMs <= 0) return undefined;
+  if (reach.length > 0) {
+    const who = `${reach.join(' and ')} ${reach.length === 1 ? 'reaches' : 'reach'}`;
+    return hold(`${who} ${home.name}, and only the coordinator does not`, leftMs);
+  }
+  if (awaited.length === 0) return undefined;
+  return hold(`${awaited.join(' and ')} could not say yet whether ${home.name} is gone`, leftMs);
 }
 
 function massSilence({
@@ -112,7 +120,11 @@ function massSilence({
   const why = isConfirmed
     ? `the latest changes of this account are there alone, and ${home.name} may bring them back`
     : 'the coordinator doubts itself';
-  return stay(`${together.length} of ${servers.length} nodes fell silent together: ${why}`, heldUntilMs - nowMs);
+  return hold(`${together.length} of ${servers.length} nodes fell silent together: ${why}`, heldUntilMs - nowMs);
+}
+
+function hold(reason: string, leftMs: number): RehomeDecision {
+  return { rehome: false, homeServes: false, reasons: [reason], retryAfterMs: Math.ceil(leftMs), isHold: true };
 }
 
 function stay(reason: string, retryAfterMs: number, homeServes = false, more: string[] = []): RehomeDecision {

@@ -19,6 +19,8 @@ const STATUS: Partial<Record<ErrorKind, { status: number; code: number }>> = {
   unavailable: { status: 503, code: 503001 },
   timeout: { status: 503, code: 503001 },
 };
+/** A home that is waited for a minute may be back long before. */
+const REFRESH_SECONDS_MAX = 5;
 const INTERNAL = { status: 500, code: 500001 };
 
 export interface Refusal {
@@ -62,7 +64,10 @@ export function writeRefusal(response: ServerResponse, refusal: Refusal): void {
 }
 
 function page({ body, retryAfter }: Refusal): string {
-  const again = retryAfter === undefined ? '' : `<meta http-equiv="refresh" content="${retryAfter}">`;
+  const again =
+    retryAfter === undefined
+      ? ''
+      : `<meta http-equiv="refresh" content="${Math.min(retryAfter, REFRESH_SECONDS_MAX)}">`;
   const heading = retryAfter === undefined ? 'This did not work' : 'Please wait a moment';
   const after = `<p>${retryAfter === undefined ? '<a href="/">Go to your Galaxy</a>' : 'This page tries again by itself.'}</p>`;
   return `<!doctype html><html lang="en"><head><meta charset="utf-8"><title>Galaxy</title>${again}

@@ -190,8 +190,15 @@ export class Gateway {
       const ready = route.node !== undefined;
       return { ready, url, node: null, retryAfterMs: ready ? 0 : 2000, reasons: route.reasons };
     }
-    const { home, reasons, retryAfterMs } = await this.resolve(visit, known);
-    return { ready: home !== undefined, url, node: home?.record.name ?? null, retryAfterMs, reasons };
+    const { home, reasons, retryAfterMs, hold } = await this.resolve(visit, known);
+    return {
+      ready: home !== undefined,
+      url,
+      node: home?.record.name ?? null,
+      retryAfterMs,
+      reasons,
+      ...(hold ? { hold } : {}),
+    };
   }
 
   refuse(reply: FastifyReply, error: unknown, asPage: boolean, retryAfterMs?: number): void {
@@ -277,7 +284,7 @@ export class Gateway {
   }
 
   private refuseAway(reply: FastifyReply, resolved: Resolved, asPage: boolean): void {
-    const error = gatewayErrors('home-away', { reason: resolved.reasons[0] ?? 'it is not known why' });
+    const error = gatewayErrors('home-away', { reason: resolved.hold ?? resolved.reasons[0] ?? 'it is not known why' });
     sendRefusal(reply, refusalOf(error, resolved.retryAfterMs), asPage);
   }
 

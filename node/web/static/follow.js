@@ -73,6 +73,7 @@
 
   function describe(home, tries) {
     if (!home && tries > 2) return 'Neither this Galaxy nor its network can be reached. It is tried again…';
+    if (home?.hold) return `Your Galaxy node does not answer: ${home.hold}.`;
     return 'Your Galaxy is moving to another node…';
   }
 

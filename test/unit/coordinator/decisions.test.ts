@@ -109,6 +109,11 @@ describe('presence', () => {
       'unroutable',
     ],
     ['closed, answered', { open: false, lastHeardMs: NOW - 900, closedAtMs: NOW - 800, redialed: 'answered' }, 'alive'],
+    [
+      'silent, then hung up on',
+      { open: false, lastHeardMs: NOW - 6000, closedAtMs: NOW - 900, redialed: 'refused' },
+      'dead',
+    ],
     ['closed long ago', { open: false, lastHeardMs: NOW - 5000, closedAtMs: NOW - 5000, redialed: 'refused' }, 'dead'],
     ['closed, as it said', { open: false, closedAtMs: NOW - 5000, lastHeardMs: NOW - 5000, awayUntil: NOW }, 'away'],
     ['going, and still there', { open: true, lastHeardMs: NOW, awayUntil: NOW }, 'alive'],
@@ -216,6 +221,13 @@ describe('a new home', () => {
     const witnesses = { reach: ['B'], lack: [], isAsking: false };
     const lost = (ms: number) => question({ home: home({ lostAtMs: NOW - ms }), servers: [], witnesses });
     expect(decideRehome(lost(59_999))).toMatchObject({ rehome: false, retryAfterMs: 1 });
+    expect(decideRehome(lost(60_000))).toMatchObject({ rehome: true });
+  });
+
+  it('waits for a second witness that serves, for a minute at most', () => {
+    const witnesses = { reach: [], lack: ['B'], awaited: ['C'], isAsking: false };
+    const lost = (ms: number) => question({ home: home({ lostAtMs: NOW - ms }), servers: [], witnesses });
+    expect(decideRehome(lost(6000))).toMatchObject({ rehome: false, isHold: true, retryAfterMs: 54_000 });
     expect(decideRehome(lost(60_000))).toMatchObject({ rehome: true });
   });
 

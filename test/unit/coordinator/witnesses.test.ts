@@ -3,6 +3,7 @@ import type { Peer } from '../../../coordinator/peer.js';
 import { Witnesses } from '../../../coordinator/witnesses.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 describe('who else reaches a node that is lost', () => {
@@ -10,7 +11,7 @@ describe('who else reaches a node that is lost', () => {
   const peers = new Map<string, Peer>();
   const listeners = new Set<(peer: Peer) => void>();
   let asked: string[];
-  let says: Record<string, boolean | undefined>;
+  let says: Record<string, boolean | 'nothing' | undefined>;
   let witnesses: Witnesses;
 
   const put = (peerId: string, change: Partial<Peer> = {}) => {
@@ -30,11 +31,11 @@ describe('who else reaches a node that is lost', () => {
     asked = [];
     says = {};
     witnesses = new Witnesses({
-      ask: async (witness) => {
+      ask: async (witness, _, signal) => {
         asked.push(witness);
         const word = says[witness];
         if (word === undefined) throw new Error('it does not know this question');
-        return word;
+        return word === 'nothing' ? orAborted(new Promise<boolean>(() => {}), signal) : word;
       },
       registry: {
         get: (peerId) => peers.get(peerId),
@@ -86,5 +87,42 @@ describe('who else reaches a node that is lost', () => {
     put('a');
     lose('a', clock.monotonic() + 1);
     expect(witnesses.about('a').isAsking).toBe(true);
+  });
+
+  it('two machines of one institution are two witnesses', async () => {
+    put('b', { record: { peerId: 'b', name: 'E', state: 'serving' } as Peer['record'] });
+    says = { e: true, b: false };
+    lose('a');
+    await settled();
+    expect(witnesses.about('a')).toMatchObject({ reach: ['E'], lack: ['E'] });
+  });
+
+  it('those that serve and do not answer are awaited, until they are lost themselves', async () => {
+    says = { b: 'nothing', c: 'nothing', d: 'nothing', e: 'nothing' };
+    lose('a');
+    for (let round = 0; round < 2; round++) {
+      clock.advance(2500);
+      witnesses.about('a');
+      await settled();
+    }
+    expect(witnesses.about('a')).toEqual({ reach: [], lack: [], isAsking: false, awaited: ['E', 'B', 'C', 'D'] });
+    for (const peerId of ['b', 'c', 'd', 'e']) lose(peerId);
+    expect(witnesses.about('a').awaited).toBeUndefined();
+  });
+
+  it('a user who comes late finds fresh words', async () => {
+    says = { b: false, e: false };
+    lose('a');
+    await settled();
+    says = { b: true, e: true };
+    clock.advance(5000);
+    await settled();
+    expect(witnesses.about('a').reach).toEqual(['E', 'B']);
+  });
+
+  it('many losses at once are spread over those that serve', () => {
+    says = { a: false, b: false, c: false, d: false };
+    for (const peerId of ['x', 'y']) put(peerId, { presence: 'unroutable', routable: false, lostAtMs: 1 });
+    expect(asked).toEqual(['a', 'b', 'c', 'd']);
   });
 });

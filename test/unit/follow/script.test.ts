@@ -210,6 +210,15 @@ describe('follow.js', () => {
     expect(page.wentTo).toEqual([WENT]);
   });
 
+  it('says why and how long its node is waited for', async () => {
+    const page = new FakePage(network);
+    const held = { status: 200, body: { ...notYet.body, hold: 'it is waited for 50 s' } };
+    page.answer = deadNode(held);
+    page.call('GET', '/history/current_history_json');
+    await page.settle();
+    expect(page.banner?.text).toBe('Your Galaxy node does not answer: it is waited for 50 s.');
+  });
+
   it('follows fetch just the same, and hands the failure on to the page', async () => {
     const page = new FakePage(network);
     page.answer = deadNode(ready);
