@@ -95,7 +95,9 @@ export class HandlerPool implements Executor, Part {
     const ending = [...this.handlers];
     for (const handler of ending) {
       handler.cancelLease();
-      if (handler.child.connected) handler.child.disconnect();
+      // One that is still starting has no runs, and would first load all its code only to end.
+      if (handler.state === 'starting') handler.child.kill('SIGKILL');
+      else if (handler.child.connected) handler.child.disconnect();
     }
     const patience = new AbortController();
     const force = sleep(this.deps.clock, this.options.stopMs, patience.signal).then(

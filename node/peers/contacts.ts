@@ -17,7 +17,7 @@ import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 const DIAL_MS = 8000;
 const DIALS_AT_ONCE = 8;
 /** The first try after a connection was lost. */
-const REDIAL_MS = 250;
+export const REDIAL_MS = 250;
 /** Somebody who is no contact and could not be reached is left alone for longer each time. */
 const REST = { firstMs: 1000, mostMs: 600_000 };
 /** After so many failed dials in a row another member stands in for a contact. */

@@ -15,7 +15,7 @@ import {
 import { DETECTOR_TICK_MS, Detector, type Effect, PROBE_MS, type Word } from '../../protocol/membership/detector.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import { Standings, standingsCall } from '../../protocol/membership/standings.js';
-import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
+import { type Cancel, type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { GossipVerdict, Host } from '../../protocol/runtime/host.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
@@ -38,6 +38,8 @@ const LOOK_MS = 1000;
 const SPACE_EVERY_MS = 60_000;
 const FAREWELL_MS = 500;
 const TOLD_OF_STOP = 3;
+/** Who is told by a call hands it on to everybody once more, so gossip gets the time to be there first. */
+const GOSSIP_FIRST_MS = 100;
 /** Of one comparison; the rest comes with the next. */
 const ANSWERS_MAX = 40;
 
@@ -63,6 +65,7 @@ export class Detection implements Part {
   private readonly listeners = new Listeners<string>();
   private sequence = 0;
   private refutation = 0;
+  private isLeaving = false;
   private said: { saying: Saying; token: string; at: number } | undefined;
 
   constructor(
@@ -109,9 +112,16 @@ export class Detection implements Part {
 
   /** Gossip may still wait to be sent when the connections end: some are told by a call, and hand it on. */
   private async takeLeave(limit: AbortSignal): Promise<void> {
-    const { host, members } = this.deps;
-    this.publishLater(this.announcement(true));
-    const told = host.connectedPeers().filter((peer) => members.get(peer) !== undefined);
+    const { host, clock } = this.deps;
+    this.isLeaving = true;
+    this.publishLater(this.announcement());
+    // A line that is cut looks open, and an older version would not understand.
+    const told = host.connectedPeers().filter((peer) => {
+      if (this.deps.members.get(peer) === undefined) return false;
+      const known = this.detector.get(peer);
+      return known === undefined || (known.liveness === 'alive' && known.word.silenceMs === undefined);
+    });
+    if (told.length > TOLD_OF_STOP) await sleep(clock, GOSSIP_FIRST_MS);
     await Promise.all(told.slice(0, TOLD_OF_STOP).map((peer) => this.compare(peer, limit)));
   }
 
@@ -157,6 +167,7 @@ export class Detection implements Part {
         if (accusation.peer !== host.peerId && members.get(accusation.peer) === undefined) return 'ignore';
         return this.detector.isAccusationNews(from, accusation) ? 'accept' : 'ignore';
       }
+      if (this.standings.has(change.announcement)) return 'ignore';
       const announcement = openAnnouncement(change.announcement, this.options.network);
       if (announcement.peer === host.peerId || members.get(announcement.peer) === undefined) return 'ignore';
       return this.detector.isNews(announcement) ? 'accept' : 'ignore';
@@ -174,6 +185,7 @@ export class Detection implements Part {
 
   /** `isToTell`: it came by a call, and others may not have it. */
   private learn(token: string, isToTell: boolean): void {
+    if (this.standings.has(token)) return;
     const announcement = openAnnouncement(token, this.options.network);
     const { members, host } = this.deps;
     if (announcement.peer === host.peerId || members.get(announcement.peer) === undefined) return;
@@ -234,7 +246,8 @@ export class Detection implements Part {
         const { announcements, accusations, hasMore } = await call(host, peer, standingsCall, request, signal, clock);
         for (const token of announcements) this.learn(token, false);
         for (const one of accusations) this.carryOut(this.detector.accused(peer, one));
-        if (!hasMore) return;
+        // Where this node knows more than the other, the same question would get the same answer.
+        if (!hasMore || this.standings.groups().join() === request.groups.join()) return;
       }
     } catch (error) {
       // An older version does not know the call: its heartbeats say that it is there.
@@ -248,7 +261,7 @@ export class Detection implements Part {
   private refute(above: number): void {
     if (above < this.refutation) return;
     this.refutation = above + 1;
-    this.publishLater(this.announcement(false));
+    this.publishLater(this.announcement());
   }
 
   private sayChanges(): void {
@@ -261,21 +274,23 @@ export class Detection implements Part {
       const isOther = isOtherSpace(toldBytes, freeBytes) && this.deps.clock.monotonic() - said.at >= SPACE_EVERY_MS;
       if (isSame && !isOther) return;
     }
-    this.publishLater(this.announcement(false));
+    this.publishLater(this.announcement());
   }
 
   /** The last announcement: what this node would say now is said each second if it is another. */
   private own(): string {
-    if (this.said === undefined) this.announcement(false);
+    if (this.said === undefined) this.announcement();
     return (this.said as { token: string }).token;
   }
 
-  private announcement(leaves: boolean): Uint8Array {
+  private announcement(): Uint8Array {
     this.sequence += 1;
     const saying = this.deps.saying();
-    const { sequence, refutation } = this;
+    const { sequence, refutation, isLeaving: leaves } = this;
     const content = { network: this.options.network, ...saying, refutation, sequence, ...(leaves ? { leaves } : {}) };
     const token = issueAnnouncement(this.deps.signer, content);
+    // Others count this node in their digests: without it no two members would ever agree.
+    this.standings.keep({ peer: this.deps.host.peerId, ...content }, token);
     this.said = { saying, token, at: this.deps.clock.monotonic() };
     return encodeChange({ announcement: token });
   }

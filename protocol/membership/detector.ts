@@ -95,10 +95,13 @@ export interface DetectorOptions {
 export class Detector {
   private readonly members = new Map<string, Member>();
   private readonly suspects = new Set<string>();
+  /** Members that are dead or have left: they accuse nobody. */
+  private readonly gone = new Set<string>();
   /** Connected members: contacts, and others for as long as they are connected. */
   private readonly connections = new Map<string, Contact>();
   private contacts: ReadonlySet<string> = new Set();
-  private round: string[] = [];
+  /** Contacts that have had their turn in this round. */
+  private readonly visited = new Set<string>();
   private observer: ObserverHealth;
   private own = 0;
   private probedAt = 0;
@@ -165,10 +168,10 @@ export class Detector {
   /** Whom to keep an eye on (contacts.ts). */
   watch(contacts: readonly string[]): void {
     this.contacts = new Set(contacts);
-    this.round = this.round.filter((peer) => this.contacts.has(peer));
   }
 
   connected(peer: string): Effect[] {
+    this.visited.delete(peer);
     this.connections.set(peer, { probedAt: this.own, askedAt: undefined, answeredAt: this.own });
     this.answeredAt = this.own;
     const liveness = this.members.get(peer)?.liveness;
@@ -196,16 +199,18 @@ export class Detector {
     contact.answeredAt = this.own;
     this.answeredAt = this.own;
     const member = this.members.get(peer);
-    if (member?.liveness === 'dead') return this.compare(peer);
+    // Gossip has missed its announcement, and without one it could never be accused.
+    if (member === undefined || this.gone.has(peer)) return this.compare(peer);
     // Nobody else says so, and this node sees that it was wrong.
-    const accusers = member?.suspicion?.accusers;
-    if (member === undefined || accusers?.size !== 1 || !accusers.has(this.options.self)) return [];
+    const accusers = member.suspicion?.accusers;
+    if (accusers?.size !== 1 || !accusers.has(this.options.self)) return [];
     return this.become(member, 'alive', 'it answers');
   }
 
   forget(peer: string): void {
     this.members.delete(peer);
     this.suspects.delete(peer);
+    this.gone.delete(peer);
     this.connections.delete(peer);
   }
 
@@ -222,7 +227,7 @@ export class Detector {
     }
     if (this.own - this.comparedAt >= COMPARE_EVERY_MS) {
       const peer = this.nextInRound();
-      if (peer !== undefined) effects.push(...this.compare(peer));
+      if (peer !== undefined) effects.push(...this.probe(peer), ...this.compare(peer));
     }
     for (const [peer, contact] of this.connections) {
       if (contact.askedAt !== undefined && this.own - contact.askedAt >= PROBE_MS * this.widening) {
@@ -241,7 +246,8 @@ export class Detector {
 
   /** What one would have to tell a newcomer: who is accused, or dead. */
   accusations(): Accusation[] {
-    return [...this.members.values()]
+    return [...this.suspects, ...this.gone]
+      .flatMap((peer) => this.members.get(peer) ?? [])
       .filter(({ liveness }) => liveness === 'dead' || liveness === 'suspect')
       .map((member) => accusationOf(member, member.suspicion?.cause ?? 'silent', member.liveness === 'dead'));
   }
@@ -323,7 +329,7 @@ export class Detector {
 
   /** How many accusers there can be, and need to be. */
   private enough(): number {
-    return Math.max(1, Math.min(ACCUSERS_ENOUGH, this.members.size));
+    return Math.max(1, Math.min(ACCUSERS_ENOUGH, this.members.size - this.gone.size));
   }
 
   private become(member: Member, to: Liveness, reason: string, isNew = false): Effect[] {
@@ -332,6 +338,8 @@ export class Detector {
       member.suspicion = undefined;
       this.suspects.delete(member.word.peer);
     }
+    if (to === 'dead' || to === 'left') this.gone.add(member.word.peer);
+    else this.gone.delete(member.word.peer);
     if (from === to) return [];
     member.liveness = to;
     member.reason = reason;
@@ -346,18 +354,17 @@ export class Detector {
     return [{ do: 'probe', peer }];
   }
 
-  /** All contacts in a random order, then all in another one: nobody is left out for long. */
+  /**
+   * All contacts in a random order, then all in another one: nobody is left out for long. One that connects takes part in the
+   * round under way, or nobody would look at a node in the first seconds after its start.
+   */
   private nextInRound(): string | undefined {
-    for (let looked = 0; looked <= this.contacts.size; looked++) {
-      if (this.round.length === 0) {
-        this.round = [...this.contacts].filter((peer) => this.connections.has(peer));
-        if (this.round.length === 0) return undefined;
-      }
-      const at = Math.floor(this.options.random() * this.round.length);
-      const [peer] = this.round.splice(at, 1);
-      if (peer !== undefined && this.connections.has(peer)) return peer;
-    }
-    return undefined;
+    const connected = [...this.contacts].filter((peer) => this.connections.has(peer));
+    if (connected.every((peer) => this.visited.has(peer))) this.visited.clear();
+    const waiting = connected.filter((peer) => !this.visited.has(peer));
+    const peer = waiting[Math.floor(this.options.random() * waiting.length)];
+    if (peer !== undefined) this.visited.add(peer);
+    return peer;
   }
 }
 

@@ -34,45 +34,77 @@ export const standingsCall = defineCall({
   }),
 });
 
+interface Heard {
+  announcement: Announcement;
+  token: string;
+}
+
+/** The digest is kept until a member of the group changes: two that agree compare at a cost that does not grow. */
+class Group {
+  readonly heard = new Map<string, Heard>();
+  private known: string | undefined;
+
+  get digest(): string {
+    this.known ??= digestOf([...this.heard.values()].map(({ announcement }) => announcement));
+    return this.known;
+  }
+
+  set(peer: string, heard: Heard | undefined): void {
+    if (heard === undefined) this.heard.delete(peer);
+    else this.heard.set(peer, heard);
+    this.known = undefined;
+  }
+}
+
 export class Standings {
-  private readonly heard = new Map<string, { announcement: Announcement; token: string }>();
+  private readonly heard = new Map<string, Heard>();
+  private readonly tokens = new Set<string>();
+  private readonly grouped = Array.from({ length: STANDING_GROUPS }, () => new Group());
 
   get(peer: string): Announcement | undefined {
     return this.heard.get(peer)?.announcement;
   }
 
+  /** Whether this very token is kept, so that its signature need not be verified again. */
+  has(token: string): boolean {
+    return this.tokens.has(token);
+  }
+
   /** The caller knows that it is news. */
   keep(announcement: Announcement, token: string): void {
-    this.heard.set(announcement.peer, { announcement, token });
+    const { peer } = announcement;
+    const heard = { announcement, token };
+    this.forget(peer);
+    this.heard.set(peer, heard);
+    this.tokens.add(token);
+    this.grouped[groupOf(peer)]?.set(peer, heard);
   }
 
   forget(peer: string): void {
+    const heard = this.heard.get(peer);
+    if (heard === undefined) return;
     this.heard.delete(peer);
+    this.tokens.delete(heard.token);
+    this.grouped[groupOf(peer)]?.set(peer, undefined);
   }
 
   groups(): string[] {
-    return this.grouped().map((group) => digestOf(group.map(({ announcement }) => announcement)));
+    return this.grouped.map(({ digest }) => digest);
   }
 
   /** What somebody with those groups lacks, or has otherwise. */
   beyond(groups: readonly string[]): { announcements: string[]; hasMore: boolean } {
     const announcements: string[] = [];
     let chars = 0;
-    for (const [at, group] of this.grouped().entries()) {
-      if (digestOf(group.map(({ announcement }) => announcement)) === groups[at]) continue;
-      for (const { token } of group) {
+    for (const [at, { digest, heard }] of this.grouped.entries()) {
+      if (digest === groups[at]) continue;
+      for (const { token } of heard.values()) {
         if (chars + token.length > ANSWER_CHARS) return { announcements, hasMore: true };
         chars += token.length;
         announcements.push(token);
       }
     }
     return { announcements, hasMore: false };
-  }
-
-  private grouped() {
-    const groups: { announcement: Announcement; token: string }[][] = Array.from({ length: STANDING_GROUPS }, () => []);
-    for (const one of this.heard.values()) groups[groupOf(one.announcement.peer)]?.push(one);
-    return groups;
   }
 }
 

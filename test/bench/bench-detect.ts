@@ -11,10 +11,14 @@ import { Ours } from './detect/ours.js';
 import { Serf } from './detect/serf.js';
 import { Figures, type Row } from './rows.js';
 
+export const DETECT_CASES = ['ours-coordinator', 'ours', 'serf'];
+
 export interface DetectOptions {
+  /** Absent: all cases. */
+  only?: readonly string[] | undefined;
   runs: number;
   members: number;
-  /** How long it is watched whether somebody is taken for dead wrongly. */
+  /** How long it is watched whether somebody is taken for dead wrongly: once for each case, after its runs. 0: not at all. */
   seconds: number;
   say: (line: string) => void;
   signal: AbortSignal;
@@ -27,24 +31,11 @@ const STOPPED_MS = 2000;
 const BETWEEN_STOPS_MS = 3000;
 
 export async function benchDetect(options: DetectOptions): Promise<{ rows: Row[]; notes: string[] }> {
-  const { members, signal, say } = options;
+  const { only = DETECT_CASES, members, signal } = options;
   const figures = new Figures();
-  const notes: string[] = [];
-  const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-detect-'));
-  const ours = new Ours(folder, signal);
-  // Whoever waits for one of them goes on, and cleans up.
-  signal.addEventListener('abort', () => void ours.stop(), { once: true });
-  try {
-    say(`${members} nodes start`);
-    await ours.start(members);
-    await measure(ours, 'ours-coordinator', figures, options);
-    await ours.endCoordinator();
-    await measure(ours, 'ours', figures, options);
-  } finally {
-    await ours.stop();
-    await rm(folder, { recursive: true, force: true });
-  }
+  if (only.some((name) => name !== 'serf')) await measureOurs(only, figures, options);
   signal.throwIfAborted();
+  if (!only.includes('serf')) return { rows: figures.medians(), notes: [] };
   const missing = Serf.unavailable();
   if (missing !== undefined) return { rows: figures.medians(), notes: [`serf: not measured, ${missing}`] };
   const serf = new Serf(signal);
@@ -54,7 +45,26 @@ export async function benchDetect(options: DetectOptions): Promise<{ rows: Row[]
   } finally {
     await serf.stop();
   }
-  return { rows: figures.medians(), notes };
+  return { rows: figures.medians(), notes: [] };
+}
+
+async function measureOurs(only: readonly string[], figures: Figures, options: DetectOptions): Promise<void> {
+  const { members, signal, say } = options;
+  const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-detect-'));
+  const ours = new Ours(folder, signal);
+  // Whoever waits for one of them goes on, and cleans up.
+  signal.addEventListener('abort', () => void ours.stop(), { once: true });
+  try {
+    say(`${members} nodes start`);
+    await ours.start(members);
+    if (only.includes('ours-coordinator')) await measure(ours, 'ours-coordinator', figures, options);
+    if (!only.includes('ours')) return;
+    await ours.endCoordinator();
+    await measure(ours, 'ours', figures, options);
+  } finally {
+    await ours.stop();
+    await rm(folder, { recursive: true, force: true });
+  }
 }
 
 async function measure(cluster: Cluster, name: string, figures: Figures, options: DetectOptions): Promise<void> {
@@ -88,9 +98,13 @@ async function measure(cluster: Cluster, name: string, figures: Figures, options
     add('cut_all', cut.all);
     await sightings.seenBy(others, victim, ['alive'], since, NOTICED_MS);
   }
+  if (seconds === 0) return;
+  say(`${name}: watching for false deaths`);
   const before = sightings.deaths.length;
   await disturb(cluster, seconds, signal);
+  signal.throwIfAborted();
   const deaths = sightings.deaths.slice(before);
+  for (const { by, about } of deaths) say(`${name}: ${by} took ${about} for dead`);
   figures.add({ case: name, metric: 'false_deaths', value: deaths.length, unit: '' });
   say(`${name}: ${deaths.length} false deaths in ${seconds} s`);
 }

@@ -3,12 +3,13 @@
  * a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
  */
 import '../../protocol/runtime/polyfill.js';
-import { Command, InvalidArgumentError } from 'commander';
-import { benchDetect } from './bench-detect.js';
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { benchDetect, DETECT_CASES } from './bench-detect.js';
 import { benchDispatch } from './bench-dispatch.js';
 import { benchFailover } from './bench-failover.js';
 import { benchInterfere } from './bench-interfere.js';
 import { benchLedger } from './bench-ledger.js';
+import { benchMembers } from './bench-members.js';
 import { benchOpen } from './bench-open.js';
 import { benchTools } from './bench-tools.js';
 import { benchTransfer } from './bench-transfer.js';
@@ -189,22 +190,44 @@ program
   });
 
 program
+  .command('members')
+  .description('Simulated networks of 100 and 1000: how soon all know of a change, and what each node pays.')
+  .option('--json', 'print one JSON object')
+  .option('--runs <count>', 'each figure is the median of so many runs', whole, 3)
+  .option('--members <counts...>', 'how many members, for each case', (one, all: number[] = []) => {
+    if (whole(one) < 5 || whole(one) > 3000) throw new InvalidArgumentError('It must be between 5 and 3000.');
+    return [...all, whole(one)];
+  })
+  .addHelpText('after', '\nExample:\n  npm run bench -- members --members 12 300')
+  .action(async (options: CommonOptions & { members?: number[] }): Promise<void> => {
+    const machine = thisMachine();
+    const { runs, members = [100, 1000] } = options;
+    show(
+      { bench: 'members', machine, rows: await benchMembers({ runs, members, signal: interrupted.signal }) },
+      options,
+    );
+  });
+
+program
   .command('detect')
   .description('How soon twelve nodes notice that one died, stopped or was cut off, beside Serf.')
   .option('--json', 'print one JSON object')
   .option('--runs <count>', 'each figure is the median of so many runs', whole, 1)
   .option('--members <count>', 'processes', whole, 12)
+  .addOption(
+    new Option('--only <cases...>', 'these cases alone; different ones can run side by side').choices(DETECT_CASES),
+  )
   .option(
     '--seconds <count>',
-    'so long one is starved and others are stopped for 2 s: nobody may be taken for dead',
-    whole,
+    'so long one is starved and others are stopped for 2 s: nobody may be taken for dead; once for each case, 0 leaves it out',
+    (text) => (text === '0' ? 0 : whole(text)),
     60,
   )
   .addHelpText('after', '\nExample:\n  npm run bench -- detect --seconds 600')
-  .action(async (options: CommonOptions & { members: number; seconds: number }): Promise<void> => {
+  .action(async (options: CommonOptions & { members: number; seconds: number; only?: string[] }): Promise<void> => {
     const machine = thisMachine();
-    const { runs, members, seconds } = options;
-    const measured = await benchDetect({ runs, members, seconds, say, signal: interrupted.signal });
+    const { runs, members, seconds, only } = options;
+    const measured = await benchDetect({ runs, members, seconds, only, say, signal: interrupted.signal });
     show({ bench: 'detect', machine, ...measured }, options);
   });
 

@@ -1,8 +1,10 @@
 /** Nodes as processes, joined by a coordinator; each is asked several times a second what it says of the others. */
 
+import { availableParallelism } from 'node:os';
 import { DemoNetwork } from '../../../bin/demo/network.js';
 import { endAllPrograms } from '../../../bin/demo/processes.js';
 import { type Cancel, sleep, systemClock } from '../../../protocol/runtime/clock.js';
+import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import { until } from '../transfer/programs.js';
 import { type Cluster, Sightings } from './cluster.js';
 
@@ -32,14 +34,19 @@ export class Ours implements Cluster {
 
   async start(count: number): Promise<void> {
     await this.network.startCoordinator();
-    for (let index = 0; index < count; index++) {
-      this.interrupted.throwIfAborted();
-      const name = `Institution ${index}`;
-      this.members.push(name);
-      await this.network.startNode(name, { name, at: '0,0', address: `127.0.4.${index + 11}` });
-      await this.network.join(name);
-      this.watch(name);
-    }
+    this.members.push(...Array.from({ length: count }, (_, index) => `Institution ${index}`));
+    const places = new Limit(availableParallelism());
+    const starts = this.members.map((name, index) =>
+      places.run(async () => {
+        this.interrupted.throwIfAborted();
+        await this.network.startNode(name, { name, at: '0,0', address: `127.0.4.${index + 11}` });
+        await this.network.join(name);
+      }),
+    );
+    // After a failure none may still be starting when the others are ended.
+    await Promise.allSettled(starts);
+    await Promise.all(starts);
+    for (const name of this.members) this.watch(name);
     await this.settled();
   }
 

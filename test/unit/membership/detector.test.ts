@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Accusation } from '../../../protocol/membership/announcement.js';
 import { DETECTOR_TICK_MS, Detector, type Effect, PROBE_MS, type Word } from '../../../protocol/membership/detector.js';
 import type { Liveness } from '../../../protocol/membership/liveness.js';
-import { NetworkSim, peerName } from './network-sim.js';
+import { NetworkSim, peerName } from '../../support/network-sim.js';
 
 const word = (change: Partial<Word> = {}): Word => ({ peer: 'b', boot: 1, refutation: 0, sequence: 1, ...change });
 const accusation = (change: Partial<Accusation> = {}): Accusation => ({
@@ -120,6 +120,31 @@ describe('the members’ detector', () => {
     at.detector.watch(['b', 'd']);
     at.detector.disconnected('c');
     expect(at.detector.lost('c', 'refused')).toEqual([]);
+  });
+
+  it('a contact that connects is probed in the round under way', () => {
+    const at = new Observer();
+    at.detector.disconnected('b');
+    at.run(1000);
+    at.detector.connected('b');
+    at.run(1000);
+    expect(at.done).toContainEqual({ do: 'probe', peer: 'b' });
+  });
+
+  it('a contact that answers and whose announcement was missed is asked for it', () => {
+    const { detector } = new Observer();
+    detector.connected('f');
+    detector.announced(word({ sequence: 2, leaves: true }));
+    for (const peer of ['b', 'f']) expect(detector.answered(peer)).toEqual([{ do: 'compare', peer }]);
+  });
+
+  it('does not wait for accusers that have left', () => {
+    const at = new Observer(['b', 'c']);
+    at.detector.announced(word({ peer: 'c', sequence: 2, leaves: true }));
+    at.detector.disconnected('b');
+    at.detector.lost('b', 'refused');
+    at.run(1500);
+    expect(at.liveness()).toBe('dead');
   });
 
   it('who is accused refutes with a higher number', () => {

@@ -2,15 +2,15 @@
  * A network of detectors in virtual time: connections between contacts, gossip that is handed on as gossipsub does, answers,
  * losses, and processes that die, leave, stop for a while or get little of a processor. Seeded: the same every time.
  */
-import type { Accusation } from '../../../protocol/membership/announcement.js';
-import { type Candidate, chooseContacts } from '../../../protocol/membership/contacts.js';
-import { DETECTOR_TICK_MS, Detector, type Effect, type Word } from '../../../protocol/membership/detector.js';
-import type { Liveness } from '../../../protocol/membership/liveness.js';
+import type { Accusation } from '../../protocol/membership/announcement.js';
+import { type Candidate, chooseContacts } from '../../protocol/membership/contacts.js';
+import { DETECTOR_TICK_MS, Detector, type Effect, type Word } from '../../protocol/membership/detector.js';
+import type { Liveness } from '../../protocol/membership/liveness.js';
 
 type Gossip = { id: string; by: string } & ({ word: Word } | { accusation: Accusation });
 
-/** gossipsub's mesh; and a second later it offers what it had to some others. */
-const FANOUT = 8;
+/** gossipsub hands on to its mesh, whose links are mutual; a second later it offers what it had to some others. */
+const MESH = 6;
 const OFFER_MS = 1000;
 const OFFERED = 6;
 
@@ -22,6 +22,8 @@ export interface SimOptions {
   loss?: number;
   /** Share of gossip that never arrives. */
   missed?: number;
+  /** The pause before a lost connection is dialled again. */
+  redialMs?: number;
 }
 
 interface Told {
@@ -34,6 +36,7 @@ interface Told {
 class Node {
   readonly detector: Detector;
   readonly connections = new Set<string>();
+  readonly mesh = new Set<string>();
   readonly seen = new Set<string>();
   boot = 1;
   refutation = 0;
@@ -163,9 +166,10 @@ export class NetworkSim {
   private lose(by: string, peer: string): void {
     const node = this.node(by);
     node.connections.delete(peer);
+    node.mesh.delete(peer);
     this.at(node, this.delay(), () => {
       node.detector.disconnected(peer);
-      this.at(node, 2 * this.delay(), () => {
+      this.at(node, (this.options.redialMs ?? 0) + 2 * this.delay(), () => {
         if (this.node(peer).alive) this.connect(by, peer);
         else this.carryOut(node, node.detector.lost(peer, 'refused'));
       });
@@ -175,10 +179,19 @@ export class NetworkSim {
   private ticking(node: Node, firstMs: number): void {
     const tick = () => {
       if (!node.alive) return;
+      this.graft(node);
       this.carryOut(node, node.detector.tick(this.now));
       this.at(node, DETECTOR_TICK_MS, tick);
     };
     this.at(node, firstMs, tick);
+  }
+
+  private graft(node: Node): void {
+    while (node.mesh.size < Math.min(MESH, node.connections.size)) {
+      const peer = [...node.connections][Math.floor(this.random() * node.connections.size)] as string;
+      node.mesh.add(peer);
+      this.node(peer).mesh.add(node.peer);
+    }
   }
 
   private announce(node: Node, change: { leaves?: boolean } = {}): void {
@@ -243,7 +256,7 @@ export class NetworkSim {
       if (!detector.isAccusationNews(gossip.by, gossip.accusation)) return;
       this.carryOut(node, detector.accused(gossip.by, gossip.accusation));
     }
-    this.handOn(node, gossip, FANOUT);
+    for (const peer of node.mesh) this.send(node.peer, peer, (other) => this.hear(other, gossip));
     this.at(node, OFFER_MS, () => this.handOn(node, gossip, OFFERED));
   }
 

@@ -1,0 +1,93 @@
+/**
+ * Networks too large for one machine, simulated: how soon all members know of a change, and what it costs each of them.
+ * Times and messages come from a network of detectors in virtual time, processor time from one node's real bookkeeping.
+ */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { REDIAL_MS } from '../../node/peers/contacts.js';
+import type { Liveness } from '../../protocol/membership/liveness.js';
+import { NetworkSim, peerName } from '../support/network-sim.js';
+import { OneNode } from './members/one-node.js';
+import { Figures, type Row } from './rows.js';
+
+type Add = (metric: string, value: number, unit: string) => void;
+
+const NOTICED_MS = 20_000;
+const REST_SECONDS = 600;
+const BUSY_SECONDS = 30;
+const CHANGES_A_SECOND = 10;
+
+export async function benchMembers(options: {
+  runs: number;
+  members: readonly number[];
+  signal: AbortSignal;
+}): Promise<Row[]> {
+  const figures = new Figures();
+  const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-members-'));
+  try {
+    for (let seed = 1; seed <= options.runs; seed++) {
+      for (const members of options.members) {
+        options.signal.throwIfAborted();
+        const add: Add = (metric, value, unit) => figures.add({ case: String(members), metric, value, unit });
+        spread(members, seed, add);
+        await cost(members, join(folder, 'peers.json'), add);
+      }
+    }
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+  return figures.medians();
+}
+
+function spread(members: number, seed: number, add: Add): void {
+  const sim = new NetworkSim({ members, seed, loss: 0.01, missed: 0.01, redialMs: REDIAL_MS });
+  const seen = (happens: 'start' | 'leave' | 'crash' | 'cut', index: number, to: Liveness) => {
+    const since = sim.now;
+    sim[happens](peerName(index));
+    sim.run(NOTICED_MS);
+    const at = sim.allSaw(peerName(index), to);
+    if (at === undefined) throw new Error(`not all of ${members} members saw a ${happens} (seed ${seed})`);
+    return (at - since) / 1000;
+  };
+  sim.run(3000);
+  add('join_all', seen('start', members, 'alive'), 's');
+  add('leave_all', seen('leave', 0, 'left'), 's');
+  add('crash_all', seen('crash', 1, 'dead'), 's');
+  add('cut_all', seen('cut', 2, 'dead'), 's');
+  const nodes = [...sim.nodes.values()];
+  add('connections', Math.max(...nodes.map(({ connections }) => connections.size)), 'most');
+  add('messages', Math.max(...nodes.map(({ load }) => load)) / (sim.now / 1000), '1/s');
+}
+
+async function cost(members: number, file: string, add: Add): Promise<void> {
+  const node = await OneNode.start(members, file);
+  const cpuMs = async (work: () => Promise<void>) => {
+    const before = process.cpuUsage();
+    await work();
+    const { user, system } = process.cpuUsage(before);
+    return (user + system) / 1000;
+  };
+  const first = node.announcements(members - 1);
+  const changes = node.announcements(BUSY_SECONDS * CHANGES_A_SECOND);
+  const start = async () => {
+    for (const said of first) node.hear(said);
+    for (let second = 0; second < 5; second++) await node.pass(1000);
+  };
+  const rest = async () => {
+    for (let second = 0; second < REST_SECONDS; second++) await node.pass(1000);
+  };
+  const busy = async () => {
+    for (const said of changes) {
+      node.hear(said);
+      await node.pass(1000 / CHANGES_A_SECOND);
+    }
+  };
+  try {
+    add('cpu_start', await cpuMs(start), 'ms');
+    add('cpu_rest', (await cpuMs(rest)) / REST_SECONDS, 'ms/s');
+    add('cpu_changes', (await cpuMs(busy)) / BUSY_SECONDS, 'ms/s');
+  } finally {
+    await node.stop();
+  }
+}

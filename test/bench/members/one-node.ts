@@ -1,0 +1,127 @@
+/**
+ * One node's knowledge of a large network: the product's member list, peer book, contacts and detection, on a clock that is
+ * moved. The other members are keys that sign announcements, and the host connects at once and opens no streams.
+ */
+import { Detection } from '../../../node/peers/detection.js';
+import { PeerBook } from '../../../node/peers/peer-book.js';
+import { servingDomains } from '../../../node/replication/holders.js';
+import { likelyHolders } from '../../../node/replication/placement.js';
+import { encodeChange, issueAnnouncement } from '../../../protocol/membership/announcement.js';
+import { nextTurn } from '../../../protocol/runtime/clock.js';
+import type { Host } from '../../../protocol/runtime/host.js';
+import { silentLogger as log } from '../../../protocol/runtime/logger.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { issueCredential } from '../../../protocol/trust/credential.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
+import { MemberList } from '../../../protocol/trust/members.js';
+import { Chance } from '../../sim/chance.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { MemoryStore } from '../../support/memory-store.js';
+
+const network = 'bench';
+const SAYING = {
+  ...{ boot: 1, state: 'serving' as const, publicUrl: null, addresses: ['/ip4/127.0.0.1/tcp/1'] },
+  ...{ capacityBytes: 2 ** 40, freeBytes: 2 ** 39, version: '1.0.0' },
+};
+
+export interface Said {
+  from: string;
+  bytes: Uint8Array;
+}
+
+export class OneNode {
+  readonly book: PeerBook;
+  private readonly detection: Detection;
+  private sequence = 0;
+  hear: (said: Said) => void = () => {};
+
+  /** `file` is where its list of peers would be. */
+  static async start(count: number, file: string): Promise<OneNode> {
+    const clock = new ManualClock();
+    const random = new Chance('members');
+    const key = () => NodeKey.fromSeed(random.bytes(32));
+    const [coordinator, self] = [await key(), await key()];
+    const others = await Promise.all(Array.from({ length: count - 1 }, key));
+    const members = new MemberList(
+      { store: new MemoryStore(), log },
+      { network, coordinator: coordinator.peerId, namespace: 'members' },
+    );
+    const credential = ({ peerId }: NodeKey, nodeNumber: number) =>
+      issueCredential(
+        coordinator,
+        { network, peerId, name: `Institution ${nodeNumber}`, nodeNumber, location: null },
+        clock.now(),
+      );
+    await members.merge([self, ...others].map((one, number) => credential(one, number).token));
+    const node = new OneNode(clock, others, { self, members, random, file });
+    await node.detection.start();
+    await node.book.start();
+    return node;
+  }
+
+  private constructor(
+    private readonly clock: ManualClock,
+    private readonly others: readonly NodeKey[],
+    { self, members, random, file }: { self: NodeKey; members: MemberList; random: Chance; file: string },
+  ) {
+    const connected = new Set<string>();
+    const events = new Listeners<{ peer: string; connected: boolean }>();
+    const host = {
+      peerId: self.peerId,
+      clock,
+      connect: async (peer) => {
+        connected.add(peer);
+        events.tell({ peer, connected: true });
+      },
+      isConnected: (peer) => connected.has(peer),
+      connectedPeers: (): string[] => [],
+      onPeer: (listener) => events.add(listener),
+      openStream: () => Promise.reject(new Error('there are no streams here')),
+      publish: async () => {},
+      subscribe: (_topic, validate, deliver) => {
+        this.hear = ({ from, bytes }) => {
+          if (validate(from, bytes) === 'accept') deliver(from, bytes);
+        };
+      },
+    } satisfies Partial<Host>;
+    this.book = new PeerBook({
+      ...{ host, members, file, clock, random, log },
+      word: () => ({
+        get: (peer) => this.detection.get(peer),
+        onChange: (listener) => this.detection.onChange(listener),
+        counts: () => true,
+      }),
+    });
+    const { contacts } = this.book;
+    this.detection = new Detection(
+      { host, signer: self, members, contacts, clock, random, log, saying: () => SAYING },
+      { network },
+    );
+    // What replication asks of the book: log partners at each change, and their domains for each second's report.
+    let partners: string[] = [];
+    this.book.onChange(() => {
+      partners = likelyHolders(self.peerId, this.book.list(), 2).map(({ peer }) => peer);
+    });
+    clock.every(1000, () => partners.map(servingDomains(this.book)));
+  }
+
+  /** New announcements of so many members, one after the other. */
+  announcements(count: number): Said[] {
+    return Array.from({ length: count }, () => {
+      const sequence = ++this.sequence;
+      const key = this.others[sequence % this.others.length] as NodeKey;
+      const announcement = issueAnnouncement(key, { network, ...SAYING, refutation: 0, sequence });
+      return { from: key.peerId, bytes: encodeChange({ announcement }) };
+    });
+  }
+
+  async pass(ms: number): Promise<void> {
+    this.clock.advance(ms);
+    await nextTurn();
+  }
+
+  async stop(): Promise<void> {
+    await this.book.stop();
+    await this.detection.stop();
+  }
+}
