@@ -16,7 +16,6 @@ import type { Random } from '../runtime/random.js';
 import type { Store, StoreOp } from '../runtime/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Turns } from '../runtime/waiting/turns.js';
-import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 import type {
   AccountLog,
   Applied,
@@ -32,6 +31,7 @@ import { BlobNeeds } from './blob-needs.js';
 import { type CheckedDraft, checkDraft } from './draft-check.js';
 import { type Draft, type Entry, type JsonObject, type SegmentKey, segmentKeyText, type WriterId } from './entry.js';
 import { logErrors } from './errors.js';
+import { FutureDates } from './future-dates.js';
 import { LogReader } from './log-reader.js';
 import { LOG_NAMESPACES } from './namespaces.js';
 import { OwnJournal } from './own-journal.js';
@@ -80,6 +80,7 @@ class StoreAccountLog implements AccountLog {
   private readonly reader: LogReader;
   private readonly memory: WorkingMemory;
   private readonly shareable: ShareableIndex;
+  private readonly futureDates: FutureDates;
   private readonly sealed = new Map<string, number>();
   /** One at a time per segment. */
   private readonly turns = new Turns();
@@ -90,6 +91,7 @@ class StoreAccountLog implements AccountLog {
     options: AccountLogOptions,
     private readonly ownJournal: OwnJournal,
   ) {
+    this.futureDates = new FutureDates(deps);
     this.rows = new RowReader({ folder: options.folder });
     this.reader = new LogReader({ store: deps.store, rows: this.rows, trust: deps.trust });
     this.memory = new WorkingMemory(
@@ -294,9 +296,7 @@ class StoreAccountLog implements AccountLog {
     if (fresh.length > 0) {
       const target = segment;
       const ahead = Math.max(...fresh.map(({ entry }) => state.clock.observe(entry.time)));
-      if (ahead > CLOCK_SKEW_MAX_MS) {
-        this.deps.log.warn({ segment: run.text, aheadMs: ahead }, 'entries are dated in the future');
-      }
+      this.futureDates.note(run.node, run.text, ahead);
       const also = this.deps.withReceived?.(run.key, run.node) ?? [];
       const applied = this.memory.nextApplied(state);
       const { ops, needed } = this.memory.whole(() => stage(state, target, fresh, applied, run.headToken));

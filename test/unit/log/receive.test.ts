@@ -178,6 +178,19 @@ describe('taking entries from a peer', () => {
     expect(view.changedAt(HISTORY)).toBeLessThan(to.clock.ms + 1000);
   });
 
+  it('warns once an hour of each node whose entries are dated in the future', async () => {
+    const warnings: object[] = [];
+    const to = await openTestLog({ node: 'node-b', logger: { ...silentLogger, warn: (data) => warnings.push(data) } });
+    let writer = 0;
+    const ahead = (node: string) =>
+      to.log.receive(forge([{ time: hybridTime(4e12, 0) }], { node, key: { ...KEY, writer: hex(++writer) } }));
+    for (const node of ['node-x', 'node-x', 'node-y', 'node-x']) await ahead(node);
+    expect(warnings).toMatchObject([{ node: 'node-x' }, { node: 'node-y' }]);
+    to.clock.ms += 3600_000;
+    await ahead('node-x');
+    expect(warnings).toHaveLength(3);
+  });
+
   it('bumps history and item, and everything a job’s outcome decides', async () => {
     const { from, to, key } = await pair();
     const job = hex(0x70b);
