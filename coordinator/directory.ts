@@ -51,6 +51,7 @@ export interface Claim {
 export interface HomeChange {
   account: string;
   from: string;
+  /** The same as `from` when the home stays and has a new lease. */
   to: string;
   epoch: number;
 }
@@ -204,12 +205,18 @@ export class Directory {
     });
   }
 
-  /** The node to which the account goes back, whenever that is well. */
+  /** The node to which the account goes back, whenever that is well. Its next lease names it. */
   async prefer(id: string, preferred: string): Promise<Account> {
     return this.turns.take(`account/${id}`, async () => {
       const before = await this.required(id);
       if (preferredHome(before) === preferred) return before;
       const after: Account = { ...before, preferred };
+      if (before.home === preferred) {
+        // No move follows that would bring a new lease.
+        const renewed = await this.granted(after);
+        this.listeners.tell({ account: id, from: preferred, to: preferred, epoch: renewed.epoch });
+        return renewed;
+      }
       await this.write(after, [accountOp(after)]);
       return after;
     });
@@ -287,8 +294,14 @@ export class Directory {
 
   /** The signed lease of the account's current home. The same lease may be signed many times; its epoch decides. */
   lease(account: Account): string {
-    const { account: id, epoch, home, origin } = account;
-    const lease = { account: id, epoch, node: home, ...(origin === undefined ? {} : { origin }) };
+    const { account: id, epoch, home, origin, preferred } = account;
+    const lease = {
+      account: id,
+      epoch,
+      node: home,
+      ...(origin === undefined ? {} : { origin }),
+      ...(preferred && { preferred }),
+    };
     return issueLease(this.deps.signer, lease, this.deps.clock.now());
   }
 

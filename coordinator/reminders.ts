@@ -28,9 +28,15 @@ export class Reminders {
   /** Errors: those of `checkLeaseFor`, `directory/email-taken`, `directory/username-taken`. */
   async held(peer: string, claim: Claim, lease: string): Promise<Account> {
     const { directory, terms, coordinator } = this.deps;
-    const { epoch, origin } = checkLeaseFor(lease, { account: claim.account, node: peer, coordinator });
+    const { epoch, origin, preferred } = checkLeaseFor(lease, { account: claim.account, node: peer, coordinator });
     await terms.hearEpoch(epoch, this.nameOf(peer));
-    return directory.restore({ ...claim, home: peer, epoch, ...(origin === undefined ? {} : { origin }) });
+    return directory.restore({
+      ...claim,
+      home: peer,
+      epoch,
+      ...(origin && { origin }),
+      ...(preferred && { preferred }),
+    });
   }
 
   /**
@@ -50,11 +56,12 @@ export class Reminders {
     const view = await repository.accounts.view(account);
     const record = view.get('account', account);
     if (lease === undefined || record === undefined) return;
-    const { epoch, node: home, origin } = lease;
+    const { epoch, node: home, origin, preferred } = lease;
     await terms.hearEpoch(epoch, this.nameOf(home));
     if ((await directory.byId(account)) !== undefined) return;
     const { email, username, passwordHash } = record;
-    await directory.restore({ account, email, username, passwordHash, home, epoch, ...(origin && { origin }) });
+    const places = { home, ...(origin && { origin }), ...(preferred && { preferred }) };
+    await directory.restore({ account, email, username, passwordHash, epoch, ...places });
     for (const { hash, revoked } of keyHashesOf(view)) await directory.putKey({ account, hash, revoked });
   }
 

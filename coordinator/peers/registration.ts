@@ -123,7 +123,7 @@ export class Registrations {
       deps.registry.onChange((peer) => this.hangUpOnTheDead(peer)),
       deps.registry.onChange((peer) => this.peerChanged(peer)),
       deps.directory.onRehomed(({ account, from, to, epoch }) => {
-        this.commands.give(from, { what: 'seal', account, to, epoch });
+        if (from !== to) this.commands.give(from, { what: 'seal', account, to, epoch });
         this.background.run('telling the new home', async () => {
           const moved = await deps.directory.byId(account);
           if (moved?.home !== to) return;

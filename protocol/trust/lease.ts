@@ -18,6 +18,8 @@ export const leaseSchema = z.object({
   node: peerIdSchema,
   /** PeerId of the node that made the account: only its own leases of epoch 0 count for it. */
   origin: peerIdSchema.optional(),
+  /** PeerId of the node that an operator chose for the account: a coordinator that has lost its directory reads it here. */
+  preferred: peerIdSchema.optional(),
   issuedAt: timeSchema,
 });
 export type Lease = z.output<typeof leaseSchema>;

@@ -162,6 +162,7 @@ export const command = z.object({
     z.object({
       what: z.literal('adopt'),
       account: entityId,
+      /** The former home; this node itself when only the lease is new. */
       from: peerId,
       lease: token,
       /** As `leases` of `/galaxy/directory/1` says it. */
