@@ -2,10 +2,13 @@
  * Which accounts are at home on this node by the coordinator's word: compared with what the node holds each time it has
  * registered, and changed by the coordinator's commands.
  */
+import { describeError } from '../protocol/runtime/errors.js';
+import { orAborted, within } from '../protocol/runtime/waiting/deadline.js';
 import { checkLeaseFor } from '../protocol/trust/lease.js';
 import type { Command } from '../protocol/wire/calls/register.js';
 import { type ClaimsDeps, claimOwn } from './accounts/claims.js';
 import type { DirectoryAccount } from './accounts/directory.js';
+import type { AccountUploads } from './accounts/hand-over.js';
 import type { Homecoming } from './accounts/homecoming.js';
 import type { Homes } from './accounts/homes.js';
 import { type ReminderDeps, remindDirectory } from './accounts/reminder.js';
@@ -13,13 +16,16 @@ import type { NodeCore } from './core.js';
 
 /** Note of the coordinator's term in which it was told everything. */
 const TERM = 'term';
+/** The new home serves the account already, so the former one does not go on for long. */
+const PACK_UPLOADS_MS = 10_000;
 
 export interface AssignmentsDeps {
   core: NodeCore;
   /** PeerId of the coordinator: leases of nobody else count. */
   coordinator: string;
-  homes: Pick<Homes, 'beginCheck' | 'confirm' | 'reconcile' | 'leave' | 'adopt'>;
+  homes: Pick<Homes, 'beginCheck' | 'confirm' | 'reconcile' | 'leave' | 'adopt' | 'status'>;
   homecoming: Pick<Homecoming, 'note'>;
+  uploads: Pick<AccountUploads, 'leave'>;
   directory: ReminderDeps['directory'] &
     ClaimsDeps['network'] & {
       /** Those that this node is to have. */
@@ -53,8 +59,25 @@ export class Assignments {
     const { homes } = this.deps;
     const { account } = command;
     this.deps.homecoming.note(account, command.what === 'seal' ? undefined : command.preferred);
-    if (command.what === 'seal') await homes.leave(account, command.epoch, command.to);
-    else await homes.adopt(account, command.from, this.lease(account, command.lease));
+    if (command.what === 'adopt') {
+      const from = command.from === this.deps.core.key.peerId ? undefined : command.from;
+      return homes.adopt(account, from, this.lease(account, command.lease));
+    }
+    const isServed = homes.status(account).at === 'here';
+    if (isServed && this.deps.core.leases.knownEpoch(account) < command.epoch) await this.packUploads(account);
+    await homes.leave(account, command.epoch, command.to);
+  }
+
+  /** The account was moved without a hand-over, as by an operator: its unused uploads follow with the tail of its log. */
+  private async packUploads(account: string): Promise<void> {
+    const { clock, logger } = this.deps.core.runtime;
+    try {
+      await within(clock, PACK_UPLOADS_MS, undefined, (limit) =>
+        orAborted(this.deps.uploads.leave(account, limit), limit),
+      );
+    } catch (error) {
+      logger.warn({ account, reason: describeError(error) }, 'unused uploads stay behind and have to be sent again');
+    }
   }
 
   private async remind(held: Map<string, { epoch: number; token: string }>, term: number): Promise<void> {

@@ -247,6 +247,10 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
       },
     ),
   );
+  // An account that was handed over takes uploads again when it comes back.
+  core.leases.onChange((account) => {
+    if (core.leases.current(account) !== undefined) uploads.stay(account);
+  });
   const tickets = lifecycle.add(
     'tickets',
     new Tickets({ store, clock, peerId: key.peerId, coordinator: () => membership.record?.coordinator }),

@@ -236,7 +236,14 @@ export class Joined implements NetworkNeighbours, Part {
       { quietMs: options['network.quietMinutes'] * 60_000 },
     );
     const { homes, homecoming } = this;
-    this.assignments = new Assignments({ core, coordinator: record.coordinator, homes, homecoming, directory });
+    this.assignments = new Assignments({
+      core,
+      coordinator: record.coordinator,
+      homes,
+      homecoming,
+      uploads,
+      directory,
+    });
     this.otherHomes = new OtherHomes({ self: core.key.peerId, directory, leases, courier: lanes, clock });
     this.jobCalls = new JobCalls({
       host,
@@ -483,6 +490,7 @@ export class Joined implements NetworkNeighbours, Part {
     if (repositoryStore !== undefined) await this.deps.ledger.lapse(repository, repositoryStore);
     this.repository = repositoryStore === undefined ? undefined : { peer: repository, storeId: repositoryStore };
     await this.assignments.compare(term);
+    this.deps.domain.jobs.across.backInNetwork();
   }
 
   /**

@@ -23,6 +23,7 @@ import { awayCommand, canStopCommand } from './away/command.js';
 import { type NodeCore, type NodeRuntime, openNodeCore, systemRuntime } from './core.js';
 import type { Collections } from './datasets/collections.js';
 import type { Datasets } from './datasets/datasets.js';
+import type { Uploads } from './datasets/uploads.js';
 import { createDomain } from './domain.js';
 import { createDoors, type DoorsDeps } from './doors.js';
 import { drainCommand } from './drain/command.js';
@@ -90,6 +91,7 @@ export interface NodeParts {
   datasets: Datasets;
   collections: Collections;
   jobs: JobManager;
+  uploads: Uploads;
   toolbox: Toolbox;
   tables: DataTables;
   blobs: BlobStore;

@@ -41,7 +41,7 @@ export class MovingUploads {
   private readonly carried: CarriedUploads | undefined;
   /** Uploads that are looked for, or on their way here from a former home, by account and id. */
   private readonly coming = new Map<string, Promise<void>>();
-  /** Accounts that go to another home. */
+  /** Accounts that go to another home, or have gone. */
   private readonly leaving = new Set<string>();
 
   constructor(
@@ -94,7 +94,7 @@ export class MovingUploads {
     );
   }
 
-  /** It did not go. What was made ready for another home is taken back when it is asked for. */
+  /** It did not go, or has come back. What was made ready for another home is taken back when it is asked for. */
   stay(account: string): void {
     this.leaving.delete(account);
   }

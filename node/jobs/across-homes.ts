@@ -15,7 +15,7 @@ import type { ElsewhereJob, JobWord, RunsElsewhere } from './elsewhere.js';
 import { jobErrors } from './errors.js';
 import { blobsOfFound, readFound } from './found.js';
 import type { Keeper } from './keeper.js';
-import { appendOutcome, type Outbox } from './outbox.js';
+import { appendOutcome, isOutranked, type Outbox } from './outbox.js';
 import type { JobNote, JobQueue } from './queue.js';
 import type { TrackedJob } from './tracked.js';
 
@@ -127,6 +127,8 @@ export class AcrossHomes {
     if (current !== undefined && epoch > current) throw jobErrors('later-epoch', { job, epoch, current });
     const view = await log.view(account);
     if (view.get('job', job) === undefined) throw jobErrors('not-found', { job });
+    // A repeated outcome must not bring back bytes that were purged since.
+    if (isOutranked(outcome, view.get('job', job)?.outcome)) return appendOutcome(log, account, outcome, undefined, []);
     const outputs = Object.values(outcome.outputs).flatMap(({ files }) => files.map(({ blob }) => blob));
     const logs = [outcome.stdoutBlob, outcome.stderrBlob].filter((blob) => blob !== undefined);
     const bring = async (wanted: readonly string[]) => {
@@ -149,6 +151,11 @@ export class AcrossHomes {
     if (!isAwaited) return;
     logger.info({ account, job, peer, reason }, 'a job was given up by the node that ran it');
     await this.reclaim(account, [job], `the node that had it gave it up (${reason})`);
+  }
+
+  /** This node has registered: homes that could not reach it may have ended jobs whose outcomes it has. */
+  backInNetwork(): void {
+    this.deps.outbox.repeatDelivered();
   }
 
   /** What this node has to say of jobs that another one believes to be here. */

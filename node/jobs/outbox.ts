@@ -6,7 +6,9 @@
  * outcome with the highest (epoch, attempt) wins, and the same one is not appended again.
  *
  * A home may be lost before any other node has its entry. So a delivered outcome stays for a day, and goes out again when
- * the next home asks about the job. Rejected: to ask the home when its entry is safe, which is one more thing to wait for.
+ * the next home asks about the job. That home stops asking when this node is out of reach for long, so all of them are
+ * also repeated when this node is back in the network.
+ * Rejected: to ask the home when its entry is safe, which is one more thing to wait for.
  */
 
 import { draftOf, type JobOutcome } from '../../protocol/account/entries.js';
@@ -40,6 +42,7 @@ const FOR_EVER = ['jobs/bad-outcome', 'log/too-large', 'log/invalid-entry', 'wir
 /** How long delivered outcomes stay, and how many at most: the oldest make room. */
 export const DELIVERED_KEPT_MS = DAY_MS;
 export const DELIVERED_MAX = 1000;
+const REPEAT_PAUSE = { firstMs: 1000, mostMs: 60_000 };
 
 /** A node that knows no other: an outcome of a foreign account stays until it is home again. */
 export const noOtherHome: HomeLine = {
@@ -74,6 +77,8 @@ export class Outbox implements Part {
   private readonly background: Background;
   private readonly kept = new Map<string, Kept>();
   private readonly delivered = new Map<string, Delivered>();
+  /** Keys of delivered outcomes that are to be repeated, and until when that is tried (monotonic). */
+  private repeating: { keys: Set<string>; until: number } | undefined;
   /** Ends the pause before the next try. */
   private wake = new AbortController();
 
@@ -169,6 +174,49 @@ export class Outbox implements Part {
   kick(): void {
     this.wake.abort();
     this.wake = new AbortController();
+  }
+
+  /**
+   * This node is back in the network, and homes may have been lost meanwhile. Nothing waits for these outcomes (`size`):
+   * their homes almost always have them.
+   */
+  repeatDelivered(): void {
+    if (this.delivered.size === 0) return;
+    const round = { keys: new Set(this.delivered.keys()), until: this.deps.clock.monotonic() + DELIVERED_KEPT_MS };
+    this.repeating = round;
+    this.background.run('repeating delivered outcomes', async (signal) => {
+      const { clock } = this.deps;
+      for (let failures = 0; this.repeating === round && clock.monotonic() < round.until; failures++) {
+        await this.repeat(round.keys, signal);
+        if (round.keys.size === 0) return;
+        await sleep(clock, pauseAfter(failures, REPEAT_PAUSE), signal);
+      }
+    });
+  }
+
+  /** Leaves in `keys` what has to be tried again. A home that does not answer is asked once, however many it is owed. */
+  private async repeat(keys: Set<string>, signal: AbortSignal): Promise<void> {
+    const { leases, log, blobs, home, store, logger } = this.deps;
+    const failed = new Set<string>();
+    for (const key of [...keys]) {
+      if (signal.aborted || this.repeating?.keys !== keys) return;
+      const one = this.delivered.get(key);
+      if (one !== undefined && failed.has(one.account)) continue;
+      keys.delete(key);
+      if (one === undefined) continue;
+      const { account, outcome } = one;
+      try {
+        if (leases.current(account) === undefined) await home.deliver(account, outcome, signal);
+        else await appendOutcome(log, account, outcome, await readFound(blobs, outcome), []);
+        if (this.isOver(one) && this.delivered.delete(key)) await store.commit([removal(key)]);
+      } catch (error) {
+        if (isDomainError(error) && FOR_EVER.includes(error.code)) continue;
+        logger.debug({ job: outcome.id, err: error }, 'an outcome could not be repeated yet');
+        failed.add(account);
+        // It goes to the end, so that it keeps no other back.
+        keys.add(key);
+      }
+    }
   }
 
   private keep(key: string, kept: Kept): void {
@@ -270,7 +318,7 @@ export async function appendOutcome(
 }
 
 /** Whether the outcome that is shown stays when this one comes. */
-function isOutranked(outcome: JobOutcome, known: Omit<JobOutcome, 'id'> | undefined): boolean {
+export function isOutranked(outcome: JobOutcome, known: Omit<JobOutcome, 'id'> | undefined): boolean {
   if (known === undefined) return false;
   const [[epoch, attempt], [knownEpoch, knownAttempt]] = [outcomeRank(outcome), outcomeRank(known)];
   return knownEpoch > epoch || (knownEpoch === epoch && knownAttempt >= attempt);

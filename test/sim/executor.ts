@@ -20,7 +20,7 @@ export class SimExecutor implements Executor {
 
   constructor(
     private readonly deps: { clock: Clock; chance: Chance },
-    private readonly options: { slots: number },
+    private readonly options: { slots: number; runMs?: () => number | undefined },
   ) {}
 
   slots(): number {
@@ -50,7 +50,7 @@ export class SimExecutor implements Executor {
     const { clock, chance } = this.deps;
     const key = `${spec.job}/${spec.attempt}`;
     const startedAt = clock.now();
-    const ms = spec.work.kind === 'fetch' ? chance.int(5, 200) : chance.wait(5000);
+    const ms = this.options.runMs?.() ?? (spec.work.kind === 'fetch' ? chance.int(5, 200) : chance.wait(5000));
     const ended = new Promise<'stopped' | undefined>((end) => {
       this.running.set(key, { end });
       clock.after(ms, () => end(undefined));

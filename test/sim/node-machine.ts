@@ -19,15 +19,23 @@ import { EPOCH_MS } from './time.js';
 export const CHEAP_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
 const DEFAULTS = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} });
 
-export function initialise(folder: string, kind: 'node' | 'coordinator', key: NodeKey, chance: Chance): void {
+export function initialise(
+  folder: string,
+  kind: 'node' | 'coordinator',
+  key: NodeKey,
+  chance: Chance,
+  more: { fromKey?: boolean } = {},
+): void {
   mkdirSync(folder, { recursive: true });
   writeFileSync(join(folder, KEY_FILES[kind]), privateKeyToProtobuf(key.privateKey), { mode: 0o600 });
   const createdAt = new Date(EPOCH_MS).toISOString();
-  DataFolder.create(folder, { kind, peerId: key.peerId, storeId: randomHex(chance, 16), createdAt });
+  DataFolder.create(folder, { kind, peerId: key.peerId, storeId: randomHex(chance, 16), createdAt, ...more });
 }
 
 export class NodeMachine extends Machine {
   place = { lat: 0, lon: 0 };
+  /** When set, every run that starts here takes so long. */
+  runMs: number | undefined;
   private node: GalaxyNode | undefined;
   private commands: Record<string, ControlHandler> = {};
   /** The program ends by itself: drained, or with a problem that an operator has to see. */
@@ -101,7 +109,8 @@ export class NodeMachine extends Machine {
     const runtime = {
       ...this.surroundings(process),
       bundledTools: false,
-      createExecutor: () => new SimExecutor({ clock: process.clock, chance: this.chance }, { slots: 4 }),
+      createExecutor: () =>
+        new SimExecutor({ clock: process.clock, chance: this.chance }, { slots: 4, runMs: () => this.runMs }),
     };
     const node = await process.answer(createNode(options, DataFolder.open(this.folder, 'node'), runtime, entries));
     this.node = node;

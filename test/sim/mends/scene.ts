@@ -2,10 +2,12 @@
  * A directed world: a script says what happens, where a seeded world draws it. What must hold afterwards is left to the same
  * checks. A script that cannot reach its situation throws a plain error, which is never taken for a broken promise.
  */
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Chance } from '../chance.js';
 import { Broken, jobsEndOnce, nothingIsLost, numbersAreUnique, viewsAreEqual } from '../checks.js';
-import type { Machine } from '../machine.js';
+import { Gone, type Machine } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
+import { sendFile } from '../tus.js';
 import { User } from '../user.js';
 import { World, type WorldOptions } from '../world.js';
 
@@ -16,6 +18,12 @@ const WAIT_MAX_MS = 15 * 60_000;
 export interface Script {
   nodes: number;
   play(scene: Scene): Promise<void>;
+}
+
+interface SentFile {
+  user: User;
+  id: string;
+  text: string;
 }
 
 /** Rejects with `Broken` when a promise does not hold. */
@@ -33,6 +41,8 @@ export async function playScript(script: Script, options: Partial<WorldOptions> 
 
 export class Scene {
   private readonly users: User[] = [];
+  /** Files that were acknowledged to their senders, and that no job has taken yet. */
+  private readonly sent: SentFile[] = [];
 
   constructor(readonly world: World) {}
 
@@ -65,6 +75,19 @@ export class Scene {
   /** Resolves when she has the answer; the job that makes it a dataset has not ended yet. */
   upload(user: User): Promise<void> {
     return this.world.until(user.upload(historyOf(user)));
+  }
+
+  /** She sends a file by TUS, and uses it only when everything is checked. */
+  async send(user: User): Promise<void> {
+    const text = `sent by ${user.name} at step ${this.world.trace.steps}\n`;
+    const sending = user.ask('sends a file', ({ uploads }, account) => sendFile(uploads, account, text));
+    this.sent.push({ user, text, id: await this.promised('everybody is served', user, sending) });
+  }
+
+  /** How many of her jobs have an outcome at that node. */
+  async endedJobs({ account = '' }: User, node: NodeMachine): Promise<number> {
+    const view = await this.world.until(node.ask(({ log }) => log.view(account)));
+    return [...view.list('job')].filter(({ outcome }) => outcome !== undefined).length;
   }
 
   /** An operator gives her another home. */
@@ -131,10 +154,43 @@ export class Scene {
   async check(): Promise<void> {
     const { world, users } = this;
     for (const user of users) user.staysAt = undefined;
-    await world.until(Promise.all(users.map((user) => user.comeBack())));
+    for (const user of users) await this.promised('everybody has a home', user, user.comeBack());
+    for (const file of this.sent.splice(0)) await this.promised('nothing acknowledged is lost', file.user, use(file));
     await world.pass(SETTLE_MS);
-    for (const user of users) for (const check of CHECKS) await world.until(check(world, user));
+    for (const user of users) {
+      for (const check of CHECKS) await this.promised('everybody is served', user, check(world, user));
+    }
   }
+
+  /** For what she may count on: a refusal breaks the promise. */
+  private async promised<T>(promise: string, user: User, work: Promise<T>): Promise<T> {
+    try {
+      return await this.world.until(work);
+    } catch (error) {
+      if (!isDomainError(error) && !(error instanceof Gone)) throw error;
+      throw new Broken(promise, `${user.name} is told: ${error.message}`, [this.homeOf(user)?.name ?? 'coordinator']);
+    }
+  }
+}
+
+/** From here on it is an upload like the others that she remembers. */
+async function use({ user, id, text }: SentFile): Promise<void> {
+  const [history, name] = [historyOf(user), text.trim()];
+  const { outputs } = await user.ask('uses a file that she has sent', async ({ uploads, jobs }, account) => {
+    const file = await uploads.claim(account, id);
+    const asItIs = {
+      extension: 'txt',
+      genomeBuild: '?',
+      toPosixLines: false,
+      spaceToTab: false,
+      autoDecompress: false,
+    };
+    const item = { ...asItIs, name, tags: [], source: { kind: 'file' as const, path: file.path } };
+    const submitted = await jobs.submitFetch(account, { history, tool: 'upload1', items: [item] });
+    file.accepted?.();
+    return submitted;
+  });
+  for (const dataset of Object.values(outputs)) user.memory.uploads.set(dataset, { history, name, text });
 }
 
 export function historyOf({ name, memory }: User): string {

@@ -37,7 +37,7 @@ async function opened(store = new MemoryStore(), clock = new ManualClock()) {
     await turn();
     expect(outbox.size).toBe(0);
   };
-  return { outbox, store, clock, delivered, rows, post };
+  return { outbox, store, clock, delivered, rows, post, home };
 }
 
 function outcome(id: string, endedAt: number): JobOutcome {
@@ -47,6 +47,23 @@ function outcome(id: string, endedAt: number): JobOutcome {
 
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 const numbered = (at: number) => `job${String(at).padStart(5, '0')}`;
+
+it('what was delivered is repeated after an absence of days, until its home answers, and keeps no drain waiting', async () => {
+  const { outbox, clock, delivered, rows, post, home } = await opened();
+  await post('a');
+  await post('b');
+  clock.advance(3 * DELIVERED_KEPT_MS);
+  const { deliver } = home;
+  home.deliver = () => Promise.reject(new Error('the home is down'));
+  outbox.repeatDelivered();
+  await turn();
+  expect(outbox.size).toBe(0);
+  home.deliver = deliver;
+  clock.advance(1000);
+  await turn();
+  expect(delivered).toEqual(['a', 'b', 'b', 'a']);
+  expect(await rows()).toEqual([]);
+});
 
 it('what was delivered is kept for a day, and what its run made may be needed as long', async () => {
   const { outbox, store, clock, delivered, rows, post } = await opened();

@@ -1,0 +1,72 @@
+import { describe, expect, it } from 'vitest';
+import { preferredHome } from '../../../coordinator/directory.js';
+import { Chance } from '../../sim/chance.js';
+import { playScript } from '../../sim/mends/scene.js';
+import { initialise } from '../../sim/node-machine.js';
+
+describe('an account that moves', () => {
+  it('gets the outcome that a lost home had, from an executor that its next home has stopped waiting for', () =>
+    playScript({
+      nodes: 3,
+      async play(scene) {
+        const { world } = scene;
+        const [executor, lost, next] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
+        const anna = await scene.user('anna', executor);
+        executor.runMs = 10_000;
+        await scene.upload(anna);
+        await world.pass(1000);
+        await scene.rehome(anna, lost);
+        await world.until(lost.command('option', { name: 'replication.paused', value: true }));
+        await world.pass(15_000);
+        expect(await scene.endedJobs(anna, lost)).toBe(1);
+        scene.lose(lost);
+        executor.kill();
+        await scene.rehome(anna, next);
+        expect(await scene.endedJobs(anna, next)).toBe(0);
+        await world.pass(11 * 60_000);
+        expect(await scene.endedJobs(anna, next)).toBe(1);
+        await scene.restart(executor);
+      },
+    }));
+
+  it('keeps its unused uploads and takes new ones, at a node that it has left before', () =>
+    playScript({
+      nodes: 2,
+      async play(scene) {
+        const [first, second] = [scene.node('Uppsala'), scene.node('Freiburg')];
+        const anna = await scene.user('anna', first);
+        for (const next of [second, first, second]) {
+          await scene.send(anna);
+          await scene.rehome(anna, next);
+          await scene.world.pass(2000);
+        }
+      },
+    }));
+
+  it('prefers the node that an operator chose, also for a coordinator that is made anew from its key', () =>
+    playScript({
+      nodes: 2,
+      async play(scene) {
+        const { world } = scene;
+        const { coordinator } = world;
+        const [origin, chosen] = [scene.node('Uppsala'), scene.node('Freiburg')];
+        const [anna, bob] = [await scene.user('anna', origin), await scene.user('bob', origin)];
+        await scene.rehome(anna, chosen);
+        // Bob is there already when the operator chooses it for him.
+        origin.kill();
+        await world.pass(5000);
+        await world.until(bob.comeBack());
+        await scene.rehome(bob, chosen);
+        await scene.restart(origin);
+        await world.pass(10_000);
+        coordinator.burn();
+        initialise(coordinator.folder, 'coordinator', coordinator.key, new Chance('anew'), { fromKey: true });
+        await scene.restart(coordinator);
+        await world.pass(60_000);
+        for (const { name } of [anna, bob]) {
+          const account = await world.until(coordinator.parts.directory.find(name));
+          expect(account && preferredHome(account), name).toBe(chosen.key.peerId);
+        }
+      },
+    }));
+});
