@@ -52,6 +52,8 @@ export async function openBucket(
         // Read here, so that the limit holds for the body as well.
         const body = await answer.arrayBuffer();
         const { status, statusText, headers } = answer;
+        // A user's file may itself be such a document, and files are read by range.
+        if (answer.ok && !new Headers(init?.headers).has('range')) assertNoError(body);
         return new Response(body.byteLength === 0 ? null : body, { status, statusText, headers });
       } finally {
         limit.cancel();
@@ -61,6 +63,13 @@ export async function openBucket(
   const bucket = new S3Bucket(client, options['repository.s3.prefix'], deps.clock);
   await bucket.assertUsable(where);
   return bucket;
+}
+
+/** A store sends its status before long work is done, so a failure may come as the body of a 200. The client does not look. */
+function assertNoError(body: ArrayBuffer): void {
+  const text = Buffer.from(body).toString('utf8').trimStart();
+  if (!/^(?:<\?xml[^>]*>\s*)?<Error[\s>]/.test(text)) return;
+  throw new Error(`it answered with the error ${/<Code>([\w.]{1,64})<\/Code>/.exec(text)?.[1] ?? 'Unknown'}`);
 }
 
 class S3Bucket implements Bucket {
@@ -97,7 +106,11 @@ class S3Bucket implements Bucket {
       for await (const bytes of piecesOf(file, Math.max(PART_BYTES, Math.ceil(size / PARTS_MAX)))) {
         parts.push(await this.ended(signal, this.client.uploadPart(key, upload, bytes, parts.length + 1)));
       }
-      await this.ended(signal, this.client.completeMultipartUpload(key, upload, parts));
+      const result: { etag?: string } = await this.ended(
+        signal,
+        this.client.completeMultipartUpload(key, upload, parts),
+      );
+      if (!result.etag) throw new Error('it did not confirm that the parts were put together');
     } catch (error) {
       // Parts without an end are kept, and paid for.
       await this.client.abortMultipartUpload(key, upload).catch(() => {});

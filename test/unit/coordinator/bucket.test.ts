@@ -1,0 +1,64 @@
+/** Answers that a real store gives rarely, from a server that gives them on demand. The real one is in blobs/offsite.test.ts. */
+import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { openBucket } from '../../../coordinator/bucket.js';
+import type { Bucket } from '../../../protocol/blobs/offsite.js';
+import { systemClock as clock } from '../../../protocol/runtime/clock.js';
+import { scratchFolder } from '../../support/processes.js';
+import { CREDENTIALS } from '../../support/s3-server.js';
+import { testOptions } from './support.js';
+
+const HEAD = '<?xml version="1.0" encoding="UTF-8"?>\n   ';
+const FAILURE = `${HEAD}<Error><Code>InternalError</Code><Message>Try again.</Message></Error>`;
+const LARGE_BYTES = 16 * 2 ** 20 + 1;
+
+const scratch = scratchFolder();
+const { signal } = new AbortController();
+const methods: (string | undefined)[] = [];
+let answer = '';
+let bucket: Bucket;
+
+const server = createServer((request, response) => {
+  request.resume().on('end', () => {
+    const query = new URL(request.url ?? '', 'http://127.0.0.1').searchParams;
+    methods.push(request.method);
+    response.writeHead(200, { 'content-type': 'application/xml', etag: '"1"' });
+    if (query.has('uploads'))
+      response.end('<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>');
+    else response.end(query.has('partNumber') ? '' : answer);
+  });
+});
+
+beforeAll(async () => {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const options = testOptions(scratch.path, { 'repository.s3.endpoint': endpoint });
+  bucket = (await openBucket(options, { clock, environment: CREDENTIALS })) as Bucket;
+  await writeFile(`${scratch.path}/large`, Buffer.alloc(LARGE_BYTES));
+  await writeFile(`${scratch.path}/small`, 'x');
+});
+
+afterAll(() => {
+  server.close().closeAllConnections();
+  scratch.remove();
+});
+
+it.each([
+  ['an error inside', FAILURE, /InternalError/],
+  ['no result', `${HEAD}<CompleteMultipartUploadResult></CompleteMultipartUploadResult>`, /did not confirm/],
+])('an upload in parts that ends in a 200 with %s has failed, and its parts are removed', async (_, body, reason) => {
+  answer = body;
+  await expect(bucket.put('a', `${scratch.path}/large`, LARGE_BYTES, signal)).rejects.toThrow(reason);
+  expect(methods.at(-1)).toBe('DELETE');
+});
+
+it('a 200 with an error inside is no stored file, no removal and no empty list; a file may have that text', async () => {
+  answer = FAILURE;
+  await expect(bucket.put('a', `${scratch.path}/small`, 1, signal)).rejects.toThrow(/InternalError/);
+  await expect(bucket.remove('a', signal)).rejects.toThrow(/InternalError/);
+  await expect(bucket.list(signal)[Symbol.asyncIterator]().next()).rejects.toThrow(/InternalError/);
+  expect(Buffer.from(await bucket.read('a', { start: 0, end: FAILURE.length }, signal)).toString()).toBe(FAILURE);
+});
