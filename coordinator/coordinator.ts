@@ -335,6 +335,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
           clock,
           log,
           heal: (blob, signal) => rebuild.bring(blob, signal),
+          isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
           isBusy: () => rebuild.status() !== null,
         },
         { withinMs: options['repository.scrubDays'] * DAY_MS },

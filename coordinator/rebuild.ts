@@ -124,6 +124,11 @@ export class Rebuild implements Part {
     await this.deps.sources.fetch(blob, holders.get(blob) ?? [], signal);
   }
 
+  /** Whether a member says now that it has the blob. */
+  async isElsewhere(blob: string, signal: AbortSignal): Promise<boolean> {
+    return (await this.holdersOf([blob], signal)).has(blob);
+  }
+
   private async run(signal: AbortSignal): Promise<void> {
     const { clock, registry, log } = this.deps;
     let lookAgainAt = 0;

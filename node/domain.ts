@@ -194,6 +194,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
       {
         ...{ blobs, store, clock, log: logger },
         heal: (blob, signal) => neighbours.now.bringBlob(blob, signal),
+        isElsewhere: (blob, signal) => neighbours.now.isHeldElsewhere(blob, signal),
         isBusy: () => jobs.counts().running >= jobs.counts().slots,
       },
       { withinMs: options['storage.scrubDays'] * DAY_MS },

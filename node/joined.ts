@@ -41,6 +41,7 @@ import type { FetchCounts } from './peers/lanes.js';
 import { Network, type NodeLoad } from './peers/network.js';
 import { Providing } from './peers/providing.js';
 import type { Welcome } from './peers/registration.js';
+import { isHeldElsewhere } from './replication/blob-finder.js';
 import { BlobReplicator } from './replication/blob-replicator.js';
 import { bringAway } from './replication/bring-away.js';
 import type { Holders } from './replication/holders.js';
@@ -479,6 +480,11 @@ export class Joined implements NetworkNeighbours, Part {
     within(this.deps.core.runtime.clock, LIMITS.deletion.deadlineMs, signal, (limit) =>
       askMayDelete({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, holder, limit),
     );
+
+  isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean> {
+    const { lanes: lane, peers: holders } = this.network;
+    return isHeldElsewhere({ lane, holders, clock: this.deps.core.runtime.clock }, blob, signal);
+  }
 
   bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing): Promise<void> {
     return this.network.lanes.fetch(blob, signal, onComing);

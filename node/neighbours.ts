@@ -47,6 +47,8 @@ export interface Neighbours {
 
   /** Into the own store. Errors: `node/alone`, `blobs/unavailable`. */
   bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing): Promise<void>;
+  /** Whether another holder says now that it has the blob. */
+  isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
   readonly mayDelete: OtherJudge;
   /** What becomes of entries that other nodes wrote for accounts at home here. */
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
@@ -102,6 +104,7 @@ export const alone: Neighbours = {
   leaving: undefined,
   absence: undefined,
   bringBlob: (blob) => Promise.reject(nodeErrors('alone', { blob })),
+  isHeldElsewhere: async () => false,
   // Nobody objects.
   mayDelete: async () => [],
   logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },

@@ -161,6 +161,22 @@ export class BlobFinder {
   }
 }
 
+/** Whether a holder says now that it has the blob. One that does not answer has not said so. */
+export async function isHeldElsewhere(
+  { lane, holders, clock }: Pick<BlobFinderDeps, 'lane' | 'holders' | 'clock'>,
+  blob: BlobId,
+  signal: AbortSignal,
+): Promise<boolean> {
+  for (const { peer } of reachableHolders(holders).slice(0, HOLDERS_ASKED_MAX)) {
+    const answer = await within(clock, ASK_MS, signal, (limit) => lane.have(peer, [blob], limit)).catch(
+      () => undefined,
+    );
+    signal.throwIfAborted();
+    if (answer?.held.includes(blob)) return true;
+  }
+  return false;
+}
+
 function firstOf<T>(all: Iterable<T>, count: number): T[] {
   const first: T[] = [];
   for (const one of all) {

@@ -17,7 +17,17 @@ import { type Random, randomHex } from '../runtime/random.js';
 import type { Store } from '../runtime/store.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobFile, BlobId, BlobRef, BlobStore, DamagedBlob, KeptBlob, Manifest, PartialBlob } from './blob.js';
+import type {
+  BlobFile,
+  BlobId,
+  BlobRef,
+  BlobStore,
+  DamagedBlob,
+  KeptBlob,
+  Manifest,
+  PartialBlob,
+  Reinstated,
+} from './blob.js';
 import { BlobIndex } from './blob-index.js';
 import { abortable, chunksOf } from './chunker.js';
 import { asSpaceError, type Disk, errnoOf, systemDisk } from './disk.js';
@@ -26,7 +36,7 @@ import { Keeping } from './keeping.js';
 import { encodeManifest, manifestId, parseManifest, verifyManifest } from './manifest.js';
 import { type Bucket, Offsite } from './offsite.js';
 import { PartialFile, type PartialPaths, presentBytes, readProgress } from './partial.js';
-import { type HashedFile, HashList, hashHandle, readFully, recover } from './recover.js';
+import { type HashedFile, HashList, hashHandle, readFully, recover, reinstate } from './recover.js';
 import { Shelf } from './shelf.js';
 import { type Reservation, Space, type SpaceOptions } from './space.js';
 
@@ -165,6 +175,10 @@ class FileBlobStore implements BlobStore {
 
   quarantine(id: BlobId, reason: string): Promise<void> {
     return this.track(this.quarantineNow(id, reason));
+  }
+
+  reinstate(id: BlobId): Promise<Reinstated> {
+    return this.track(reinstate(this.deps, id));
   }
 
   async *read(id: BlobId, range?: { start: number; end: number }): AsyncGenerator<Uint8Array, void, undefined> {

@@ -69,6 +69,8 @@ export interface DamagedBlob {
   reason: string;
 }
 
+export type Reinstated = 'whole' | 'wrong' | 'unreadable';
+
 export interface BlobStore extends Part {
   has(id: BlobId): boolean;
   size(id: BlobId): number | undefined;
@@ -95,6 +97,8 @@ export interface BlobStore extends Part {
   partial(id: BlobId, manifestBytes: Uint8Array): Promise<PartialBlob>;
   /** Moves a damaged blob aside so that it is no longer served; it may be fetched again. */
   quarantine(id: BlobId, reason: string): Promise<void>;
+  /** Reads the file of a damaged blob once more, and serves it again if it is whole. */
+  reinstate(id: BlobId): Promise<Reinstated>;
   /** Blobs that were here and are not served: quarantined, or their file is missing. To be fetched again. */
   damaged(): readonly DamagedBlob[];
   /** In order of id, those after the given one. */

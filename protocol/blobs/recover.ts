@@ -13,7 +13,7 @@ import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logger.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobFile, BlobId } from './blob.js';
+import type { BlobFile, BlobId, Reinstated } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
 import { encodeManifest, isBlobId, manifestId } from './manifest.js';
 import { type Elsewhere, Shelf } from './shelf.js';
@@ -95,6 +95,21 @@ async function takeInOrMoveAside(deps: RecoverDeps, id: BlobId): Promise<void> {
   }
   deps.log.error({ blob: id, reason }, 'a file without a record was moved to the quarantine folder');
   await rename(file, deps.shelf.quarantinePath(id));
+}
+
+/** The file of a damaged blob is in the quarantine folder, or back in its place on a disk that was mounted late. */
+export async function reinstate({ shelf, log }: Pick<RecoverDeps, 'shelf' | 'log'>, id: BlobId): Promise<Reinstated> {
+  let found: Reinstated = 'unreadable';
+  for (const file of [shelf.path(id), shelf.quarantinePath(id)]) {
+    const hashed = await hashFile(file).catch(() => undefined);
+    if (hashed === undefined) continue;
+    found = 'wrong';
+    if (manifestId(hashed.manifest) !== id) continue;
+    await shelf.place({ blob: id, file, ...hashed });
+    log.info({ blob: id }, 'a file that was taken for damaged is whole and is served again');
+    return 'whole';
+  }
+  return found;
 }
 
 export interface HashedFile {

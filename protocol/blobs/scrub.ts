@@ -2,6 +2,10 @@
  * Reads every blob again from time to time, because disks lose bits silently: what does not match its name is moved aside,
  * no longer served, and fetched again from others. On nodes as in the repository.
  *
+ * The last good copy is never condemned. Wrong bytes are believed at the second reading. A file that cannot be read may be
+ * whole, so it stays and is tried again; it makes way only when another holder has it. What was moved aside and cannot be
+ * fetched is read once more, and put back if it is whole.
+ *
  * A round goes through all blobs in order of id and takes most of the time that it may, so that nobody notices it; where
  * it stands is noted, for the next start. It rests while the machine has more to do, unless it would come too late.
  */
@@ -22,6 +26,8 @@ import { HashList } from './recover.js';
 export interface ScrubStatus {
   /** Not served until they were fetched again. */
   damaged: { objects: number; bytes: number };
+  /** Files that could not be read. They stay in place and are tried again. */
+  unreadable: number;
   /** Fetched again since the start. */
   healed: number;
   /** How long ago the last round over every file ended; null: none has. */
@@ -29,10 +35,12 @@ export interface ScrubStatus {
 }
 
 export interface ScrubDeps {
-  blobs: Pick<BlobStore, 'list' | 'read' | 'has' | 'quarantine' | 'damaged' | 'usage'>;
+  blobs: Pick<BlobStore, 'list' | 'read' | 'has' | 'quarantine' | 'reinstate' | 'damaged' | 'usage'>;
   store: Pick<Store, 'get' | 'commit'>;
   /** Brings a blob from whoever has it. */
   heal: (blob: BlobId, signal: AbortSignal) => Promise<unknown>;
+  /** Whether another holder says now that it has the blob. */
+  isElsewhere?: (blob: BlobId, signal: AbortSignal) => Promise<boolean>;
   /** The machine has more to do now. */
   isBusy: () => boolean;
   clock: Clock;
@@ -51,6 +59,8 @@ const BUSY_MS = 10_000;
 const SAVED_MS = 60_000;
 const RETRY_MS = 60_000;
 const HEAL_MS = 10 * 60_000;
+/** With so many unreadable files the whole disk is at fault, and the round waits. */
+const UNREADABLE_MAX = 1000;
 const IDLE_MS = 3_600_000;
 
 const stored = z.object({
@@ -59,6 +69,7 @@ const stored = z.object({
   done: z.number(),
   after: z.string().optional(),
   checkedAt: z.number().nullable(),
+  unreadable: z.array(z.string()).optional(),
 });
 type Round = z.output<typeof stored>;
 
@@ -86,6 +97,9 @@ export class Scrub implements Part {
   private round: Round;
   private savedAt = 0;
   private healed = 0;
+  private unreadable = new Set<BlobId>();
+  /** Damaged files that were read once more and are wrong indeed. */
+  private readonly beyondDoubt = new Set<BlobId>();
 
   constructor(
     private readonly deps: ScrubDeps,
@@ -99,6 +113,7 @@ export class Scrub implements Part {
   async start(): Promise<void> {
     const known = stored.safeParse(readJson(await this.deps.store.get(NAMESPACE, 'round')));
     if (known.success) this.round = known.data;
+    this.unreadable = new Set(this.round.unreadable);
     this.background.run('read files again', (signal) => this.again(signal, (limit) => this.readSome(limit)));
     this.background.run('fetch damaged files', (signal) => this.again(signal, (limit) => this.healAll(limit)));
   }
@@ -112,6 +127,7 @@ export class Scrub implements Part {
     const { checkedAt } = this.round;
     return {
       damaged: { objects: damaged.length, bytes: damaged.reduce((sum, { size }) => sum + size, 0) },
+      unreadable: this.unreadable.size,
       healed: this.healed,
       checkedAgoMs: checkedAt === null ? null : Math.max(0, this.deps.clock.now() - checkedAt),
     };
@@ -142,32 +158,50 @@ export class Scrub implements Part {
     }
     for (const { blob } of some) {
       await this.rest(FILE_BYTES, signal);
-      await this.check(blob, signal);
+      try {
+        await this.check(blob, (bytes) => this.rest(bytes, signal), signal);
+      } catch (error) {
+        if (signal.aborted || this.unreadable.size >= UNREADABLE_MAX) throw error;
+        this.deps.log.warn(
+          { blob, reason: describeError(error) },
+          'a file could not be read; it stays and is tried again',
+        );
+        this.unreadable.add(blob);
+      }
       this.round.after = blob;
       if (clock.monotonic() - this.savedAt >= SAVED_MS) await this.save(this.round);
     }
   }
 
-  private async check(blob: BlobId, signal: AbortSignal): Promise<void> {
-    const { blobs } = this.deps;
+  /** Rejects when the file cannot be read. */
+  private async check(blob: BlobId, rest: (bytes: number) => Promise<void>, signal: AbortSignal): Promise<void> {
     try {
-      const hashes = new HashList();
-      let size = 0;
-      for await (const chunk of chunksOf(blobs.read(blob))) {
-        hashes.add(blake3(chunk));
-        size += chunk.length;
-        await this.rest(chunk.length, signal);
-      }
-      if (manifestId(encodeManifest(size, hashes.bytes())) === blob) return;
-      await blobs.quarantine(blob, 'its bytes do not match its name any more');
+      if (await this.matches(blob, rest)) return;
+      if (await this.matches(blob, (bytes) => this.pause(bytes, signal))) return;
+      await this.deps.blobs.quarantine(blob, 'its bytes do not match its name any more');
     } catch (error) {
       // Deleted meanwhile.
       if (isDomainError(error, 'blobs/not-found')) return;
-      if (errnoOf(error) === 'EIO') await blobs.quarantine(blob, 'the disk cannot read it');
       // Moved aside by the store itself: it is too short, or gone.
-      else if (!isDomainError(error, 'blobs/damaged')) throw error;
+      if (!isDomainError(error, 'blobs/damaged')) throw error;
     }
     this.wakeup.wake();
+  }
+
+  private async matches(blob: BlobId, rest: (bytes: number) => Promise<void>): Promise<boolean> {
+    const hashes = new HashList();
+    let size = 0;
+    for await (const chunk of chunksOf(this.deps.blobs.read(blob))) {
+      hashes.add(blake3(chunk));
+      size += chunk.length;
+      await rest(chunk.length);
+    }
+    return manifestId(encodeManifest(size, hashes.bytes())) === blob;
+  }
+
+  /** A second reading is no part of the round, and keeps only to the highest rate. */
+  private pause(bytes: number, signal: AbortSignal): Promise<void> {
+    return sleep(this.deps.clock, (bytes * 1000) / BYTES_PER_SECOND_MAX, signal);
   }
 
   private async rest(bytes: number, signal: AbortSignal): Promise<void> {
@@ -186,13 +220,35 @@ export class Scrub implements Part {
   }
 
   private async save(round: Round): Promise<void> {
-    await this.deps.store.commit([{ ns: NAMESPACE, key: 'round', value: JSON.stringify(round) }]);
+    const value = JSON.stringify({ ...round, unreadable: [...this.unreadable] });
+    await this.deps.store.commit([{ ns: NAMESPACE, key: 'round', value }]);
     this.round = round;
     this.savedAt = this.deps.clock.monotonic();
   }
 
+  private async readAgain(blob: BlobId, signal: AbortSignal): Promise<void> {
+    const { blobs, isElsewhere } = this.deps;
+    try {
+      await this.check(blob, (bytes) => this.pause(bytes, signal), signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      if (errnoOf(error) !== 'EIO' || !(await isElsewhere?.(blob, signal))) return;
+      await blobs.quarantine(blob, 'the disk cannot read it');
+    }
+    this.unreadable.delete(blob);
+  }
+
+  private async reinstate(blob: BlobId): Promise<boolean> {
+    if (this.beyondDoubt.has(blob)) return false;
+    const found = await this.deps.blobs.reinstate(blob);
+    if (found === 'wrong') this.beyondDoubt.add(blob);
+    return found === 'whole';
+  }
+
   private async healAll(signal: AbortSignal): Promise<void> {
     const { blobs, heal, log } = this.deps;
+    for (const blob of [...this.unreadable]) await this.readAgain(blob, signal);
+    for (const blob of this.beyondDoubt) if (blobs.has(blob)) this.beyondDoubt.delete(blob);
     let left = 0;
     let reason: string | undefined;
     for (const { id } of blobs.damaged()) {
@@ -204,6 +260,7 @@ export class Scrub implements Part {
         log.info({ blob: id }, 'a damaged file was fetched again');
       } catch (error) {
         signal.throwIfAborted();
+        if (await this.reinstate(id)) continue;
         left += 1;
         reason ??= describeError(error);
       }

@@ -1,5 +1,5 @@
 import { chmod, readFile, writeFile } from 'node:fs/promises';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, vi } from 'vitest';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { type Progress, restMs, Scrub } from '../../../protocol/blobs/scrub.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
@@ -47,6 +47,7 @@ async function world() {
         clock,
         log: silentLogger,
         isBusy: () => state.isBusy,
+        isElsewhere: async () => state.peersHave,
         heal: async (blob) => {
           asked.push(blob);
           if (!state.peersHave) throw new Error('nobody has it');
@@ -93,6 +94,67 @@ describe('reading every file again', () => {
     state.peersHave = true;
     await driveUntil(clock, () => scrub.status().healed === 1, 3_600_000);
     expect(blobs.has(ids.get('one') as string)).toBe(true);
+    await scrub.stop();
+    await blobs.stop?.();
+  });
+});
+
+describe('the last good copy', () => {
+  /** The disk misreads the file "one" for as long as `fault` names a way to do so. */
+  async function misreading(fault: () => string | undefined) {
+    const made = await world();
+    const id = made.ids.get('one') as string;
+    const read = made.blobs.read.bind(made.blobs);
+    vi.spyOn(made.blobs, 'read').mockImplementation(async function* (blob) {
+      const code = blob === id ? fault() : undefined;
+      if (code === undefined) yield* read(blob);
+      else if (code === 'wrong bytes') yield Buffer.from('onf');
+      else throw Object.assign(new Error(code), { code });
+    });
+    made.state.peersHave = false;
+    const moved = vi.spyOn(made.blobs, 'quarantine');
+    const scrub = made.make();
+    await scrub.start();
+    await driveUntil(made.clock, () => scrub.status().checkedAgoMs !== null, 3_600_000);
+    return { ...made, id, scrub, moved };
+  }
+
+  it.each(['EIO', 'EACCES'])('stays in place while reading it fails with %s, and the round goes on', async (code) => {
+    let fault: string | undefined = code;
+    const { clock, blobs, scrub, moved, make } = await misreading(() => fault);
+    await scrub.stop();
+    const next = make();
+    await next.start();
+    expect(next.status()).toMatchObject({ unreadable: 1, damaged: { objects: 0 } });
+    fault = undefined;
+    await driveUntil(clock, () => next.status().unreadable === 0, 60_000);
+    expect(moved).not.toHaveBeenCalled();
+    await next.stop();
+    await blobs.stop?.();
+  });
+
+  it('is not condemned by one wrong reading', async () => {
+    const faults = ['wrong bytes'];
+    const { blobs, scrub, moved } = await misreading(() => faults.pop());
+    expect(moved).not.toHaveBeenCalled();
+    await scrub.stop();
+    await blobs.stop?.();
+  });
+
+  it('makes way, when it cannot be read, once another holder has it', async () => {
+    const { clock, blobs, scrub, state, moved } = await misreading(() => 'EIO');
+    expect(moved).not.toHaveBeenCalled();
+    state.peersHave = true;
+    await driveUntil(clock, () => scrub.status().healed > 0, 60_000);
+    await scrub.stop();
+    await blobs.stop?.();
+  });
+
+  it('is put back when it was moved aside, is whole, and nobody else gives it', async () => {
+    const { clock, blobs, id, scrub } = await misreading(() => undefined);
+    await blobs.quarantine(id, 'the disk cannot read it');
+    await driveUntil(clock, () => blobs.has(id), 60_000);
+    expect(await readFile(blobs.path(id), 'utf8')).toBe('one');
     await scrub.stop();
     await blobs.stop?.();
   });
