@@ -235,14 +235,23 @@ interface NodeStatusText {
   text: string[];
 }
 
+interface DrainFlags extends CommonFlags {
+  dryRun?: boolean;
+  acceptCopies?: number;
+  now?: boolean;
+  cancel?: boolean;
+  abandon?: boolean;
+}
+
 dataFlags(program.command('drain'))
   .description('Hand everything over to the other nodes, then exit 0 with a receipt.')
   .option('--dry-run', 'only say what would be handed over, and whether it can be')
   .option('--accept-copies <n>', 'be content with fewer verified holders than the network wants', wholeNumber)
+  .option('--now', 'copy at full speed and at any hour, whatever caps and hours are set; also for a drain under way')
   .option('--cancel', 'call a drain off that is under way; the node serves again')
   .option('--abandon', 'exit at the deadline even when something is not safe (exit code 1)')
   .addHelpText('after', '\nExample:\n  $ galaxy-node drain --dry-run\n  $ galaxy-node drain\n')
-  .action((flags: CommonFlags & { dryRun?: boolean; acceptCopies?: number; cancel?: boolean; abandon?: boolean }) =>
+  .action((flags: DrainFlags) =>
     runCommand(async () => {
       const { folder } = optionsOf(flags);
       const bar = progressBar('draining');
@@ -254,6 +263,7 @@ dataFlags(program.command('drain'))
           dryRun: flags.dryRun ?? false,
           acceptCopies: flags.acceptCopies ?? null,
           abandon: flags.abandon,
+          now: flags.now,
           cancel: flags.cancel ?? false,
         },
         (progress) => {

@@ -38,6 +38,8 @@ export type DrainState = 'serving' | 'draining' | 'drained';
 export interface DrainRequest {
   acceptCopies?: number;
   abandon?: boolean;
+  /** Sets caps and hours aside, until the drain ends or is called off. */
+  now?: boolean;
 }
 
 /** What whoever asked for a drain is told in the end, once. */
@@ -166,8 +168,9 @@ export class Drain implements Part {
     const before = this.journal.record;
     const acceptCopies = request.acceptCopies ?? before?.acceptCopies;
     const abandon = request.abandon ?? before?.abandon ?? false;
-    const isSame =
-      before !== undefined && before.acceptCopies === acceptCopies && this.run !== undefined && !this.isRefusing;
+    const isUrgent = request.now ?? before?.now;
+    const hasSameTerms = before !== undefined && before.acceptCopies === acceptCopies && before.now === isUrgent;
+    const isSame = hasSameTerms && this.run !== undefined && !this.isRefusing;
     if (!isSame) await this.halt();
     if (this.journal.record?.phase === 'drained') return this.lingerAgain();
     const now = this.deps.clock.now();
@@ -177,6 +180,7 @@ export class Drain implements Part {
         startedAt: known?.startedAt ?? now,
         deadlineAt: now + this.options.deadlineMs,
         abandon,
+        ...(isUrgent === undefined ? {} : { now: isUrgent }),
         done: known?.done ?? [],
         begun: known?.begun ?? {},
         ...(acceptCopies === undefined ? {} : { acceptCopies }),

@@ -11,6 +11,7 @@ import { Lifecycle, type Part } from '../protocol/runtime/lifecycle.js';
 import { within } from '../protocol/runtime/waiting/deadline.js';
 import { checkLease } from '../protocol/trust/lease.js';
 import type { Reachability } from '../protocol/wire/calls/join.js';
+import type { Command } from '../protocol/wire/calls/register.js';
 import { LIMITS } from '../protocol/wire/limits.js';
 import type { Directory } from './accounts/directory.js';
 import { Homecoming } from './accounts/homecoming.js';
@@ -44,7 +45,7 @@ import type { Welcome } from './peers/registration.js';
 import { isHeldElsewhere } from './replication/blob-finder.js';
 import { BlobReplicator } from './replication/blob-replicator.js';
 import { bringAway } from './replication/bring-away.js';
-import type { Holders } from './replication/holders.js';
+import { HolderWatch } from './replication/holder-watch.js';
 import type { Ledger } from './replication/ledger.js';
 import { LogReplicator } from './replication/log-replicator.js';
 import type { Replication } from './replication/replication.js';
@@ -78,6 +79,7 @@ export class Joined implements NetworkNeighbours, Part {
   readonly homecoming: Homecoming;
   readonly logReplicator: LogReplicator;
   readonly blobReplicator: BlobReplicator;
+  readonly holders: HolderWatch;
   readonly leaving: Leaving;
   readonly absence: Absence;
   readonly jobCalls: JobCalls;
@@ -86,6 +88,8 @@ export class Joined implements NetworkNeighbours, Part {
   private readonly writtenUntil: WrittenUntil;
   /** As the coordinator named it last. */
   private repository: { peer: string; storeId: string } | undefined;
+  /** Accounts that are on their way here from a home that was lost. */
+  private readonly inherited = new Set<string>();
   private readonly assignments: Assignments;
   private readonly atWork: AtWork;
   private readonly waiting: Waiting;
@@ -126,7 +130,7 @@ export class Joined implements NetworkNeighbours, Part {
         acceptTunnel: deps.acceptTunnel,
         onRegistered: (welcome) => self().onWelcome(welcome),
         onAway: () => self().homes.endCheck(),
-        onCommand: (command) => self().assignments.carryOut(command),
+        onCommand: (command) => self().onCommand(command),
         onClone: deps.onClone,
         saveRecord: async (next) => {
           await writeNetworkRecord(store, next);
@@ -141,7 +145,6 @@ export class Joined implements NetworkNeighbours, Part {
         capacityBytes: options['storage.capacityBytes'] ?? blobs.usage().freeBytes,
         mayHoldFrom: options['replication.mayHoldFrom'],
         maySendTo: options['replication.maySendTo'],
-        maxBytesPerSecond: options['replication.maxBytesPerSecond'],
       },
     );
     joined = new Joined(deps, network);
@@ -168,12 +171,16 @@ export class Joined implements NetworkNeighbours, Part {
         paused: options['replication.paused'],
       },
     );
+    const graceMs = options['replication.graceMinutes'] * 60_000;
+    this.holders = new HolderWatch({ peers: network.peers, clock, log: logger }, { graceMs });
+    const limits = { hours: options['replication.hours'], maxBytesPerSecond: options['replication.maxBytesPerSecond'] };
     this.blobReplicator = new BlobReplicator(
-      { blobs, ledger, lane: network.lanes, holders: network.peers, clock, random, logger },
+      { blobs, ledger, lane: network.lanes, holders: this.holders, clock, random, logger },
       {
         maySendTo,
         copies: options['replication.copies'],
-        hours: options['replication.hours'],
+        ...limits,
+        repairBytesPerSecond: options['replication.repairBytesPerSecond'],
         pushDeadlineMs: BLOB_PUSH_MS,
         paused: options['replication.paused'],
       },
@@ -202,9 +209,10 @@ export class Joined implements NetworkNeighbours, Part {
       holders: network.peers,
       followers: [
         {
-          answerFor: async (_, blobs) => {
+          answerFor: async (account, blobs) => {
+            const isHomeLost = this.inherited.delete(account);
             // Its former home has placed copies: who has them is asked before anything is sent again.
-            for await (const fresh of replication.adopt(blobs)) this.blobReplicator.survey(fresh);
+            for await (const fresh of replication.adopt(blobs, isHomeLost)) this.blobReplicator.survey(fresh);
           },
           adopted: async (account, view) => {
             await this.takeBack(account);
@@ -289,7 +297,7 @@ export class Joined implements NetworkNeighbours, Part {
         ledger,
         lane: lanes,
         offerAccount: (peer, account, signal) => lanes.offerAccount(peer, account, signal),
-        holders: peers,
+        holders: this.holders,
         copies: this.blobReplicator,
         staying: (signal) => filesThatStay(log, core.key.peerId, signal),
         clock,
@@ -300,6 +308,7 @@ export class Joined implements NetworkNeighbours, Part {
         coordinator: record.coordinator,
         boot: core.info.boot,
         copies: options['replication.copies'],
+        limits,
         deadlineMs: options['drain.deadlineMinutes'] * 60_000,
       },
     );
@@ -325,6 +334,7 @@ export class Joined implements NetworkNeighbours, Part {
       this.lifecycle.add('absence', this.absence);
       this.lifecycle.add('network', network);
       this.lifecycle.add('jobs elsewhere', this.elsewhere);
+      this.lifecycle.add('watch over holders', this.holders);
       this.lifecycle.add('log replicator', this.logReplicator);
       this.lifecycle.add('blob replicator', this.blobReplicator);
       this.lifecycle.add('report of the log', this.writtenUntil);
@@ -381,16 +391,8 @@ export class Joined implements NetworkNeighbours, Part {
     return this.lifecycle.stop();
   }
 
-  get holders(): Holders {
-    return this.network.peers;
-  }
-
   get directory(): Directory {
     return this.network.directory;
-  }
-
-  get bytesPerSecond(): number | undefined {
-    return this.blobReplicator.bytesPerSecond();
   }
 
   isPaused(): boolean {
@@ -449,6 +451,7 @@ export class Joined implements NetworkNeighbours, Part {
       reachable: network.reachable,
       holders: network.peers.list(),
       statuses: network.peers.statuses(),
+      repair: { ...this.blobReplicator.repairCount(), missing: this.holders.missing() },
       livenessOf: (peer) => network.peers.liveness(peer),
       waitingFor: (account) =>
         this.waiting
@@ -488,6 +491,12 @@ export class Joined implements NetworkNeighbours, Part {
 
   bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing): Promise<void> {
     return this.network.lanes.fetch(blob, signal, onComing);
+  }
+
+  private onCommand(command: Command): Promise<void> {
+    if (command.what === 'adopt' && this.holders.isLost(command.from)) this.inherited.add(command.account);
+    else this.inherited.delete(command.account);
+    return this.assignments.carryOut(command);
   }
 
   /** Registered, again or for the first time. */

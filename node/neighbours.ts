@@ -54,8 +54,6 @@ export interface Neighbours {
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
   /** Somebody has asked this node for something in the name of that account. */
   asked(account: string): void;
-  /** What copying has reached since the start; undefined: nothing was measured. */
-  readonly bytesPerSecond: number | undefined;
   isPaused(): boolean;
   setPaused(paused: boolean): void;
   /** What only this node has, before it stops. */
@@ -109,7 +107,6 @@ export const alone: Neighbours = {
   mayDelete: async () => [],
   logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },
   asked: () => {},
-  bytesPerSecond: undefined,
   isPaused: () => false,
   setPaused: () => {},
   bringAway: async () => {},

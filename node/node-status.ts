@@ -11,6 +11,8 @@ import type { Liveness } from '../protocol/membership/liveness.js';
 import type { Clock } from '../protocol/runtime/clock.js';
 import type { PeerStatus } from '../protocol/wire/calls/register.js';
 import type { DrainStatus } from './drain/report.js';
+import type { RepairCount } from './replication/blob-replicator.js';
+import type { MissingHolder } from './replication/holder-watch.js';
 import type { Holder } from './replication/holders.js';
 import type { DatasetDurability, ReplicationStatus } from './replication/replication.js';
 
@@ -51,10 +53,16 @@ export interface NetworkFacts {
   reachable: { ok: boolean; reason: string } | undefined;
   holders: readonly Holder[];
   statuses: readonly PeerStatus[];
+  repair?: RepairStatus;
   /** By the coordinator's word, and while it is away by that of the members. */
   livenessOf?: (peer: string) => Liveness | undefined;
   /** Changes of an account at home here that only another node has, as far as it is known. */
   waitingFor?: (account: string) => readonly WaitingElsewhere[];
+}
+
+export interface RepairStatus extends RepairCount {
+  /** Holders whose copies do not count, because they do not answer. */
+  missing: MissingHolder[];
 }
 
 export interface WaitingElsewhere {
@@ -124,6 +132,8 @@ export interface NodeReport {
   deletion: DeletionStatus | null;
   /** Files whose bytes the disk has lost, and how long ago all were last checked. */
   scrub: ScrubStatus | null;
+  /** Copies that were lost, or may be; null on a node that is alone. */
+  repair: RepairStatus | null;
   drain: Omit<DrainStatus, 'receipt'> | null;
   waitingElsewhere: WaitingElsewhere[];
 }
@@ -199,6 +209,7 @@ export class NodeStatus {
       disk: { objects: disk.blobs, bytes: disk.bytes, freeBytes: disk.freeBytes },
       deletion: deletion?.status() ?? null,
       scrub: this.deps.scrub?.status() ?? null,
+      repair: network?.repair ?? null,
       drain: drain === undefined || drain.state === 'serving' ? null : withoutReceipt(drain),
       waitingElsewhere: account === undefined ? [] : [...(network?.waitingFor?.(account) ?? [])],
     };

@@ -358,7 +358,6 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
         drainState: () => drain.state,
         onlyHere: () => replication.onlyHere(),
         jobs,
-        bytesPerSecond: () => neighbours.now.bytesPerSecond,
       }),
       join: joinCommand({ core, takePart }),
       stop: async () => {

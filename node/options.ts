@@ -224,6 +224,16 @@ export const NODE_OPTIONS = {
     null,
     'When further copies are sent, by this machine\'s time, for example "22:00-06:00". What nobody else has yet is sent at any hour. null: always.',
   ),
+  'replication.graceMinutes': option(
+    z.number().min(0).max(43_200),
+    30,
+    'How long a holder that does not answer is waited for before its copies are replaced, minutes. They are shown as at risk meanwhile.',
+  ),
+  'replication.repairBytesPerSecond': option(
+    z.number().int().min(100_000).nullable(),
+    25_000_000,
+    'How fast lost copies are replaced, bytes a second, within replication.maxBytesPerSecond. What nobody else has does not wait for it. null: no cap of its own.',
+  ),
   'replication.mayHoldFrom': option(
     z.array(z.string()).nullable(),
     null,

@@ -1,8 +1,9 @@
 /** What `galaxy-node status` prints: the node's report in plain words, a line for each thing an operator asks. */
 
+import type { ScrubStatus } from '../protocol/blobs/scrub.js';
 import { deletionText } from '../protocol/deletion/deletion-text.js';
 import { counted, inBytes, inDate, inTime } from '../protocol/runtime/amounts.js';
-import type { NodeReport } from './node-status.js';
+import type { NodeReport, RepairStatus } from './node-status.js';
 
 /** Peers that are named. */
 const NAMED_MAX = 5;
@@ -23,11 +24,8 @@ export function statusText(report: NodeReport, problems: readonly { file: string
       .filter((peer) => peer.liveness === 'dead' && peer.awayUntil === undefined)
       .map(({ name }) => name);
     if (gone.length > 0) {
-      const more = gone.length > NAMED_MAX ? ` and ${gone.length - NAMED_MAX} more` : '';
       const by = network.registered ? 'the coordinator' : 'the members';
-      lines.push(
-        `Not there, ${by} ${network.registered ? 'says' : 'say'}: ${gone.slice(0, NAMED_MAX).join(', ')}${more}`,
-      );
+      lines.push(`Not there, ${by} ${network.registered ? 'says' : 'say'}: ${named(gone)}`);
     }
     for (const { name, awayUntil } of peers) {
       if (awayUntil !== undefined) lines.push(`${name} is away for a while, and expected back by ${inDate(awayUntil)}`);
@@ -40,6 +38,7 @@ export function statusText(report: NodeReport, problems: readonly { file: string
         ? 'At risk: nothing'
         : `At risk: ${counted(atRisk.objects, 'file')}, ${inBytes(atRisk.bytes)}, the oldest for ${inTime(atRisk.oldestAgeMs)}; ${counted(copies.logEntriesAtRisk, 'change')}`,
     );
+    if (report.repair) lines.push(...repairText(report.repair));
     if (copies.paused) lines.push('Copying is paused (replication.paused).');
   }
   lines.push(
@@ -48,15 +47,43 @@ export function statusText(report: NodeReport, problems: readonly { file: string
   lines.push(
     `Disk: ${counted(report.disk.objects, 'file')}, ${inBytes(report.disk.bytes)}; ${inBytes(report.disk.freeBytes)} free`,
   );
-  const { damaged, healed = 0 } = report.scrub ?? {};
-  if (damaged !== undefined && damaged.objects > 0) {
-    lines.push(
-      `Damaged on this disk: ${counted(damaged.objects, 'file')}, ${inBytes(damaged.bytes)}; fetched again from others when they have it`,
-    );
-  }
-  if (healed > 0) lines.push(`Damaged and fetched again since the start: ${counted(healed, 'file')}`);
+  if (report.scrub) lines.push(...scrubText(report.scrub));
   if (report.deletion !== null) lines.push(...deletionText(report.deletion));
   if (drain !== null) lines.push(...drain.text);
   for (const { file, message } of problems.slice(0, 20)) lines.push(`Tool not loaded: ${file}: ${message}`);
   return lines;
+}
+
+function repairText({ awaited, due, missing }: RepairStatus): string[] {
+  const lines = due.objects > 0 ? [`Repair: lost copies of ${files(due)} are to be replaced`] : [];
+  const expected = missing.filter(({ repairInMs }) => repairInMs > 0);
+  if (awaited.objects > 0 && expected.length > 0) {
+    const inMs = Math.min(...expected.map(({ repairInMs }) => repairInMs));
+    const who = named(expected.map(({ name }) => name));
+    lines.push(`Repair: waiting for ${who} to come back with ${files(awaited)}; begins in ${inTime(inMs)}`);
+  }
+  return lines.length > 0 ? lines : ['Repair: nothing to do'];
+}
+
+function scrubText({ damaged, unreadable, healed, checkedAgoMs }: ScrubStatus): string[] {
+  const lines = [
+    checkedAgoMs === null
+      ? 'Scrub: the first round is under way'
+      : `Scrub: the last round ended ${inTime(checkedAgoMs)} ago`,
+  ];
+  if (damaged.objects > 0)
+    lines.push(`Damaged on this disk: ${files(damaged)}; fetched again from others when they have it`);
+  if (unreadable > 0)
+    lines.push(`Unreadable on this disk: ${counted(unreadable, 'file')}; kept and tried again, see the log`);
+  if (healed > 0) lines.push(`Damaged and fetched again since the start: ${counted(healed, 'file')}`);
+  return lines;
+}
+
+function files({ objects, bytes }: { objects: number; bytes: number }): string {
+  return `${counted(objects, 'file')}, ${inBytes(bytes)}`;
+}
+
+function named(names: readonly string[]): string {
+  const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
+  return `${names.slice(0, NAMED_MAX).join(', ')}${more}`;
 }

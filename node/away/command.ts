@@ -4,6 +4,7 @@ import { counted, inBytes, inDate, inTime } from '../../protocol/runtime/amounts
 import type { ControlHandler } from '../../protocol/runtime/control.js';
 import { check, sentenceOf } from '../../protocol/runtime/schema-words.js';
 import { AWAY_MAX_MS } from '../../protocol/wire/calls/handover.js';
+import { limitsText } from '../drain/estimate.js';
 import type { Leaving } from '../drain/leaving.js';
 import type { DrainPlan } from '../drain/plan.js';
 import type { DrainState } from '../drain.js';
@@ -58,8 +59,6 @@ export interface CanStopDeps {
   drainState: () => DrainState;
   onlyHere: () => OnlyHere;
   jobs: { counts(): { queued: number; running: number }; readonly uploadsLeft: number; readonly undelivered: number };
-  /** What the replicator has measured since the start. */
-  bytesPerSecond: () => number | undefined;
 }
 
 export interface StopReport extends Record<string, unknown> {
@@ -92,7 +91,7 @@ export function canStopCommand(deps: CanStopDeps): ControlHandler {
     const state = drain === 'serving' && deps.absence()?.isGoing ? 'away' : drain;
     const plan = await leaving.plan(undefined, signal);
     const may = onlyHere.changes + onlyHere.objects + onlyHere.uploads + onlyHere.outcomes === 0;
-    const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, deps.bytesPerSecond()) } as const;
+    const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, plan) } as const;
     const rest = { drainMs: plan.estimateMs, drainPossible: plan.possible };
     return { ...report, ...rest, text: canStopText(report, plan) };
   };
@@ -101,9 +100,12 @@ export function canStopCommand(deps: CanStopDeps): ControlHandler {
 /** Telling, and handing over who is at work. */
 const AWAY_LEAST_MS = 5000;
 
-function awayMs({ bytes }: OnlyHere, bytesPerSecond: number | undefined): number | null {
+function awayMs({ bytes }: OnlyHere, { bytesPerSecond, copies }: DrainPlan): number | null {
   if (bytes === 0) return AWAY_LEAST_MS;
-  return bytesPerSecond ? Math.min(LEAVING_MS, AWAY_LEAST_MS + Math.ceil((bytes * 1000) / bytesPerSecond)) : null;
+  // All copies of a new file leave side by side and share the line.
+  return bytesPerSecond
+    ? Math.min(LEAVING_MS, AWAY_LEAST_MS + Math.ceil((bytes * copies * 1000) / bytesPerSecond))
+    : null;
 }
 
 function canStopText(
@@ -128,11 +130,12 @@ function canStopText(
   lines.push(
     away === null
       ? `\`galaxy-node away\` takes ${inTime(LEAVING_MS)} at most; how long is not known: no rate was measured since the start.`
-      : `\`galaxy-node away\` takes about ${inTime(away)}.`,
+      : `\`galaxy-node away\` takes about ${inTime(away)}${away < LEAVING_MS ? '' : ', which may be too short for all of it to leave'}.`,
     plan.possible
       ? `\`galaxy-node drain\` ${drainTime(plan)}.`
       : `\`galaxy-node drain\` could not be completed now: ${plan.reasons.join('; ')}.`,
   );
+  if (plan.possible && plan.estimate) lines.push(...limitsText(plan.estimate));
   return lines;
 }
 

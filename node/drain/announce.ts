@@ -13,19 +13,19 @@ export class AnnounceStep implements Drainable {
       handover: Pick<Handover, 'announce'>;
       gate: DrainGate;
       /** Copying begins with the announcement, and to as many as the coordinator will insist on. */
-      copying: { open(copies?: number): Promise<void> };
+      copying: { open(copies?: number, now?: boolean): Promise<void> };
     },
   ) {}
 
-  async begin(): Promise<void> {
+  async begin(context?: StepContext): Promise<void> {
     this.deps.gate.close();
-    await this.deps.copying.open();
+    await this.deps.copying.open(undefined, context?.now);
   }
 
   /** Errors: `handover/too-few-domains`, `handover/not-registered`, `drain/away`. */
-  async run({ acceptCopies, signal }: StepContext): Promise<StepResult> {
+  async run({ acceptCopies, now, signal }: StepContext): Promise<StepResult> {
     const { copies } = await this.deps.handover.announce(acceptCopies, signal);
-    await this.deps.copying.open(copies);
+    await this.deps.copying.open(copies, now);
     return undefined;
   }
 

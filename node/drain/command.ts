@@ -19,6 +19,7 @@ const argumentsShape = z.object({
   dryRun: z.boolean().default(false),
   acceptCopies: z.number().int().min(1).max(10).nullish(),
   abandon: z.boolean().optional(),
+  now: z.boolean().default(false),
   cancel: z.boolean().default(false),
 });
 
@@ -32,7 +33,8 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
   return async (args, progress, signal): Promise<DrainAnswer> => {
     const { data, problem } = check(argumentsShape, args);
     if (problem !== undefined) throw drainErrors('bad-arguments', { reason: sentenceOf(problem) });
-    const { dryRun, abandon, cancel } = data;
+    const { dryRun, abandon, now, cancel } = data;
+    if (now && cancel) throw drainErrors('bad-arguments', { reason: '--now and --cancel exclude each other' });
     const acceptCopies = data.acceptCopies ?? undefined;
     const leaving = current();
     if (leaving === undefined) {
@@ -51,7 +53,7 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
       };
     }
     if (dryRun) {
-      const plan = await leaving.plan(acceptCopies, signal);
+      const plan = await leaving.plan(acceptCopies, signal, now);
       return { text: planText(plan), safe: plan.possible, plan };
     }
     const outcome = drain.outcome(signal);
@@ -59,6 +61,7 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
     const release = drain.onChange(() => progress(drain.progress()));
     try {
       await drain.begin({
+        ...(now ? { now } : {}),
         ...(abandon === undefined ? {} : { abandon }),
         ...(acceptCopies === undefined ? {} : { acceptCopies }),
       });

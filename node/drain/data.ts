@@ -12,12 +12,13 @@
  * too few whole copies of it, this step waits until others have it, and says so: the drain is not safe without it.
  */
 import type { BlobId, BlobRef, BlobStore } from '../../protocol/blobs/blob.js';
-import { counted } from '../../protocol/runtime/amounts.js';
+import { counted, inBytes } from '../../protocol/runtime/amounts.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import type { CopyLimits } from '../replication/allowance.js';
 import {
   type BlobLane,
   type Holders,
@@ -26,14 +27,15 @@ import {
   servingDomains,
   servingHolders,
 } from '../replication/holders.js';
+import { isWithin } from '../replication/hours.js';
 import { domainsOf, type Ledger } from '../replication/ledger.js';
 import type { Unsafe, UnsafeItem } from './handover.js';
 import type { Drainable, StepContext, StepResult } from './part.js';
 
 /** The replicator, as far as a drain moves it. */
 export interface LeavingCopies {
-  /** `isUrgent`: at any hour. */
-  setCopies(copies: number, isUrgent?: boolean): void;
+  /** `isUrgent`: no cap and no hours hold. */
+  setCopies(copies: number, isUrgent?: boolean, isLeaving?: boolean): void;
   setPaused(paused: boolean): void;
   isPaused(): boolean;
   recount(): void;
@@ -54,6 +56,7 @@ export interface DataDeps {
 
 export interface DataOptions {
   copies: number;
+  limits?: CopyLimits;
 }
 
 const ASKED_AT_ONCE = 4096;
@@ -82,6 +85,8 @@ export class DataStep implements Drainable {
   private readonly suspects = new Map<string, UnsafeItem>();
   /** More was not safe than was named. */
   private suspectsAll = false;
+  /** The drain under way was asked for with `--now`. */
+  isUrgent = false;
   private wanted: number;
   private pausedBefore: boolean | undefined;
 
@@ -94,11 +99,12 @@ export class DataStep implements Drainable {
   }
 
   /** The operator asked for a drain: a pause of replication ends, and it is to as many copies as the coordinator wants. */
-  async open(copies: number = this.wanted): Promise<void> {
+  async open(copies: number = this.wanted, now = false): Promise<void> {
+    this.isUrgent = now;
     this.wanted = copies;
     const { copies: replicator } = this.deps;
     this.pausedBefore ??= replicator.isPaused();
-    replicator.setCopies(copies, true);
+    replicator.setCopies(copies, now, true);
     replicator.setPaused(false);
     replicator.recount();
   }
@@ -213,6 +219,7 @@ export class DataStep implements Drainable {
   async undo(): Promise<void> {
     this.suspects.clear();
     this.suspectsAll = false;
+    this.isUrgent = false;
     this.wanted = this.options.copies;
     this.deps.copies.setCopies(this.options.copies);
     if (this.pausedBefore !== undefined) this.deps.copies.setPaused(this.pausedBefore);
@@ -354,6 +361,10 @@ export class DataStep implements Drainable {
     if (serving < this.wanted) {
       parts.push(`${counted(serving, 'institution')} can be reached, ${this.wanted} are needed`);
     }
+    const { hours, maxBytesPerSecond } = this.isUrgent ? {} : (this.options.limits ?? {});
+    if (hours && !isWithin(hours, new Date(this.deps.clock.now()))) {
+      parts.push(`further copies wait for the hours ${hours} (\`drain --now\` does not)`);
+    } else if (maxBytesPerSecond) parts.push(`capped at ${inBytes(maxBytesPerSecond)}/s (\`drain --now\` is not)`);
     const most = [...reasons].sort((a, b) => b[1] - a[1]).slice(0, 3);
     for (const [reason, count] of most) parts.push(`refused ${counted(count, 'time')}: ${reason}`);
     return parts.join('; ');

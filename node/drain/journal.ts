@@ -12,6 +12,8 @@ const shape = z.object({
   deadlineAt: z.number(),
   acceptCopies: z.number().int().positive().optional(),
   abandon: z.boolean(),
+  /** The operator's `--now`. */
+  now: z.boolean().optional(),
   /** Steps that held, in the order in which they first did. */
   done: z.array(z.string().max(64)).max(64),
   /** Step → when it was first begun. */

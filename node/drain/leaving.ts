@@ -10,7 +10,8 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import type { LeavingHomes } from '../accounts/hand-over.js';
-import type { BlobLane, Holders } from '../replication/holders.js';
+import type { CopyLimits } from '../replication/allowance.js';
+import { type BlobLane, type Holders, withoutAway } from '../replication/holders.js';
 import type { Ledger } from '../replication/ledger.js';
 import { AccountsStep } from './accounts.js';
 import { AnnounceStep } from './announce.js';
@@ -57,6 +58,7 @@ export interface LeavingOptions {
   /** The number of this start. */
   boot: number;
   copies: number;
+  limits?: CopyLimits;
   /** How long the whole may take; steps that wait for users and jobs take a part of it. */
   deadlineMs: number;
 }
@@ -65,7 +67,7 @@ export interface LeavingOptions {
 export interface Leaving {
   readonly steps: readonly Drainable[];
   cancel(signal: AbortSignal): Promise<void>;
-  plan(copies: number | undefined, signal?: AbortSignal): Promise<DrainPlan>;
+  plan(copies: number | undefined, signal?: AbortSignal, now?: boolean): Promise<DrainPlan>;
   /** What a receipt says, and what the operator should know beside it. */
   explain(receipt: string): Promise<string[]>;
 }
@@ -76,8 +78,9 @@ const TERMS_MS = 10_000;
 
 export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leaving {
   const { handover, gate, uploads, jobs, homes, log, leases, blobs, clock, logger } = deps;
-  const { node, coordinator, boot, copies, deadlineMs } = options;
-  const data = new DataStep({ ...deps }, { copies });
+  const { node, coordinator, boot, copies, limits = {}, deadlineMs } = options;
+  const holders = withoutAway(deps.holders);
+  const data = new DataStep({ ...deps, holders }, { copies, limits });
   const accounts = new AccountsStep(deps);
   const inventory = new InventoryStep({ log, blobs, handover });
   const steps: Drainable[] = [
@@ -99,20 +102,25 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
   return {
     steps,
     cancel: (signal) => handover.cancel(signal),
-    plan: (accept, signal) =>
+    plan: (accept, signal, now = false) =>
       planDrain(
         {
           log,
           leases,
           blobs,
           ledger: deps.ledger,
-          holders: deps.holders,
+          holders,
           jobs,
           staying: deps.staying,
           terms: () => within(clock, TERMS_MS, signal, (limit) => termsOf(handover, limit)),
           bytesPerSecond: () => deps.copies.bytesPerSecond(),
         },
-        { acceptCopies: accept, copies },
+        {
+          acceptCopies: accept,
+          copies,
+          deadlineMs,
+          limits: { ...limits, at: clock.now(), isLifted: now || data.isUrgent },
+        },
         signal,
       ),
     explain: async (receipt) => {

@@ -17,6 +17,8 @@ export interface StepContext {
   readonly signal: AbortSignal;
   /** The operator's `--accept-copies`. */
   readonly acceptCopies: number | undefined;
+  /** The operator's `--now`: no cap and no hours hold. */
+  readonly now?: boolean | undefined;
   /** When this step was begun for the first time, ms since 1970; a restart does not move it. */
   readonly since: number;
   report(left: Left): void;

@@ -5,6 +5,7 @@ import { counted, inBytes, inTime } from '../../protocol/runtime/amounts.js';
 import { INVENTORY_ITEMS_MAX } from '../../protocol/wire/calls/handover.js';
 import { type Holders, servingDomains, servingHolders } from '../replication/holders.js';
 import { domainsOf, type Ledger } from '../replication/ledger.js';
+import { type Estimate, estimate, type LimitsNow, limitsText } from './estimate.js';
 import { type Staying, stayingText } from './staying.js';
 
 export interface Amount {
@@ -32,6 +33,8 @@ export interface DrainPlan {
   domains: number;
   bytesPerSecond: number | null;
   estimateMs: number | null;
+  /** What the two figures above rest on. */
+  estimate?: Estimate;
 }
 
 export interface PlanDeps {
@@ -48,9 +51,16 @@ export interface PlanDeps {
   bytesPerSecond: () => number | undefined;
 }
 
+export interface PlanOptions {
+  acceptCopies: number | undefined;
+  copies: number;
+  limits?: LimitsNow;
+  deadlineMs?: number;
+}
+
 export async function planDrain(
   deps: PlanDeps,
-  { acceptCopies, copies: known }: { acceptCopies: number | undefined; copies: number },
+  { acceptCopies, copies: known, limits = { at: 0, isLifted: true }, deadlineMs }: PlanOptions,
   signal?: AbortSignal,
 ): Promise<DrainPlan> {
   const terms = await deps.terms();
@@ -65,6 +75,7 @@ export async function planDrain(
     else accounts.home += 1;
   }
   const [total, unique, lacking, unknown] = [nothing(), nothing(), nothing(), nothing()];
+  let toSend = 0;
   for await (const { blob, size } of deps.blobs.list()) {
     signal?.throwIfAborted();
     add(total, size);
@@ -76,8 +87,9 @@ export async function planDrain(
     const found = domainsOf(tracked, domainOf).size;
     if (found === 0) add(unique, size);
     if (found < copies) add(lacking, size);
+    toSend += size * Math.max(0, copies - found);
   }
-  const bytesPerSecond = deps.bytesPerSecond() ?? null;
+  const time = estimate({ first: unique.bytes, further: toSend - unique.bytes }, deps.bytesPerSecond(), limits);
   const { queued, running } = deps.jobs.counts();
   const reasons: string[] = [];
   if (domains < copies) {
@@ -100,6 +112,9 @@ export async function planDrain(
       `more than ${INVENTORY_ITEMS_MAX} objects and accounts are here: the coordinator compares no more at once`,
     );
   }
+  if (deadlineMs !== undefined && (time.ms ?? time.waitMs) > deadlineMs) {
+    reasons.push(`copying may outlast the deadline of ${inTime(deadlineMs)} (drain.deadlineMinutes)`);
+  }
   return {
     possible: domains >= copies && !needsHome && !isTooMuch && terms !== undefined,
     reasons,
@@ -112,8 +127,9 @@ export async function planDrain(
     staying: await deps.staying(signal),
     copies,
     domains,
-    bytesPerSecond,
-    estimateMs: lacking.bytes === 0 ? 0 : bytesPerSecond ? Math.ceil((lacking.bytes * 1000) / bytesPerSecond) : null,
+    bytesPerSecond: time.bytesPerSecond,
+    estimateMs: time.ms,
+    estimate: time,
   };
 }
 
@@ -132,8 +148,13 @@ export function planText(plan: DrainPlan): string[] {
   lines.push(...stayingText(plan.staying));
   if (estimateMs === 0) lines.push('Nothing has to be copied: a drain takes as long as its running jobs.');
   else if (estimateMs !== null && bytesPerSecond !== null) {
-    lines.push(`Copying takes about ${inTime(estimateMs)}, at the ${inBytes(bytesPerSecond)}/s measured until now.`);
+    const basis =
+      plan.estimate?.basis === 'cap'
+        ? 'if the line is as fast as the cap'
+        : `at the ${inBytes(bytesPerSecond)}/s measured until now`;
+    lines.push(`Copying takes about ${inTime(estimateMs)}, ${basis}.`);
   } else lines.push('How long copying takes is not known: no rate was measured since the start.');
+  if (plan.estimate) lines.push(...limitsText(plan.estimate));
   if (unknown.blobs > 0)
     lines.push('Longer, if others lack what is held here for them: only the drain finds that out.');
   for (const reason of plan.reasons) lines.push(`Note: ${reason}.`);

@@ -110,10 +110,11 @@ function contextOf(
   step: Drainable,
   signal: AbortSignal,
 ): StepContext {
-  const { acceptCopies, begun } = recordOf(journal);
+  const { acceptCopies, now, begun } = recordOf(journal);
   return {
     signal,
     acceptCopies,
+    now,
     since: begun[step.name] ?? clock.now(),
     report: (left) => {
       if (!signal.aborted) view.report(left);

@@ -2,7 +2,7 @@
 import type { BlobStore, OnComing } from '../../protocol/blobs/blob.js';
 import { BlobFetcher, type BlobSource } from '../../protocol/blobs/fetch.js';
 import { askHeld } from '../../protocol/blobs/held.js';
-import { type PushDeps, pushBlobs } from '../../protocol/blobs/push.js';
+import { pushBlobs } from '../../protocol/blobs/push.js';
 import type { AccountLog, Vector } from '../../protocol/log/account-log.js';
 import { LogExchange, type Offered } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -12,7 +12,7 @@ import type { Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { startDeadline, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import type { LogCourier } from '../accounts/gathering.js';
-import type { BlobLane, BlobPushResult, LogLane, LogPush, SegmentLane } from '../replication/holders.js';
+import type { BlobLane, BlobPushResult, LogLane, LogPush, Pacer, SegmentLane } from '../replication/holders.js';
 
 type LanesHost = Pick<Host, 'openStream' | 'connect' | 'isConnected' | 'findProviders'>;
 
@@ -55,8 +55,6 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
       isLarge: (blob: string) => boolean | Promise<boolean>;
       clock: Clock;
       log: Logger;
-      /** For copies that are sent; see `PushDeps`. */
-      pace?: PushDeps['pace'];
     },
   ) {
     this.exchange = new LogExchange({ host: deps.host, log: deps.accountLog, mayStore: deps.mayStore });
@@ -108,7 +106,7 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
    * that lies or stalls is dropped. A small blob, which has no record there, from likely holders, and by DHT only when
    * none of them has it: looking up every small file would be slow.
    */
-  async fetch(blob: string, signal: AbortSignal, onComing?: OnComing): Promise<void> {
+  async fetch(blob: string, signal: AbortSignal, onComing?: OnComing, spared?: ReadonlySet<string>): Promise<void> {
     const { blobs, host, clock, log } = this.deps;
     if (blobs.has(blob)) return;
     const fetchFrom = (all: readonly BlobSource[]) => {
@@ -118,11 +116,11 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     };
     const ended = new AbortController();
     const named: BlobSource[] = [];
-    const lookUp = () => this.findProviders(blob, named, [signal, ended.signal]);
+    const lookUp = () => this.findProviders(blob, named, [signal, ended.signal], spared);
     const lookup = (await this.deps.isLarge(blob)) ? lookUp() : undefined;
     if (lookup !== undefined) await waitAtMost(clock, DHT_HEAD_START_MS, lookup);
     try {
-      await fetchFrom([...named, ...this.deps.likelyHolders(blob)]);
+      await fetchFrom([...named, ...this.deps.likelyHolders(blob).filter(({ peer }) => !spared?.has(peer))]);
     } catch (error) {
       signal.throwIfAborted();
       const tried = named.length;
@@ -139,10 +137,16 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
   }
 
   /** Adds whom the DHT names to `found`, and to the fetch if it runs already. Never rejects. */
-  private async findProviders(blob: string, found: BlobSource[], signals: AbortSignal[]): Promise<void> {
+  private async findProviders(
+    blob: string,
+    found: BlobSource[],
+    signals: AbortSignal[],
+    spared: ReadonlySet<string> | undefined,
+  ): Promise<void> {
     const limit = startDeadline(this.deps.clock, DHT_MS, ...signals);
     try {
       for await (const { peer, addresses } of this.deps.host.findProviders(blob, limit.signal)) {
+        if (spared?.has(peer)) continue;
         found.push({ peer, addresses });
         this.fetcher.addSources(blob, [{ peer, addresses }]);
         if (found.length >= DHT_SOURCES_MAX) break;
@@ -154,10 +158,10 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     }
   }
 
-  async send(peer: string, ids: readonly string[], signal: AbortSignal): Promise<BlobPushResult> {
-    const result: BlobPushResult = { storeId: '', confirmed: [], refused: [] };
+  async send(peer: string, ids: readonly string[], signal: AbortSignal, pace?: Pacer): Promise<BlobPushResult> {
+    const result: BlobPushResult = { storeId: '', confirmed: [], had: [], refused: [] };
     await pushBlobs(
-      this.deps,
+      { ...this.deps, pace },
       {
         peer,
         ids,
@@ -165,6 +169,7 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
           if (outcome.held) {
             result.storeId = outcome.storeId;
             result.confirmed.push(outcome.id);
+            if (!outcome.sent) result.had?.push(outcome.id);
           } else result.refused.push({ blob: outcome.id, code: outcome.code, reason: outcome.reason });
         },
       },

@@ -21,7 +21,6 @@ import type { Random } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { Throttle } from '../../protocol/runtime/waiting/throttle.js';
 import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
 import { cutOffUnadmitted, memberGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
@@ -100,8 +99,6 @@ export interface NetworkOptions {
   capacityBytes: number;
   mayHoldFrom: readonly string[] | null;
   maySendTo?: readonly string[] | null;
-  /** Of copies that are sent, to all holders together. */
-  maxBytesPerSecond?: number | null;
 }
 
 /** Who asks whether another node is there waits no longer than this. */
@@ -182,8 +179,6 @@ export class Network implements Part {
       },
       { network: record.network },
     );
-    const { maxBytesPerSecond = null } = options;
-    const throttle = maxBytesPerSecond === null ? undefined : new Throttle(clock, maxBytesPerSecond);
     this.lanes = new NetworkLanes({
       host,
       accountLog: deps.accountLog,
@@ -194,7 +189,6 @@ export class Network implements Part {
           addresses: [...(this.peers.status(peer)?.addresses ?? [])],
         })),
       isLarge: deps.isLarge,
-      ...(throttle ? { pace: (bytes, limit) => throttle.take(bytes, limit) } : {}),
       // As if this node brought it itself: its own entries of before it claimed an account count, nobody else's.
       mayStore: (segment) => this.origins.whyNot(deps.key.peerId, segment),
       clock,

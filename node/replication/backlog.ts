@@ -3,14 +3,17 @@
  * what the fewest institutions have first. Only some are in memory at a time, however many there are.
  */
 import type { BlobId } from '../../protocol/blobs/blob.js';
-import type { DomainOf } from './holder-sets.js';
-import type { LackingSet, Ledger } from './ledger.js';
+import { confirmedOf, type LackingSet, type Ledger } from './ledger.js';
+import type { Confirmed } from './repair.js';
 
-export interface LackingBlob {
+export interface LackingBlob extends Confirmed {
   blob: BlobId;
   size: number;
-  /** Who has confirmed it. */
-  peers: readonly string[];
+}
+
+export interface SetToWalk extends LackingSet {
+  /** Whether any holder could take one more copy of its blobs. */
+  canBeTaken(): boolean;
 }
 
 interface Walk {
@@ -38,10 +41,10 @@ export class Backlog {
 
   constructor(
     private readonly deps: {
-      ledger: Pick<Ledger, 'find' | 'lacking' | 'slice'>;
+      ledger: Pick<Ledger, 'find' | 'slice'>;
       blobs: { has(blob: BlobId): boolean };
-      /** Whether any holder could take a blob that these have. */
-      canTake: (peers: readonly string[]) => boolean;
+      /** The sets whose blobs are to be copied now, the rarest first. */
+      sets: () => SetToWalk[];
     },
   ) {}
 
@@ -72,10 +75,10 @@ export class Backlog {
   }
 
   /** May be none though more wait: see `isEmpty`. */
-  async next(limit: number, copies: number, domainOf: DomainOf): Promise<LackingBlob[]> {
+  async next(limit: number): Promise<LackingBlob[]> {
     this.looking += 1;
     try {
-      return this.named.size > 0 ? await this.nextNamed(limit) : await this.nextFound(limit, copies, domainOf);
+      return this.named.size > 0 ? await this.nextNamed(limit) : await this.nextFound(limit);
     } finally {
       this.looking -= 1;
     }
@@ -89,19 +92,15 @@ export class Backlog {
       blobs.push(blob);
     }
     const found = await this.deps.ledger.find(blobs);
-    return [...found].map(([blob, { size, confirmations }]) => ({
-      blob,
-      size,
-      peers: confirmations.map(({ peer }) => peer),
-    }));
+    return [...found].map(([blob, tracked]) => ({ blob, size: tracked.size, ...confirmedOf(tracked) }));
   }
 
-  private async nextFound(limit: number, copies: number, domainOf: DomainOf): Promise<LackingBlob[]> {
-    const { ledger, blobs, canTake } = this.deps;
+  private async nextFound(limit: number): Promise<LackingBlob[]> {
+    const { ledger, blobs } = this.deps;
     if (this.isDue && this.walk?.after === undefined) {
       this.isDue = false;
-      const lacking = ledger.lacking(copies, domainOf);
-      const sets = lacking.filter(({ name, peers }) => !this.settled.has(name) || canTake(peers));
+      const lacking = this.deps.sets();
+      const sets = lacking.filter((set) => !this.settled.has(set.name) || set.canBeTaken());
       this.hasSkipped = sets.length < lacking.length;
       this.walk = { sets, isHere: true };
     }
@@ -121,6 +120,6 @@ export class Backlog {
       walk.after = undefined;
       walk.isHere = true;
     }
-    return found.map(({ blob, size }) => ({ blob, size, peers: set.peers }));
+    return found.map(({ blob, size }) => ({ blob, size, peers: set.peers, hasLostCopy: set.hasLostCopy }));
   }
 }

@@ -11,7 +11,7 @@ import type { Logger } from '../../protocol/runtime/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { type BlobLane, type Holders, reachableHolders } from './holders.js';
+import { type BlobLane, canReach, type Holders, reachableHolders } from './holders.js';
 import type { Ledger } from './ledger.js';
 
 const ASKED_AT_ONCE = 4096;
@@ -30,8 +30,8 @@ export interface BlobFinderDeps {
   random: Random;
   logger: Logger;
   background: Background;
-  /** Still lacks copies, and this node is answerable for it. */
-  isWanted: (blob: BlobId) => boolean | Promise<boolean>;
+  /** Still lacks copies, and this node is answerable for it. The answer may wait for a cap. */
+  isWanted: (blob: BlobId, signal: AbortSignal) => boolean | Promise<boolean>;
   /** Asked for, or brought: to be looked at again. */
   onFound: (blobs: readonly BlobId[]) => void;
 }
@@ -57,9 +57,13 @@ export class BlobFinder {
     return this.toAsk.has(blob);
   }
 
+  get waiting(): number {
+    return this.toAsk.size + this.toBring.size;
+  }
+
   /** So many wait that no more should be looked for. */
   get isFull(): boolean {
-    return this.toAsk.size + this.toBring.size >= WAITING_MAX;
+    return this.waiting >= WAITING_MAX;
   }
 
   ask(blobs: Iterable<BlobId>): void {
@@ -129,10 +133,15 @@ export class BlobFinder {
   private bring(blob: BlobId): void {
     this.fetching.add(blob);
     this.deps.background.run(`fetch ${blob}`, async (signal) => {
-      const { clock, lane } = this.deps;
+      const { clock, lane, holders, logger } = this.deps;
+      // A node that drains sends its copies itself, within its caps and hours. A fetch from it would get around those.
+      const leavers = holders.list().filter((holder) => !holder.serving && canReach(holder));
+      const spared = new Set(leavers.map(({ peer }) => peer));
       try {
-        if (await this.deps.isWanted(blob)) {
-          await within(clock, this.options.fetchDeadlineMs, signal, (limit) => lane.fetch(blob, limit));
+        if (await this.deps.isWanted(blob, signal)) {
+          await within(clock, this.options.fetchDeadlineMs, signal, (limit) =>
+            lane.fetch(blob, limit, undefined, spared),
+          );
         }
         this.asked.delete(blob);
         this.resting.delete(blob);
@@ -142,7 +151,10 @@ export class BlobFinder {
         const until = this.deps.clock.monotonic() + backoffMs(failures, this.deps.random.float());
         this.resting.set(blob, { failures, until });
         this.restsUntil = Math.min(this.restsUntil, until);
-        this.deps.logger.warn({ blob, reason: describeError(error), failures }, 'a blob could not be fetched');
+        logger[spared.size > 0 ? 'debug' : 'warn'](
+          { blob, reason: describeError(error), failures },
+          'a blob could not be fetched',
+        );
       } finally {
         this.fetching.delete(blob);
         this.deps.onFound([blob]);

@@ -27,6 +27,15 @@ export interface BlobRow {
   by: readonly (readonly [holder: number, at: number])[];
 }
 
+/** No holder has the number 0. In a row it stands for all copies that the blob has lost. */
+export const LOST = [0, 0] as const;
+
+/** The row's holders without those that are gone, and with the mark of that loss. */
+export function without({ by }: BlobRow, isGone: (holder: number) => boolean): BlobRow['by'] {
+  const left = by.filter(([holder]) => holder !== LOST[0] && !isGone(holder));
+  return left.length === by.length ? by : [LOST, ...left];
+}
+
 /** Undefined: not there, or to be deleted. Returns the same row when nothing is to change. */
 export type Edit = (row: BlobRow | undefined, blob: BlobId) => BlobRow | undefined;
 

@@ -2,7 +2,7 @@
  * What replication needs of the network, owned by core: who could hold something now, and how to hand it over. The
  * doors in node/peers implement these; a stand-alone node has nobody.
  */
-import type { BlobId } from '../../protocol/blobs/blob.js';
+import type { BlobId, OnComing } from '../../protocol/blobs/blob.js';
 import type { SegmentRun } from '../../protocol/log/account-log.js';
 import type { DomainOf } from './holder-sets.js';
 
@@ -20,7 +20,12 @@ export interface Holder {
   connected: boolean;
   /** Something can be sent there now: it is connected, or would be dialled. Absent: as `connected`. */
   reachable?: boolean;
+  /** Why it is not there; see holder-watch.ts. */
+  absence?: HolderAbsence | undefined;
 }
+
+/** `away`: as it announced, and its copies count. `missing`: they do not, but it is waited for. `gone`: they are replaced. */
+export type HolderAbsence = 'away' | 'missing' | 'gone';
 
 /** Whether to choose or ask it. In a large network most holders are not connected until something is sent there. */
 export function canReach({ connected, reachable }: Pick<Holder, 'connected' | 'reachable'>): boolean {
@@ -41,13 +46,25 @@ export interface Holders {
  * Why a copy there counts for nothing; undefined when it counts. Everything that counts copies goes by this: a holder serves,
  * and fails apart from this node, so another machine of the same institution is none. The repository is a domain of its own.
  */
-export function whyNoHolder({ serving, kind, domain }: Holder, own: string | undefined): string | undefined {
+export function whyNoHolder({ serving, kind, domain, absence }: Holder, own: string | undefined): string | undefined {
   if (!serving) return 'not serving';
+  if (absence === 'missing' || absence === 'gone') return 'does not answer';
   return kind === 'node' && domain === own ? 'same institution' : undefined;
 }
 
 export function servingHolders(holders: Pick<Holders, 'domain' | 'list'>): Holder[] {
   return holders.list().filter((holder) => whyNoHolder(holder, holders.domain) === undefined);
+}
+
+/** The holders as a drain sees them: copies at a node that is away count for no receipt. */
+export function withoutAway(holders: Holders): Holders {
+  return {
+    get domain() {
+      return holders.domain;
+    },
+    list: () => holders.list().map((holder) => (holder.absence === 'away' ? { ...holder, serving: false } : holder)),
+    onChange: (listener) => holders.onChange(listener),
+  };
 }
 
 /** Those that can be asked now, the repository first. */
@@ -96,14 +113,19 @@ export interface SegmentLane {
 export interface BlobPushResult {
   storeId: string;
   confirmed: BlobId[];
+  /** Those of the confirmed that the holder had before, so that no bytes went. */
+  had?: BlobId[];
   refused: { blob: BlobId; code: string; reason: string }[];
 }
 
+/** Resolves when so many bytes may go. */
+export type Pacer = (bytes: number, signal?: AbortSignal) => Promise<void>;
+
 export interface BlobLane {
   /** Resolves after the holder's fsync. */
-  send(peer: string, blobs: readonly BlobId[], signal: AbortSignal): Promise<BlobPushResult>;
+  send(peer: string, blobs: readonly BlobId[], signal: AbortSignal, pace?: Pacer): Promise<BlobPushResult>;
   /** Which of them the holder has, complete. */
   have(peer: string, blobs: readonly BlobId[], signal: AbortSignal): Promise<{ storeId: string; held: BlobId[] }>;
-  /** Brings a blob into the own store from whoever has it. Errors: `blobs/unavailable`. */
-  fetch(blob: BlobId, signal: AbortSignal): Promise<void>;
+  /** Brings a blob into the own store from whoever has it, but for the `spared` peers. Errors: `blobs/unavailable`. */
+  fetch(blob: BlobId, signal: AbortSignal, onComing?: OnComing, spared?: ReadonlySet<string>): Promise<void>;
 }

@@ -1,11 +1,26 @@
 /** Hours of the day in which copying may use the line, "22:00-06:00", by this machine's own time. Pure. */
 export const HOURS = /^([01]\d|2[0-3]):[0-5]\d-([01]\d|2[0-3]):[0-5]\d$/;
 
+export const MINUTE_MS = 60_000;
+const DAY_MS = 24 * 60 * MINUTE_MS;
+
 /** From the first minute to the one before the last; the same twice is the whole day. */
 export function isWithin(hours: string, time: Date): boolean {
   const [from = 0, to = 0] = hours.split('-').map(minuteOf);
   const minute = time.getHours() * 60 + time.getMinutes();
   return from < to ? from <= minute && minute < to : from <= minute || minute < to;
+}
+
+/** How long work takes from `time` on when it goes on only within the hours. A change to summer time is not reckoned with. */
+export function stretchedMs(hours: string, time: Date, workMs: number): number {
+  const [from = 0, to = 0] = hours.split('-').map((text) => minuteOf(text) * MINUTE_MS);
+  if (from === to || workMs === 0) return workMs;
+  const openMs = (to - from + DAY_MS) % DAY_MS;
+  const ofDayMs = (time.getHours() * 60 + time.getMinutes()) * MINUTE_MS + (time.getTime() % MINUTE_MS);
+  const sinceOpeningMs = (ofDayMs - from + DAY_MS) % DAY_MS;
+  const restMs = workMs - Math.max(0, openMs - sinceOpeningMs);
+  if (restMs <= 0) return workMs;
+  return DAY_MS - sinceOpeningMs + restMs + (Math.ceil(restMs / openMs) - 1) * (DAY_MS - openMs);
 }
 
 function minuteOf(text: string): number {

@@ -20,8 +20,9 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { SharedLock } from '../../protocol/runtime/shared-lock.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store.js';
-import { type BlobRow, BlobTable, type IndexedBlob } from './blob-table.js';
+import { type BlobRow, BlobTable, type IndexedBlob, LOST, without } from './blob-table.js';
 import { type DomainOf, holdersOf } from './holder-sets.js';
+import type { Confirmed } from './repair.js';
 
 export interface Confirmation {
   peer: string;
@@ -35,6 +36,8 @@ export interface TrackedBlob {
   /** When it was accepted here. */
   since: number;
   confirmations: Confirmation[];
+  /** See `Confirmed`. */
+  hasLostCopy?: true;
 }
 
 export interface DurabilityCount {
@@ -69,10 +72,11 @@ const NS_CURSOR = 'ledger.cursor';
 const NS_OWN = 'ledger.own';
 
 /** Blobs that lack copies and are held by the same: how many institutions have them. */
-export interface LackingSet {
+export interface LackingSet extends Confirmed {
   name: string;
   domains: number;
-  peers: readonly string[];
+  blobs: number;
+  bytes: number;
 }
 
 export class Ledger implements Part {
@@ -145,6 +149,11 @@ export class Ledger implements Part {
     return this.lock.share(() => this.trackNow(blobs, cursor));
   }
 
+  /** As `track`, for an account whose former home was lost: the copies that these lack are repairs. */
+  inherit(blobs: readonly { blob: BlobId; size: number }[]): Promise<BlobId[]> {
+    return this.lock.share(() => this.trackNow(blobs, undefined, [LOST]));
+  }
+
   /** Blobs that are not tracked are passed over. */
   confirmBlobs(peer: string, storeId: string, blobs: readonly BlobId[]): Promise<void> {
     return this.lock.share(() => this.confirmNow(peer, storeId, blobs));
@@ -168,11 +177,11 @@ export class Ledger implements Part {
    * A holder that answers with another store id has forgotten everything (at no cost when it has not); one that lost a
    * blob says so. Returns how many confirmations went.
    */
-  async lapse(peer: string, keepStoreId?: string, only?: BlobId): Promise<number> {
+  async lapse(peer: string, keepStoreId?: string, only?: BlobId | readonly BlobId[]): Promise<number> {
     const known = this.stores.get(peer);
     if (known === undefined || (keepStoreId !== undefined && known === keepStoreId)) return 0;
     const gone = this.table.numbersOf(peer, keepStoreId);
-    if (only !== undefined) return this.lapseOne(only, gone);
+    if (only !== undefined) return this.lapseSome([only].flat(), gone);
     const isGone = (one: { storeId: string } | undefined) => one !== undefined && one.storeId !== keepStoreId;
     const ops = this.table.forgetOps(gone);
     const writers = [...this.logs].filter(([, holders]) => isGone(holders.get(peer)));
@@ -210,7 +219,11 @@ export class Ledger implements Part {
   /** Where to look for blobs that fewer than `copies` distinct domains have: what the fewest have first. */
   lacking(copies: number, domainOf: DomainOf): LackingSet[] {
     return [...this.table.sets.lacking(copies, domainOf)]
-      .map(([name, domains]) => ({ name, domains, peers: this.peersOf(name) }))
+      .map(([name, domains]) => {
+        const { blobs = 0, bytes = 0 } = this.table.sets.get(name) ?? {};
+        const peers = this.peersOf(name);
+        return { name, domains, blobs, bytes, peers, hasLostCopy: peers.length < holdersOf(name).length };
+      })
       .sort((a, b) => a.domains - b.domains);
   }
 
@@ -290,12 +303,13 @@ export class Ledger implements Part {
   private async trackNow(
     blobs: readonly { blob: BlobId; size: number }[],
     cursor: { writer: string; position: number } | undefined,
+    by: BlobRow['by'] = [],
   ): Promise<BlobId[]> {
     const since = this.deps.clock.now();
     const sizes = new Map(blobs.map(({ blob, size }) => [blob, size]));
     const added = await this.table.change(
       [...sizes.keys()],
-      (row, blob) => row ?? { size: sizes.get(blob) ?? 0, since, by: [] },
+      (row, blob) => row ?? { size: sizes.get(blob) ?? 0, since, by },
       cursor === undefined ? [] : [json(NS_CURSOR, cursor.writer, cursor.position)],
     );
     if (cursor) this.cursors.set(cursor.writer, Math.max(cursor.position, this.cursor(cursor.writer)));
@@ -312,16 +326,16 @@ export class Ledger implements Part {
     const confirmed = await this.table.change(blobs, (row) => {
       if (row === undefined || row.by.some(([holder]) => holder === number)) return row;
       // Holders that are gone leave the row when it is written anyway.
-      return { ...row, by: [...row.by.filter(([holder]) => this.table.holder(holder) !== undefined), [number, at]] };
+      return { ...row, by: [...without(row, (holder) => this.table.holder(holder) === undefined), [number, at]] };
     });
     if (confirmed.length > 0) this.emit({ blobs: confirmed, log: false });
   }
 
-  private async lapseOne(blob: BlobId, gone: readonly number[]): Promise<number> {
-    const lapsed = await this.table.change([blob], (row) => {
-      const by = row?.by.filter(([holder]) => !gone.includes(holder));
-      return row === undefined || by?.length === row.by.length ? row : { ...row, by: by ?? [] };
-    });
+  private async lapseSome(blobs: readonly BlobId[], gone: readonly number[]): Promise<number> {
+    const isGone = (holder: number) => gone.includes(holder);
+    const lapsed = await this.table.change(blobs, (row) =>
+      row?.by.some(([holder]) => isGone(holder)) ? { ...row, by: without(row, isGone) } : row,
+    );
     if (lapsed.length > 0) this.emit({ blobs: lapsed, log: false });
     return lapsed.length;
   }
@@ -331,7 +345,7 @@ export class Ledger implements Part {
       const holder = this.table.holder(number);
       return holder === undefined ? [] : [{ ...holder, at }];
     });
-    return { size, since, confirmations };
+    return { size, since, confirmations, ...(confirmations.length < by.length ? { hasLostCopy: true } : {}) };
   }
 
   private peersOf(set: string): string[] {
@@ -356,6 +370,10 @@ export function domainsOf(tracked: TrackedBlob, domainOf: (peer: string) => stri
     if (domain !== undefined) domains.add(domain);
   }
   return domains;
+}
+
+export function confirmedOf({ confirmations, hasLostCopy }: TrackedBlob): Confirmed {
+  return { peers: confirmations.map(({ peer }) => peer), hasLostCopy };
 }
 
 /** What so many domains have at least. */

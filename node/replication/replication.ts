@@ -109,10 +109,13 @@ export class Replication implements Part {
    * the new entries name. Gives the blobs that are new to the ledger, by and by: who has them already is not known yet. An
    * account may have half a million records, and its owner is at work meanwhile.
    */
-  async *adopt(needed: Iterable<NamedBlob>): AsyncGenerator<BlobId[], void, undefined> {
+  async *adopt(needed: Iterable<NamedBlob>, isHomeLost = false): AsyncGenerator<BlobId[], void, undefined> {
     let some = new Map<BlobId, number>();
     let looked = 0;
-    const track = () => this.deps.ledger.track([...some].map(([blob, size]) => ({ blob, size })));
+    const track = () => {
+      const blobs = [...some].map(([blob, size]) => ({ blob, size }));
+      return isHomeLost ? this.deps.ledger.inherit(blobs) : this.deps.ledger.track(blobs);
+    };
     for (const { blob, size } of needed) {
       // A log may be the same bytes as a file, and only files have their size in the entry.
       if (size !== undefined || !some.has(blob)) some.set(blob, size ?? this.sizeOf(blob));

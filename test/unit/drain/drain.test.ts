@@ -1,8 +1,9 @@
 import fc from 'fast-check';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { drainCommand } from '../../../node/drain/command.js';
 import type { DrainProgress } from '../../../node/drain/report.js';
 import { NODE_NAMESPACE } from '../../../node/namespaces.js';
+import { BlobReplicator } from '../../../node/replication/blob-replicator.js';
 import { drive, driveUntil, FakeHolder, HOUR_MS, type Life, NODE, smallWorld, World } from './world.js';
 
 const lives: Life[] = [];
@@ -32,6 +33,28 @@ afterEach(async () => {
 });
 
 describe('a drain', () => {
+  it('keeps caps and hours until `--now` is given, which outlasts a restart and ends with the drain', async () => {
+    const world = await smallWorld();
+    for (const peer of ['b', 'c']) world.holder(peer).freeBytes = 0;
+    const told = vi.spyOn(BlobReplicator.prototype, 'setCopies');
+    onTestFinished(() => told.mockRestore());
+    const isUrgentAfter = async (life: Life, args?: Record<string, unknown>) => {
+      if (args) void ask(life, args);
+      await driveUntil(world.clock, () => told.mock.calls.length > 0 && life.drain.status().step === 'data');
+      const isUrgent = told.mock.lastCall?.[1];
+      told.mockClear();
+      return isUrgent;
+    };
+    const first = await start(world);
+    expect(await isUrgentAfter(first, {})).toBe(false);
+    expect(await isUrgentAfter(first, { now: true })).toBe(true);
+    await kill(first);
+    const second = await start(world);
+    expect(await isUrgentAfter(second)).toBe(true);
+    await drive(world.clock, ask(second, { cancel: true }));
+    expect(await isUrgentAfter(second, {})).toBe(false);
+  });
+
   it('hands accounts and data over in order, keeps the receipt, and ends', async () => {
     const world = await smallWorld();
     const life = await start(world);

@@ -207,7 +207,7 @@ describe('copying blobs', () => {
     await replicator.stop();
   });
 
-  it('outside its hours sends only what nobody has, and in a drain everything', async () => {
+  it('outside its hours sends only what nobody has, and in an urgent drain everything', async () => {
     const at = (hour: number) => `${String(hour % 24).padStart(2, '0')}:00`;
     const hour = new Date(new ManualClock().now()).getHours();
     const { clock, copies, lanes, replicator, track, safe } = await world({ hours: `${at(hour + 3)}-${at(hour + 4)}` });

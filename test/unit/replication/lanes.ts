@@ -6,6 +6,7 @@ import type {
   Holders,
   LogLane,
   LogPush,
+  Pacer,
   SegmentLane,
 } from '../../../node/replication/holders.js';
 
@@ -69,15 +70,18 @@ export class FakeLanes implements BlobLane, LogLane, SegmentLane {
   readonly positions: string[] = [];
   readonly offered: { peer: string; account: string }[] = [];
   readonly fetched: string[] = [];
+  /** What each blob weighs under a cap. */
+  blobBytes = 1000;
   onFetch: (blob: string) => Promise<void> = async () => {};
 
   constructor(private readonly holders: FakeHolders) {}
 
-  async send(peer: string, blobs: readonly string[], signal: AbortSignal): Promise<BlobPushResult> {
+  async send(peer: string, blobs: readonly string[], signal: AbortSignal, pace?: Pacer): Promise<BlobPushResult> {
     this.sent.push({ peer, blobs });
     const holder = await this.reach(peer, signal);
     const result: BlobPushResult = { storeId: holder.storeId, confirmed: [], refused: [] };
     for (const blob of blobs) {
+      if (pace) for (let part = 0; part < this.blobBytes; part += 1000) await pace(1000, signal);
       const code = holder.refuses(blob);
       if (code === undefined) {
         holder.blobs.add(blob);

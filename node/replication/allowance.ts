@@ -1,0 +1,57 @@
+/** How much of the line copies of data may use, and when: the operator's caps and hours, unless a drain sets them aside. */
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { Throttle } from '../../protocol/runtime/waiting/throttle.js';
+import type { Pacer } from './holders.js';
+import { isWithin, MINUTE_MS } from './hours.js';
+
+export interface CopyLimits {
+  /** When more than the first copy is sent; see hours.ts. */
+  hours?: string | null;
+  /** To all holders together. */
+  maxBytesPerSecond?: number | null;
+  /** For copies that replace lost ones, within `maxBytesPerSecond`. */
+  repairBytesPerSecond?: number | null;
+}
+
+export class Allowance {
+  /** `drain --now`: no cap and no hours hold. */
+  isUrgent = false;
+  private readonly all: Throttle | undefined;
+  private readonly repairsOut: Throttle | undefined;
+  private readonly repairsIn: Throttle | undefined;
+
+  constructor(
+    private readonly clock: Clock,
+    private readonly limits: CopyLimits,
+  ) {
+    const throttle = (perSecond: number | null | undefined) => (perSecond ? new Throttle(clock, perSecond) : undefined);
+    this.all = throttle(limits.maxBytesPerSecond);
+    this.repairsOut = throttle(limits.repairBytesPerSecond);
+    this.repairsIn = throttle(limits.repairBytesPerSecond);
+  }
+
+  isOpen(): boolean {
+    const { hours } = this.limits;
+    return this.isUrgent || !hours || isWithin(hours, new Date(this.clock.now()));
+  }
+
+  /** The hours are looked at every minute, because clocks are set. Undefined: there are none. */
+  nextLookMs(): number | undefined {
+    return this.limits.hours ? MINUTE_MS - (this.clock.now() % MINUTE_MS) : undefined;
+  }
+
+  /** Decides anew for each part, so that a push under way speeds up when it becomes urgent. Undefined: no cap holds. */
+  pacer(isRepair: boolean): Pacer | undefined {
+    if (this.all === undefined && (this.repairsOut === undefined || !isRepair)) return undefined;
+    return async (bytes, signal) => {
+      if (this.isUrgent) return;
+      if (isRepair) await this.repairsOut?.take(bytes, signal);
+      await this.all?.take(bytes, signal);
+    };
+  }
+
+  /** Before a blob is fetched for a repair. It comes whole, so the cap holds on average. */
+  async mayFetch(bytes: number, signal: AbortSignal): Promise<void> {
+    await this.repairsIn?.take(bytes, signal);
+  }
+}
