@@ -12,6 +12,7 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { HAND_OFF_PATH, openWayBack } from '../../protocol/trust/way-back.js';
+import type { ProxyDeps } from '../../protocol/wire/http-proxy.js';
 import type { Account, Directory } from '../directory.js';
 import { gatewayErrors } from '../errors.js';
 import type { Homes, Resolved } from '../homes.js';
@@ -22,7 +23,6 @@ import type { Sessions } from '../sessions.js';
 import { refusalOf, sendRefusal, writeRefusal } from './answers.js';
 import { Delivery, HOME_POLL_MS, HOME_WAIT_MS } from './delivery.js';
 import { MovesAsked } from './moves-asked.js';
-import type { ProxyDeps } from './proxy.js';
 import { apiKeyOf, kindOf, pathOf, queryOf, type RequestFacts, safeTarget } from './request-kind.js';
 import { byCookie, type Whose, whose } from './whose.js';
 

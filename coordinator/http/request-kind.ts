@@ -5,6 +5,9 @@
 
 import { createHash } from 'node:crypto';
 import { hasControlCharacters } from '../../protocol/runtime/text.js';
+import { isSafe } from '../../protocol/wire/http-proxy.js';
+
+export { cookiesForNode, isSafe } from '../../protocol/wire/http-proxy.js';
 
 export interface RequestFacts {
   method: string;
@@ -14,20 +17,6 @@ export interface RequestFacts {
 }
 
 export type RequestKind = 'page' | 'program';
-
-/**
- * Whether it may be sent twice. Behind strict proxies clients name another method in a header (TUS), which the node obeys;
- * the method of the request says nothing then.
- */
-export function isSafe({
-  method,
-  headers,
-}: {
-  method?: string | undefined;
-  headers: RequestFacts['headers'];
-}): boolean {
-  return (method === 'GET' || method === 'HEAD') && headers['x-http-method-override'] === undefined;
-}
 
 /** A page load: GET or HEAD by a browser that wants HTML for its window, outside the API. */
 export function kindOf({ method, url, headers }: RequestFacts): RequestKind {
@@ -80,14 +69,6 @@ export function safeTarget(to: string | null | undefined): string | undefined {
   // Browsers read '//host' and '/\host' as another site, and drop tabs and line breaks while reading.
   if (to.length > 2048 || !/^\/(?![/\\])[^ \\]*$/.test(to) || hasControlCharacters(to)) return undefined;
   return to;
-}
-
-/** The `Cookie` header as a node may see it: without the network's own cookies. */
-export function cookiesForNode(header: string | undefined): string | undefined {
-  if (header === undefined) return undefined;
-  const kept = header.split(';').filter((pair) => !pair.trim().startsWith('galaxy_network'));
-  const text = kept.join(';').trim();
-  return text === '' ? undefined : text;
 }
 
 function one(value: string | string[] | undefined): string | undefined {

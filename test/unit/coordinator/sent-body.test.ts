@@ -2,7 +2,7 @@ import type { IncomingMessage } from 'node:http';
 import { PassThrough, Writable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { expect, it } from 'vitest';
-import { KeptShare, SentBody } from '../../../coordinator/http/sent-body.js';
+import { KeptShare, SentBody } from '../../../protocol/wire/sent-body.js';
 
 const limits = { eachMax: 10_000, allMax: 12_000 };
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
