@@ -49,6 +49,7 @@ export interface Hello {
   publicUrl: string | null;
   addresses: readonly string[];
   capacityBytes: number;
+  readsGuests?: boolean | undefined;
 }
 
 export const storedPeer = z.object({
@@ -64,6 +65,7 @@ export const storedPeer = z.object({
   addresses: z.array(z.string()),
   version: z.string(),
   capacityBytes: z.number(),
+  readsGuests: z.boolean().optional(),
   receipt: z.string().optional(),
   /** When it got that. */
   leftAt: z.number().optional(),
@@ -156,6 +158,7 @@ export function registeredRecord(before: PeerRecord, hello: Hello, resumed: bool
     version,
     publicUrl,
     capacityBytes,
+    readsGuests: hello.readsGuests,
     addresses: [...hello.addresses],
   };
 }

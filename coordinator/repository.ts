@@ -20,8 +20,9 @@ import type { Part } from '../protocol/runtime/lifecycle.js';
 import type { Logger } from '../protocol/runtime/logger.js';
 import type { Random } from '../protocol/runtime/random.js';
 import type { Store } from '../protocol/runtime/store.js';
+import { checkSegmentLease } from '../protocol/trust/guest-lease.js';
 import type { Signer } from '../protocol/trust/identity.js';
-import { checkLease, type Lease } from '../protocol/trust/lease.js';
+import type { Lease } from '../protocol/trust/lease.js';
 import type { MemberList } from '../protocol/trust/members.js';
 import type { Directory } from './directory.js';
 import type { Forwarding } from './forwarding.js';
@@ -136,7 +137,7 @@ export class Repository implements Part {
     const key = newest === undefined ? undefined : parseSegmentKey(newest);
     if (key === undefined || key.epoch === 0) return undefined;
     const run = await this.accounts.read(key, 1, 1);
-    return run && checkLease(run.lease, { coordinator: this.deps.signer.peerId });
+    return run && checkSegmentLease(run.lease, { coordinator: this.deps.signer.peerId }).lease;
   }
 
   /**

@@ -29,6 +29,7 @@ import { Origins } from './accounts/origins.js';
 import type { Hasher } from './accounts/passwords.js';
 import type { SessionIssuers } from './accounts/session.js';
 import { admitsVisitors, visitorsIn } from './accounts/visitors.js';
+import { GuestLeases } from './detour/guest-leases.js';
 import { HandlerPool, type HandlerPoolOptions } from './jobs/handler-pool.js';
 import type { Executor } from './jobs/run-spec.js';
 import { NODE_NAMESPACE } from './namespaces.js';
@@ -72,6 +73,8 @@ export interface NodeCore {
   log: AccountLog;
   blobs: BlobStore;
   leases: HeldLeases;
+  /** `leases`, and those of accounts for whose home this node stands in. */
+  guests: GuestLeases;
   origins: Origins;
   neighbours: CurrentNeighbours;
   localDirectory: LocalDirectory;
@@ -157,6 +160,7 @@ export async function openNodeCore(
         isOwn: (account) => membership.record === undefined || unclaimed.has(account),
       }),
     );
+    const guests = lifecycle.add('guest leases', new GuestLeases({ store, held: leases }));
     for await (const account of localDirectory.accounts()) unclaimed.add(account);
     // They are in no directory, and stay with this node when it joins a network.
     for await (const account of visitorsIn(store)) unclaimed.add(account);
@@ -166,7 +170,7 @@ export async function openNodeCore(
     const trust = createSegmentTrust({ signer: key, coordinator, origin: (account) => origins.of(account) });
     const log = lifecycle.add(
       'account log',
-      await openAccountLog({ store, clock, random, log: logger, leases, trust }, { folder: storeFolder }),
+      await openAccountLog({ store, clock, random, log: logger, leases: guests, trust }, { folder: storeFolder }),
     );
     const blobs = lifecycle.add(
       'blobs',
@@ -187,6 +191,7 @@ export async function openNodeCore(
         issuers: coordinator ? [coordinator, key.peerId] : [key.peerId],
         coordinator,
         admits: (peer) => neighbours.now.admits(peer),
+        takesDetours: neighbours.now.takesDetours,
       };
     };
     const accounts = lifecycle.add(
@@ -195,7 +200,7 @@ export async function openNodeCore(
         {
           store,
           accountLog: log,
-          leases,
+          leases: guests,
           directory: neighbours.directory,
           ids,
           clock,
@@ -228,6 +233,7 @@ export async function openNodeCore(
       log,
       blobs,
       leases,
+      guests,
       origins,
       neighbours,
       localDirectory,

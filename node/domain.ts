@@ -70,7 +70,9 @@ export type Domain = Awaited<ReturnType<typeof createDomain>>;
 
 /** Everything that runs is added to the core's lifecycle, in the order in which it starts. */
 export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: DomainDeps) {
-  const { options, folder, key, store, ids, log, blobs, leases, accounts, lifecycle, membership, neighbours } = core;
+  const { options, folder, key, store, ids, log, blobs, accounts, lifecycle, membership, neighbours } = core;
+  // Users work under a guest lease as under any other.
+  const leases = core.guests;
   const { clock, random, logger } = core.runtime;
   const datatypes = createDatatypes();
   const programs = new RequirementResolver(

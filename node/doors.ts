@@ -43,6 +43,7 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
       listen: options.listen,
       opening: deps.opening,
       networkUrl,
+      detour: () => core.neighbours.now.detour,
       signer,
       origins: () => {
         const network = networkUrl();

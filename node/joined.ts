@@ -14,6 +14,7 @@ import type { Reachability } from '../protocol/wire/calls/join.js';
 import type { Command } from '../protocol/wire/calls/register.js';
 import { LIMITS } from '../protocol/wire/limits.js';
 import type { Directory } from './accounts/directory.js';
+import type { HomeGate } from './accounts/home-gate.js';
 import { Homecoming } from './accounts/homecoming.js';
 import { Homes } from './accounts/homes.js';
 import { OtherHomes } from './accounts/other-homes.js';
@@ -30,6 +31,7 @@ import { createLeaving, type Leaving } from './drain/leaving.js';
 import { filesThatStay } from './drain/staying.js';
 import { lastExecutor } from './jobs/across-homes.js';
 import { Elsewhere, type RunsElsewhere } from './jobs/elsewhere.js';
+import { createDetours, type JoinedDetours } from './joined-detours.js';
 import type { NetworkNeighbours } from './neighbours.js';
 import type { NetworkRecord } from './network-record.js';
 import { writeNetworkRecord } from './network-record.js';
@@ -77,6 +79,7 @@ export class Joined implements NetworkNeighbours, Part {
   readonly network: Network;
   readonly homes: Homes;
   readonly homecoming: Homecoming;
+  readonly detour: JoinedDetours;
   readonly logReplicator: LogReplicator;
   readonly blobReplicator: BlobReplicator;
   readonly holders: HolderWatch;
@@ -129,7 +132,11 @@ export class Joined implements NetworkNeighbours, Part {
         isLarge: async (blob) => ((await deps.ledger.blob(blob))?.size ?? 0) >= DHT_BLOB_BYTES_MIN,
         acceptTunnel: deps.acceptTunnel,
         onRegistered: (welcome) => self().onWelcome(welcome),
-        onAway: () => self().homes.endCheck(),
+        takesDetours: () => self().takesDetours,
+        onAway: () => {
+          self().homes.endCheck();
+          self().detour.guide.missCoordinator();
+        },
         onCommand: (command) => self().onCommand(command),
         onClone: deps.onClone,
         saveRecord: async (next) => {
@@ -163,7 +170,7 @@ export class Joined implements NetworkNeighbours, Part {
     this.lifecycle = new Lifecycle({ log: logger });
     const maySendTo = options['replication.maySendTo'];
     this.logReplicator = new LogReplicator(
-      { log, ledger, leases, lane: network.lanes, holders: network.peers, clock, random, logger },
+      { log, ledger, leases: core.guests, lane: network.lanes, holders: network.peers, clock, random, logger },
       {
         maySendTo,
         peerId: core.key.peerId,
@@ -237,14 +244,18 @@ export class Joined implements NetworkNeighbours, Part {
       coordinator: record.coordinator,
       registered: () => registration.registered,
     });
+    const isLeaving = () => deps.digest().state !== 'serving' || this.absence.isGoing;
+    const member = (node: number) => network.members.list().find(({ nodeNumber }) => nodeNumber === node)?.peerId;
     this.homecoming = new Homecoming(
       {
         ...{ log, leases, homes: this.homes, uploads, coordinator: handover, clock, logger },
-        isLeaving: () => deps.digest().state !== 'serving' || this.absence.isGoing,
+        isLeaving,
       },
       { quietMs: options['network.quietMinutes'] * 60_000 },
     );
     const { homes, homecoming } = this;
+    const partners = () => this.logReplicator.partners();
+    this.detour = createDetours({ ...deps, network, homes, member, logPartners: partners, isLeaving });
     this.assignments = new Assignments({
       core,
       coordinator: record.coordinator,
@@ -264,7 +275,7 @@ export class Joined implements NetworkNeighbours, Part {
     this.accountCalls = new AccountCalls({
       ...{ host, passwords, entrance, landings, courier: lanes, clock, log: logger },
       visitors: core.accounts.visitors,
-      member: (node) => network.members.list().find(({ nodeNumber }) => nodeNumber === node)?.peerId,
+      member,
       homeOf: (account) => this.homeOf(account),
       isHome: (account) => core.accounts.isHome(account),
     });
@@ -290,6 +301,7 @@ export class Joined implements NetworkNeighbours, Part {
         homes: this.homes,
         log,
         leases,
+        closeGuests: (signal) => this.detour.guide.standIn.closeAll(signal),
         assigned: async function* () {
           for await (const { account } of directory.leases()) yield account;
         },
@@ -332,7 +344,9 @@ export class Joined implements NetworkNeighbours, Part {
       this.lifecycle.add('homes', this.homes);
       this.lifecycle.add('homecoming', this.homecoming);
       this.lifecycle.add('absence', this.absence);
+      this.lifecycle.add('calls on detours', this.detour.calls);
       this.lifecycle.add('network', network);
+      this.lifecycle.add('detours', this.detour.guide);
       this.lifecycle.add('jobs elsewhere', this.elsewhere);
       this.lifecycle.add('watch over holders', this.holders);
       this.lifecycle.add('log replicator', this.logReplicator);
@@ -389,6 +403,14 @@ export class Joined implements NetworkNeighbours, Part {
 
   stop(): Promise<void> {
     return this.lifecycle.stop();
+  }
+
+  get served(): HomeGate {
+    return this.detour.guide;
+  }
+
+  get takesDetours(): boolean {
+    return this.detour.guide.isRecent;
   }
 
   get directory(): Directory {
@@ -450,6 +472,7 @@ export class Joined implements NetworkNeighbours, Part {
       problem: network.registration.refusal?.message,
       reachable: network.reachable,
       holders: network.peers.list(),
+      guests: this.deps.core.guests.owed.size,
       statuses: network.peers.statuses(),
       repair: { ...this.blobReplicator.repairCount(), missing: this.holders.missing() },
       livenessOf: (peer) => network.peers.liveness(peer),
@@ -460,10 +483,11 @@ export class Joined implements NetworkNeighbours, Part {
     };
   }
 
-  /** By the directory's word, or what this node was told. */
+  /** By the directory's word; while it is away, by what this node was told or the members say. */
   private async homeOf(account: string): Promise<string | undefined> {
     const told = this.deps.core.leases.movedTo(account)?.home;
-    return this.network.registration.registered ? ((await this.network.directory.byId(account))?.home ?? told) : told;
+    if (!this.network.registration.registered) return told ?? this.detour.guide.homeOf(account);
+    return (await this.network.directory.byId(account))?.home ?? told;
   }
 
   /** Keys and sign-ins that were taken back at a former home whose last entries nobody has. */
@@ -509,14 +533,14 @@ export class Joined implements NetworkNeighbours, Part {
   }
 
   /**
-   * Jobs that another node has started and that may still run there: it can be reached, and is asked soon. One that cannot
+   * Jobs that another node has started, or taken as a stand-in, and that may still run there: it can be reached, and is asked soon. One that cannot
    * reports nothing now, and its jobs start again here.
    */
   private runningElsewhere(view: AccountView): RunsElsewhere {
     const { peers } = this.network;
     const running = new Map<string, { peer: string; boot?: number | undefined }>();
-    for (const { id, attempts } of view.openJobs()) {
-      const peer = lastExecutor(attempts);
+    for (const { id, attempts, standIn } of view.openJobs()) {
+      const peer = lastExecutor(attempts) ?? standIn;
       if (peer === undefined || peer === this.deps.core.key.peerId) continue;
       if (peers.contacts.canReach(peer)) running.set(id, { peer, boot: peers.status(peer)?.boot });
     }

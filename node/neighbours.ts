@@ -15,6 +15,7 @@ import type { PasswordsElsewhere } from './accounts/password-links.js';
 import type { VisitorsElsewhere } from './accounts/visitors.js';
 import type { Absence } from './away/absence.js';
 import type { OtherJudge } from './deletion/node-judges.js';
+import type { DetourLine } from './detour/detours.js';
 import type { Leaving } from './drain/leaving.js';
 import type { AtOtherHomes } from './histories/owners.js';
 import { type HomeLine, noOtherHome } from './jobs/outbox.js';
@@ -44,6 +45,10 @@ export interface Neighbours {
   readonly leaving: Leaving | undefined;
   /** How it goes away for a while; undefined where nobody would miss it. */
   readonly absence: Absence | undefined;
+  /** How requests get to other nodes while the coordinator is away; undefined where there are none. */
+  readonly detour: DetourLine | undefined;
+  /** Whether other members speak for users at the moment. */
+  readonly takesDetours: boolean;
 
   /** Into the own store. Errors: `node/alone`, `blobs/unavailable`. */
   bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing): Promise<void>;
@@ -80,7 +85,8 @@ export interface Neighbours {
 /** What a network has that is kept, or listened to, by those who ask. */
 export interface NetworkNeighbours extends Neighbours {
   readonly holders: Holders;
-  readonly homes: HomeGate;
+  /** Which accounts are served here: those at home, and guests. */
+  readonly served: HomeGate;
   readonly directory: Directory;
 }
 
@@ -101,6 +107,8 @@ export const alone: Neighbours = {
   },
   leaving: undefined,
   absence: undefined,
+  detour: undefined,
+  takesDetours: false,
   bringBlob: (blob) => Promise.reject(nodeErrors('alone', { blob })),
   isHeldElsewhere: async () => false,
   // Nobody objects.
@@ -145,7 +153,7 @@ export class CurrentNeighbours {
   use(network: NetworkNeighbours): void {
     this.current = network;
     this.holders.use(network.holders);
-    this.homes.use(network.homes);
+    this.homes.use(network.served);
     this.directory.use(network.directory);
   }
 }

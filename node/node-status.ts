@@ -52,6 +52,8 @@ export interface NetworkFacts {
   /** Whether browsers reach this node's own address, by the coordinator's trial. */
   reachable: { ok: boolean; reason: string } | undefined;
   holders: readonly Holder[];
+  /** Accounts that were served in place of their home, and are not handed back yet. */
+  guests?: number;
   statuses: readonly PeerStatus[];
   repair?: RepairStatus;
   /** By the coordinator's word, and while it is away by that of the members. */
@@ -114,6 +116,8 @@ export interface NodeReport {
     heardAgoMs: number | null;
     problem: string | null;
     reachable: { ok: boolean; reason: string } | null;
+    /** Accounts for whose home this node stands in; absent when there are none. */
+    guests?: number;
   } | null;
   peers: PeerReport[];
   jobs: { queued: number; running: number; slots: number };
@@ -188,6 +192,7 @@ export class NodeStatus {
               heardAgoMs: network.heardAt === 0 ? null : Math.max(0, clock.now() - network.heardAt),
               problem: network.problem ?? null,
               reachable: network.reachable ?? null,
+              ...(network.guests ? { guests: network.guests } : {}),
             },
       peers: network === undefined ? [] : peerReports(network, admin),
       jobs: jobs.counts(),

@@ -100,6 +100,7 @@ export interface NodeParts {
   homes: HomeGate;
   ledger: Ledger;
   replication: Replication;
+  neighbours: NodeCore['neighbours'];
 }
 
 /** The part of a node that commands beside a stopped one need. */
@@ -404,6 +405,6 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
     },
     describe,
     done,
-    parts: { ...domain, accounts, blobs, log, clock, ledger, replication },
+    parts: { ...domain, accounts, blobs, log, clock, ledger, replication, neighbours },
   };
 }

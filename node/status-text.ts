@@ -30,6 +30,7 @@ export function statusText(report: NodeReport, problems: readonly { file: string
     for (const { name, awayUntil } of peers) {
       if (awayUntil !== undefined) lines.push(`${name} is away for a while, and expected back by ${inDate(awayUntil)}`);
     }
+    if (network.guests) lines.push(`Standing in for homes that are gone: ${counted(network.guests, 'account')}`);
     if (network.problem) lines.push(`Refused by the coordinator: ${network.problem}`);
     const { safe, atRisk } = copies;
     lines.push(

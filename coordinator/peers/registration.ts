@@ -466,6 +466,7 @@ function statusOf(peer: Peer): PeerStatus {
     ...(peer.awayUntil === undefined ? {} : { awayUntil: Math.round(peer.awayUntil) }),
     addresses: record.addresses.slice(0, 32),
     publicUrl: peer.url.verified ? record.publicUrl : null,
+    ...(record.readsGuests ? { readsGuests: true } : {}),
     capacityBytes: record.capacityBytes,
     freeBytes: load?.freeBytes ?? 0,
     slots: load?.slots ?? 0,

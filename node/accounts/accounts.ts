@@ -313,6 +313,11 @@ export class Accounts implements Part {
     return this.deps.directory.find(login);
   }
 
+  /** Whose name or address this is by the logs that are here, without asking the directory. */
+  heldByLogin(login: string): Promise<string | undefined> {
+    return this.logins.homed.accountNamed(login);
+  }
+
   /** The account with this public name, wherever it is at home. */
   async named(username: string): Promise<string | undefined> {
     const found = await this.deps.directory.find(username);

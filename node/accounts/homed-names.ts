@@ -11,13 +11,18 @@ export class HomedNames {
 
   constructor(private readonly deps: { accountLog: AccountLog; leases: LeaseSource }) {}
 
-  async find(login: string): Promise<AccountRecord | undefined> {
+  /** Among all logs that are here, copies too. */
+  async accountNamed(login: string): Promise<string | undefined> {
     this.names ??= this.read();
     const reading = this.names;
     reading.catch(() => {
       if (this.names === reading) this.names = undefined;
     });
-    const account = (await reading).get(login.trim().toLowerCase());
+    return (await reading).get(login.trim().toLowerCase());
+  }
+
+  async find(login: string): Promise<AccountRecord | undefined> {
+    const account = await this.accountNamed(login);
     if (account === undefined || this.deps.leases.current(account) === undefined) return undefined;
     return (await this.deps.accountLog.view(account)).get('account', account);
   }
@@ -35,8 +40,11 @@ export class HomedNames {
       // Also copies of accounts at home elsewhere: where they are is asked at each sign-in, it changes.
       const record = (await this.deps.accountLog.view(account)).get('account', account);
       if (record === undefined || isVisitor(record)) continue;
-      names.set(record.username.toLowerCase(), account);
-      names.set(record.email.toLowerCase(), account);
+      // A name may be both a copy's and that of an account which this node made before it joined.
+      const isServed = this.deps.leases.current(account) !== undefined;
+      for (const name of [record.username.toLowerCase(), record.email.toLowerCase()]) {
+        if (isServed || !names.has(name)) names.set(name, account);
+      }
     }
     return names;
   }

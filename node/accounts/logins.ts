@@ -24,7 +24,7 @@ export interface LoginsDeps {
 export class Logins {
   private readonly passwords: Passwords;
   private readonly attempts: Attempts;
-  private readonly homed: HomedNames;
+  readonly homed: HomedNames;
 
   constructor(
     private readonly deps: LoginsDeps,

@@ -8,7 +8,7 @@
  */
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
-import type { LeaseSource } from '../../protocol/log/account-log.js';
+import type { LeaseSource, WriteLease } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
@@ -45,6 +45,8 @@ const sessionSchema = z.object({
     .optional(),
   /** She has not signed up: the session is good only as long as that is so. */
   visitor: z.literal(true).optional(),
+  /** The issuer stood in for her home, and has no lease of the coordinator's to show. */
+  byStandIn: z.literal(true).optional(),
 });
 export type Session = z.output<typeof sessionSchema>;
 
@@ -55,6 +57,8 @@ export interface SessionIssuers {
   coordinator: string | undefined;
   /** Whether a node is a member in good standing now: leases do not end by time, so a revoked node still has its own. */
   admits(peer: string): boolean;
+  /** Whether sign-ins at a stand-in count: while the coordinator is away, and for a short time after. */
+  takesDetours?: boolean;
 }
 
 export interface SessionDeps {
@@ -100,8 +104,7 @@ export class Sessions {
       issuedAt,
       expiresAt: issuedAt + lifeMs,
       csrf: renews?.csrf ?? randomHex(this.deps.random, 16),
-      // Epoch 0 means that this node is alone: nobody else would accept its word, with or without the lease.
-      ...(lease && lease.epoch > 0 ? { lease: lease.token } : {}),
+      ...authorityOf(lease),
       ...kind,
     };
     return { token: signToken(this.deps.signer, KIND, session), session };
@@ -114,7 +117,9 @@ export class Sessions {
       const now = this.deps.clock.now();
       if (payload.expiresAt <= now || payload.issuedAt > now + CLOCK_SKEW_MAX_MS) return undefined;
       if (payload.expiresAt - payload.issuedAt > (payload.visitor ? VISITOR_LIFE_MS : LIFE_MS_MAX)) return undefined;
-      return speaksFor(signer, payload, this.deps.trust()) ? payload : undefined;
+      const trust = this.deps.trust();
+      if (payload.byStandIn && trust.takesDetours && trust.admits(signer)) return payload;
+      return speaksFor(signer, payload, trust) ? payload : undefined;
     } catch (error) {
       if (isDomainError(error)) return undefined;
       throw error;
@@ -123,8 +128,17 @@ export class Sessions {
 
   /** True from a quarter of its life on: often enough to be silent, rarely enough to cost nothing. */
   isDue(session: Session): boolean {
+    // The home replaces a stand-in's word by its own, which counts for longer.
+    if (session.byStandIn && this.deps.leases.current(session.account)?.standIn === undefined) return true;
     return this.deps.clock.now() - session.issuedAt > (session.visitor ? VISITOR_LIFE_MS : this.lifeMs) / 4;
   }
+}
+
+/** What shows other nodes that the issuer may speak for the account. */
+function authorityOf(lease: WriteLease | undefined): Pick<Session, 'lease' | 'byStandIn'> {
+  if (lease?.standIn !== undefined) return { byStandIn: true };
+  // Epoch 0 means that this node is alone: nobody else would accept its word, with or without the lease.
+  return lease && lease.epoch > 0 ? { lease: lease.token } : {};
 }
 
 /** Whether a signer's word counts for an account: an issuer's always, a member's with its lease for that very one. */

@@ -196,13 +196,17 @@ export function clearSessionCookie(request: FastifyRequest, reply: FastifyReply,
   reply.clearCookie(SESSION_COOKIE, cookieOptions(request, publicUrl));
 }
 
-function keyOf(request: FastifyRequest): string | undefined {
+export function keyOf(request: FastifyRequest): string | undefined {
   const { key: query } = request.query as Record<string, unknown>;
   // The address wins, as in Galaxy: a link with a key means that key, whatever a script sends with every request.
   const key = query === undefined || query === '' ? request.headers['x-api-key'] : query;
   if (key === undefined || key === '') return undefined;
   if (typeof key !== 'string' || key.length > KEY_CHARS_MAX) throw apiErrors('bad-key');
   return key;
+}
+
+export function isMasterKey(key: string, { masterApiKey }: AuthDeps['options']): boolean {
+  return masterApiKey !== null && sameText(key, masterApiKey);
 }
 
 async function callerByKey(
@@ -212,7 +216,7 @@ async function callerByKey(
   { whenHere }: AuthOptions,
 ): Promise<Caller> {
   const { accounts, options } = deps;
-  if (options.masterApiKey !== null && sameText(key, options.masterApiKey)) {
+  if (isMasterKey(key, options)) {
     return runAs(deps, request, { account: undefined, view: undefined, admin: true, via: 'master-key' });
   }
   const found = await accounts.keys.accountOf(key, whenHere);
@@ -331,7 +335,7 @@ export function cookieOptions(request: FastifyRequest, publicUrl: string | null)
 }
 
 /** A Secure cookie would never come back over plain HTTP, so it is decided by how this request came. */
-function isSecure(request: FastifyRequest, publicUrl: string | null): boolean {
+export function isSecure(request: FastifyRequest, publicUrl: string | null): boolean {
   const forwarded = request.headers['x-forwarded-proto'];
   if (typeof forwarded === 'string') return forwarded.split(',')[0]?.trim() === 'https';
   if (publicUrl === null) return false;

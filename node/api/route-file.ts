@@ -2,8 +2,10 @@
  * What a route file is and what it gets. Apart from the server that registers route files and from the list that names
  * them, because both need it, and every route file does.
  */
+
 import type { FastifyInstance } from 'fastify';
 import type { Signer } from '../../protocol/trust/identity.js';
+import type { DetourLine } from '../detour/detours.js';
 import type { AuthOptions } from './auth.js';
 import type { ApiDeps } from './context.js';
 
@@ -15,6 +17,8 @@ export interface ApiServerOptions extends AuthOptions {
    * sign-in, and the pages of an account that moved go there.
    */
   networkUrl?: () => string | undefined;
+  /** Once this node belongs to a network. */
+  detour?: () => DetourLine | undefined;
   /** This node's key, which says where browsers reach it. */
   signer?: Signer;
   /** Requests wait until it resolves: this node listens before everything behind the API is up. */

@@ -5,6 +5,7 @@
  *
  * A request may also arrive on a stream of a peer instead of a socket: `httpServer.emit('connection', duplex)`.
  */
+
 import type { Server } from 'node:http';
 import cookie from '@fastify/cookie';
 import formbody from '@fastify/formbody';
@@ -21,6 +22,7 @@ import { isAbsentResource, resourceOf } from './absent.js';
 import { cookieOptions, installAuth } from './auth.js';
 import { type BootClient, createClientBoot } from './boot.js';
 import type { ApiDeps } from './context.js';
+import { installDetours } from './detour.js';
 import type { RequestEffects } from './effects.js';
 import { answerOf, apiErrors } from './errors.js';
 import { installHandOff } from './hand-off.js';
@@ -156,6 +158,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     if (resource !== undefined) served.add(resource);
   });
   installHandOff(app, context);
+  installDetours(app, context);
   installAuth(app, deps, options);
   await deps.web?.register(app, boot);
   for (const register of [...ROUTE_FILES, ...(options.routes ?? [])]) register(app, context);

@@ -57,7 +57,7 @@ function inputs(key: string | undefined) {
   };
 }
 
-function basicAuth(request: FastifyRequest): { login: string; password: string } {
+export function basicAuth(request: FastifyRequest): { login: string; password: string } {
   const header = request.headers.authorization ?? '';
   // BioBlend sends the credentials without naming the scheme; Galaxy reads them all the same.
   const encoded = /^(?:basic )?([A-Za-z0-9+/=]{1,4096})$/i.exec(header)?.[1];

@@ -21,6 +21,8 @@ export interface AccountsDeps {
   handover: Pick<Handover, 'rehome' | 'reachable'>;
   /** Accounts that the directory has at home here, whether or not this node knows of it. */
   assigned: () => AsyncIterable<string>;
+  /** Ends the stays of accounts for whose home this node stands in. */
+  closeGuests?: (signal: AbortSignal) => Promise<void>;
   logger: Logger;
 }
 
@@ -51,6 +53,7 @@ export class AccountsStep implements Drainable {
 
   /** Errors: `drain/away`, `drain/accounts-stay` when some could not go. */
   async handOver({ signal, report }: StepContext): Promise<void> {
+    await this.deps.closeGuests?.(signal);
     const waiting = await this.here();
     let left = waiting.length;
     report({ objects: left });

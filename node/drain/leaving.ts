@@ -37,6 +37,7 @@ export interface LeavingDeps {
   leases: LeaseSource & { accounts(): string[] };
   /** Accounts that the directory has at home here. */
   assigned: () => AsyncIterable<string>;
+  closeGuests?: (signal: AbortSignal) => Promise<void>;
   blobs: Pick<BlobStore, 'list' | 'has' | 'damaged'>;
   ledger: DataDepsLedger;
   lane: Pick<BlobLane, 'have'>;

@@ -78,6 +78,7 @@ export class Scheduler implements Part {
 
   /** This node became the account's home, or more of its log has arrived. */
   async adopt(account: string): Promise<void> {
+    if (this.isGuest(account)) return;
     const view = await this.deps.log.view(account);
     const isBusy = view.openJobs().length > 0;
     for (const record of view.list('invocation')) {
@@ -135,14 +136,19 @@ export class Scheduler implements Part {
     return this.deps.leases.current(account) !== undefined;
   }
 
-  private onApplied({ account, entries }: Applied): void {
+  /** A stand-in schedules only what its guest asks of it; what was under way waits for the home. */
+  private isGuest(account: string): boolean {
+    return this.deps.leases.current(account)?.standIn !== undefined;
+  }
+
+  private onApplied({ account, entries, own }: Applied): void {
     const ended = new Set<string>();
     for (const { type, payload } of entries) {
       const { id } = payload;
       if (typeof id !== 'string') continue;
       if (type === 'history.updated' && payload.deleted === true) this.lookAtAll(account);
       if (type === 'job.outcome') ended.add(id);
-      else if (LOOKED_AT.has(type)) this.look(account, id);
+      else if (LOOKED_AT.has(type) && (own || !this.isGuest(account))) this.look(account, id);
     }
     if (ended.size === 0) return;
     for (const one of this.table.values()) {

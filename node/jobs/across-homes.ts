@@ -38,14 +38,17 @@ export class AcrossHomes {
 
   /**
    * This node became the account's home: every job without outcome is taken up, except those that still run at another
-   * node, which reports them or is asked. Call it again when more of the log has arrived.
+   * node, which reports them or is asked. Call it again when more of the log has arrived. A stand-in takes up nothing: it
+   * goes on with what was submitted to it.
    */
   async adopt(account: string, running?: RunsElsewhere): Promise<void> {
     const { log, leases, outbox, queue, keeper, store } = this.deps;
     outbox.kick();
     const view = await log.view(account);
-    const epoch = leases.current(account)?.epoch;
-    if (epoch === undefined) return;
+    const lease = leases.current(account);
+    if (lease === undefined) return;
+    if (lease.standIn !== undefined) return keeper.wake(keeper.of(account).map(({ job }) => job));
+    const { epoch } = lease;
     const notes: JobNote[] = [];
     const open = view.openJobs().flatMap(({ id }) => (keeper.get(id) === undefined ? [id] : []));
     const ended = outbox.brings(account, open);

@@ -16,6 +16,7 @@ import { Operator } from '../operations/operator.js';
 import { conversionsFor, planConversion } from './conversions.js';
 import { Dispatcher, type DispatcherDeps, type DispatcherOptions } from './dispatcher.js';
 import type { ElsewhereJob } from './elsewhere.js';
+import { outcomeEpoch, withStandIn } from './guest-jobs.js';
 import { type JobState, jobState, type LocalJobState } from './job.js';
 import { withNewAccess } from './new-access.js';
 import { type Place, placeOf } from './placement.js';
@@ -275,7 +276,7 @@ export class Keeper {
           const place = this.placeOf(item, before);
           const wanting = before.get('job', item.job);
           const wanted = wanting && place.in === 'waiting' ? (place.convert ?? []) : [];
-          const epoch = leases.current(item.account)?.epoch ?? 0;
+          const epoch = outcomeEpoch(leases.current(item.account)) ?? 0;
           const now = Math.max(clock.now(), wanting?.createdAt ?? 0);
           // The rest of a long list follows when the job is looked at again.
           const jobs = new Map(wanted.slice(0, CONVERSIONS_AT_ONCE).map((one) => [one.job, one]));
@@ -292,7 +293,7 @@ export class Keeper {
           });
           const drafts = withNewAccess(
             before,
-            planned.flatMap(({ drafts }) => drafts),
+            planned.flatMap(({ drafts }) => withStandIn(leases.current(item.account), drafts)),
           );
           return { drafts, also: notes.map((note) => queue.record(note)) };
         });

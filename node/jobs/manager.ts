@@ -22,6 +22,7 @@ import type { Toolbox } from '../toolbox/tool.js';
 import { AcrossHomes, withElsewhereNamed } from './across-homes.js';
 import { jobErrors } from './errors.js';
 import { GiveUps } from './give-ups.js';
+import { outcomeEpoch } from './guest-jobs.js';
 import type {
   FetchSubmission,
   ImplicitCollection,
@@ -235,6 +236,8 @@ export class JobManager implements JobService, Part {
         ];
         // Once this entry is there, the keeper has its run killed.
         if (dispatcher.holds(job)) return drafts;
+        // A stand-in ends only its own jobs: this one may have ended at the home already.
+        if (item === undefined && this.deps.leases.current(account)?.standIn !== undefined) return drafts;
         // Out of the queue before the write, so that it cannot start in between.
         this.queue.remove(job);
         ended = item;
@@ -357,7 +360,7 @@ export class JobManager implements JobService, Part {
   }
 
   private deletedOutcome(view: AccountView, job: JobRecord, item: TrackedJob | undefined, reason: string | undefined) {
-    const epoch = this.deps.leases.current(view.account)?.epoch ?? 0;
+    const epoch = outcomeEpoch(this.deps.leases.current(view.account)) ?? 0;
     const attempt = Math.max(1, item?.attempt ?? 0, ...Object.keys(job.attempts).map(Number));
     const base = { id: job.id, epoch, attempt, executor: this.options.peerId, endedAt: this.deps.clock.now() };
     return withoutRun(view, job, base, 'deleted', reason ?? 'The job was cancelled before it started.');

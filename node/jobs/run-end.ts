@@ -2,12 +2,14 @@
  * What is left to do when a job has ended on this node: its outputs are taken in, its outcome is made durable together
  * with the end of its note, and only then its files are removed.
  */
+
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { JobOutcome } from '../../protocol/account/entries.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
+import { outcomeEpoch } from './guest-jobs.js';
 import type { Outbox } from './outbox.js';
 import { type EndWithout, fromRun, type OutcomeBase, withoutRun } from './outcome.js';
 import type { PreparedRun } from './prepared-run.js';
@@ -93,7 +95,7 @@ export class RunEnd {
   }
 
   epochOf(item: TrackedJob): number {
-    return this.deps.leases.current(item.account)?.epoch ?? item.note.epoch;
+    return outcomeEpoch(this.deps.leases.current(item.account)) ?? item.note.epoch;
   }
 
   private baseOf(item: TrackedJob, attempt: number, epoch: number): OutcomeBase {

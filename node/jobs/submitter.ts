@@ -2,6 +2,7 @@
  * From a request to accepted jobs: what cannot be done is refused before anything is written, then entries and notes of the
  * jobs are committed in batches, and only then is anybody answered.
  */
+
 import { rm } from 'node:fs/promises';
 import { draftOf } from '../../protocol/account/entries.js';
 import type { AccountView } from '../../protocol/account/records.js';
@@ -11,6 +12,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { ConversionDeps } from './conversions.js';
 import { jobErrors } from './errors.js';
+import { outcomeEpoch, withStandIn } from './guest-jobs.js';
 import type { FetchSubmission, ImplicitCollection, KnownEnd, Submission, SubmitOptions, SubmittedJob } from './job.js';
 import type { Keeper } from './keeper.js';
 import { withNewAccess } from './new-access.js';
@@ -173,7 +175,7 @@ export class Submitter {
     const notes: JobNote[] = [];
     const planned: PlannedJob[] = [];
     const { view } = await this.deps.log.append(account, (before) => {
-      const epoch = this.deps.leases.current(account)?.epoch ?? 0;
+      const epoch = outcomeEpoch(this.deps.leases.current(account)) ?? 0;
       const hids = new Map<string, number>();
       const now = this.deps.clock.now();
       for (const { plan, history, job: given, fetch, known, isWhole } of wanted) {
@@ -198,7 +200,7 @@ export class Submitter {
       }
       const drafts = withNewAccess(
         before,
-        planned.flatMap(({ drafts }) => drafts),
+        planned.flatMap(({ drafts }) => withStandIn(this.deps.leases.current(account), drafts)),
       );
       return { drafts, also: notes.map((note) => this.deps.queue.record(note)) };
     });

@@ -2,12 +2,14 @@
  * Does operations on collections in the log of their account, at its home. There is no process, no place in the queue of
  * jobs and no slot: an operation is one write, as soon as its inputs are known.
  */
+
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { StoreOp } from '../../protocol/runtime/store.js';
 import { compressionOf, readPackedPrefix, readPrefix } from '../datasets/prefix.js';
+import { outcomeEpoch } from '../jobs/guest-jobs.js';
 import { inputDatasets } from '../jobs/readiness.js';
 import type { LinkedFiles } from '../remote/linked-files.js';
 import { checkMade, operationDrafts } from './drafts.js';
@@ -56,7 +58,7 @@ export class Operator {
       if (job === undefined || operation === undefined || job.outcome || job.cancelled) {
         return { drafts: [], also: [...also] };
       }
-      const epoch = leases.current(account)?.epoch ?? 0;
+      const epoch = outcomeEpoch(leases.current(account)) ?? 0;
       const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
       const made = operation.make(new Inputs(now, job, texts));
       return { drafts: operationDrafts(now, job, made, by), also: [...also] };

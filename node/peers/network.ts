@@ -81,6 +81,8 @@ export interface NetworkDeps {
   isLarge: (blob: string) => boolean | Promise<boolean>;
   /** HTTP that came through the coordinator. */
   acceptTunnel: (stream: ByteStream) => Promise<void>;
+  /** Whether HTTP is taken from members too. */
+  takesDetours?: () => boolean;
   /** Registered (again): reconcile what may have changed meanwhile. */
   onRegistered: (welcome: Welcome) => Promise<void>;
   /** The coordinator was tried, and gave no welcome. */
@@ -319,6 +321,7 @@ export class Network implements Part {
       publicUrl: options.publicUrl,
       addresses: host.addresses().slice(0, ADDRESSES_MAX),
       capacityBytes: options.capacityBytes,
+      readsGuests: true,
       credential: this.record.credential,
     };
   }
@@ -352,8 +355,8 @@ export class Network implements Part {
     });
     await serveBlobs({ host, blobs: this.deps.blobs, access: this.access(), clock, log }, { storeId: info.storeId });
     await host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
-      // Only the coordinator speaks for users.
-      if (stream.remotePeer !== this.record.coordinator) {
+      // Only the coordinator speaks for users, unless it is away.
+      if (stream.remotePeer !== this.record.coordinator && !this.deps.takesDetours?.()) {
         stream.abort(new Error('only the coordinator may open this'));
         return;
       }

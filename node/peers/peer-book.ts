@@ -242,12 +242,13 @@ export class PeerBook implements Holders, Part {
 
   private worthSaving(): string {
     return JSON.stringify(
-      [...this.known.values()].map(({ peerId, state, addresses, publicUrl, capacityBytes }) => [
+      [...this.known.values()].map(({ peerId, state, addresses, publicUrl, capacityBytes, readsGuests }) => [
         peerId,
         state,
         addresses,
         publicUrl,
         capacityBytes,
+        readsGuests,
       ]),
     );
   }

@@ -14,6 +14,8 @@ export interface WriteLease {
   account: string;
   epoch: number;
   token: string;
+  /** This node's PeerId when `token` is a guest lease: it writes in place of the home. */
+  standIn?: string;
 }
 
 /** Who may write: asked synchronously at each append. */

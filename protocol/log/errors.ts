@@ -7,6 +7,11 @@ export const logErrors = defineErrors('log', {
     say: 'This process holds no lease for account {account}, so it may not change it.',
     mend: "Ask the network's address for the account's home and repeat the change there.",
   },
+  'home-only': {
+    kind: 'unavailable',
+    say: 'This node only stands in for the home of the account, and may not change who gets into it.',
+    mend: 'Nothing of this change was saved; repeat it when the home or the coordinator is back.',
+  },
   sealed: {
     kind: 'unavailable',
     say: 'The log of account {account} is sealed here under epoch {epoch}.',

@@ -3,6 +3,7 @@
  * writer write this segment and did it sign for these entries (`checkRun`), and do they continue what is here
  * (`settleRun`).
  */
+import { isHomeOnly } from '../account/home-only.js';
 import { type DomainError, describeError, printable } from '../runtime/errors.js';
 import type { SegmentRun } from './account-log.js';
 import type { SegmentState } from './account-state.js';
@@ -24,6 +25,7 @@ import type { SegmentTrust } from './trust.js';
 export interface OfferedRun extends Omit<SegmentRun, 'head'> {
   text: string;
   node: string;
+  isGuest?: boolean | undefined;
   head: SegmentHead;
   headToken: string;
 }
@@ -39,13 +41,13 @@ export function checkRun(trust: Pick<SegmentTrust, 'checkLease' | 'openHead'>, i
   const text = segmentKeyText(run.key);
   const bytes = run.entries.reduce((sum, entry) => sum + entry.byteLength, 0);
   if (bytes > RUN_BYTES_MAX) throw untrusted(text, `it has ${bytes} bytes, at most ${RUN_BYTES_MAX} are taken`);
-  const { node } = blame(text, 'its lease', () => trust.checkLease(run.lease, run.key));
+  const { node, isGuest } = blame(text, 'its lease', () => trust.checkLease(run.lease, run.key));
   const { payload: head, signer } = blame(text, 'its head', () => trust.openHead(run.head));
   if (signer !== node) throw untrusted(text, 'its head is not signed by the node that the lease is for');
   if (segmentKeyText(head) !== text) throw untrusted(text, 'its head is of another segment');
   const last = run.from + run.entries.length - 1;
   if (head.seq !== last) throw untrusted(text, `its head covers entry ${head.seq}, the run ends at ${last}`);
-  return { ...run, text, node, head, headToken: run.head };
+  return { ...run, text, node, isGuest, head, headToken: run.head };
 }
 
 export type RunVerdict =
@@ -88,6 +90,8 @@ export async function settleRun(
   if (end && toHex(end.hash) !== head.hash) {
     return { refused: untrusted(text, 'its entries do not lead to the hash that its head signs'), alarm: false };
   }
+  const barred = run.isGuest ? entries.find(({ entry }) => isHomeOnly(entry)) : undefined;
+  if (barred) return { refused: untrusted(text, `only the home may write its ${barred.entry.type}`), alarm: false };
   const overlap = have >= run.from ? entries[have - run.from] : undefined;
   if (segment && overlap && Buffer.compare(overlap.hash, segment.chain.hash) !== 0) return broken(text, have);
   return { fresh: entries.filter(({ entry }) => entry.seq > have) };

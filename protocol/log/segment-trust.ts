@@ -1,7 +1,7 @@
 /** The log's view of trust, on the project's tokens: leases and signed heads. */
 
+import { checkSegmentLease } from '../trust/guest-lease.js';
 import type { Signer } from '../trust/identity.js';
-import { checkLease } from '../trust/lease.js';
 import { openToken, signToken } from '../trust/signed.js';
 import type { SegmentKey } from './entry.js';
 import { logErrors } from './errors.js';
@@ -24,13 +24,13 @@ export function createSegmentTrust({ signer, coordinator, origin }: SegmentTrust
     signHead: ({ account, epoch, writer, seq, hash }) => signToken(signer, HEAD, { account, epoch, writer, seq, hash }),
     openHead: (token) => openToken(token, HEAD, segmentHeadSchema),
     checkLease(token: string, key: SegmentKey) {
-      const lease = checkLease(token, { coordinator: coordinator() });
+      const { lease, standIn } = checkSegmentLease(token, { coordinator: coordinator() });
       if (lease.account !== key.account || lease.epoch !== key.epoch) {
         throw logErrors('wrong-lease', { account: key.account, epoch: key.epoch });
       }
       const maker = lease.epoch === 0 ? origin?.(lease.account) : undefined;
       if (maker !== undefined && maker !== lease.node) throw logErrors('other-origin', { account: lease.account });
-      return { node: lease.node };
+      return standIn === undefined ? { node: lease.node } : { node: standIn, isGuest: true };
     },
   };
 }

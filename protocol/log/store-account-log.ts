@@ -8,7 +8,9 @@
  * Rejected: a lock per account around read, write and commit, which would make each append wait for the fsync of the one
  * before it.
  */
+
 import { ENTRY_VERSION } from '../account/entries.js';
+import { isHomeOnly } from '../account/home-only.js';
 import type { AccountView, RecordKind } from '../account/records.js';
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logger.js';
@@ -131,6 +133,7 @@ class StoreAccountLog implements AccountLog {
       for (const op of also) {
         if (LOG_NAMESPACES.has(op.ns)) throw new Error(`${op.ns} belongs to the account log`);
       }
+      if (lease.standIn !== undefined && drafts.some(isHomeOnly)) throw logErrors('home-only');
       const payloads = drafts.map(checkDraft);
       if (payloads.length === 0) {
         await this.deps.store.commit(also);

@@ -9,5 +9,5 @@ export interface SegmentTrust {
   /** Checks signature and shape. Throws what the token lacks. */
   openHead(token: string): { payload: SegmentHead; signer: string };
   /** Checks that the lease allows a node to write this segment; says which node. Throws why not. */
-  checkLease(token: string, key: SegmentKey): { node: string };
+  checkLease(token: string, key: SegmentKey): { node: string; isGuest?: boolean };
 }

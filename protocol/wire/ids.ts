@@ -175,3 +175,8 @@ function formatId(ms: number, nodeNumber: number, sequence: number): EntityId {
   const value = (BigInt(ms) << 23n) | (BigInt(nodeNumber) << 5n) | BigInt(sequence);
   return value.toString(16).padStart(16, '0');
 }
+
+/** The number of the node that gave an id out; meaningless for a derived id. */
+export function nodeNumberOf(id: EntityId): number {
+  return Number((BigInt(`0x${id}`) >> 5n) % BigInt(NODE_NUMBERS));
+}

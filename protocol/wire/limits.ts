@@ -14,6 +14,7 @@ export const PROTOCOLS = {
   handover: '/galaxy/handover/1',
   account: '/galaxy/account/1',
   deletion: '/galaxy/deletion/1',
+  detour: '/galaxy/detour/1',
 } as const;
 
 export { DHT_PROTOCOL, STREAM_BUFFER_BYTES_MAX } from '../runtime/host.js';
@@ -104,6 +105,13 @@ export const LIMITS: Record<ProtocolName, ProtocolLimits> = {
     outboundStreamsMax: 4,
     deadlineMs: 60_000,
     callsPerMinuteMax: 600,
+  },
+  detour: {
+    messageBytesMax: 64 * KiB,
+    inboundStreamsMax: 32,
+    outboundStreamsMax: 16,
+    deadlineMs: 10_000,
+    callsPerMinuteMax: 60_000,
   },
 };
 

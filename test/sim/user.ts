@@ -218,6 +218,27 @@ export class User {
     }
   }
 
+  /** The network's address is gone: she asks any node, which passes her on at most once (node/api/detour.ts). */
+  private async detour(account: string): Promise<NodeMachine | undefined> {
+    const { nodes } = this.world;
+    const wayFrom = async (node: NodeMachine | undefined) => {
+      const peer = await node?.ask(async ({ neighbours }) => {
+        const guide = neighbours.now.detour?.guide;
+        if (guide === undefined) throw new Gone(`${node.name} has not joined yet`);
+        guide.forget({ account });
+        return guide.wayTo({ account }, this.name);
+      });
+      return peer === undefined ? node : nodes.find(({ key }) => key.peerId === peer);
+    };
+    try {
+      const next = await wayFrom(this.chance.pick(nodes));
+      return (await wayFrom(next)) === next ? next : undefined;
+    } catch (error) {
+      if (error instanceof Gone || isDomainError(error)) return undefined;
+      throw error;
+    }
+  }
+
   private async home(account: string, end: number): Promise<NodeMachine> {
     const { world, chance } = this;
     if (this.staysAt !== undefined) return this.staysAt;
@@ -234,7 +255,8 @@ export class User {
           throw error;
         });
       const node = world.nodes.find(({ key }) => key.peerId === resolved?.home?.record.peerId);
-      if (node !== undefined) return node;
+      const found = node ?? (resolved === undefined ? await this.detour(account) : undefined);
+      if (found !== undefined) return found;
       if (this.clock.monotonic() > end) throw new Gone('her home cannot be reached');
       await sleep(this.clock as Clock, Math.min(5000, Math.max(500, resolved?.retryAfterMs ?? 2000)));
     }

@@ -63,7 +63,7 @@
   }
 
   /** It may be there and not talk to pages of this address. */
-  const isNetworkThere = () => reach(network.url, 5000, { mode: 'no-cors' });
+  const isThere = (url) => reach(url, 5000, { mode: 'no-cors' });
 
   function leave(url) {
     const note = `#galaxy-moved=${Math.min(unsaved.size, 999)}`;
@@ -71,10 +71,15 @@
     (window.top ?? window).location.replace(to + note);
   }
 
-  function describe(home, tries) {
-    if (!home && tries > 2) return 'Neither this Galaxy nor its network can be reached. It is tried again…';
-    if (home?.hold) return `Your Galaxy node does not answer: ${home.hold}.`;
-    return 'Your Galaxy is moving to another node…';
+  /** While the network's address is gone, any other node leads to her Galaxy. */
+  async function describe(home, tries) {
+    if (home?.hold) return say(`Your Galaxy node does not answer: ${home.hold}.`);
+    if (home || tries <= 2) return say('Your Galaxy is moving to another node…');
+    const gone = 'Neither this Galaxy nor its network can be reached.';
+    for (const url of network.entrances ?? []) {
+      if (await isThere(`${url}/api/version`)) return say(`${gone} Sign in at another node to go on.`, url + path());
+    }
+    say(`${gone} It is tried again…`);
   }
 
   async function follow() {
@@ -84,8 +89,8 @@
         return hide();
       }
       const home = await askNetwork();
-      say(describe(home, tries));
-      const ready = home?.ready || (!home && tries > 1 && (await isNetworkThere()));
+      await describe(home, tries);
+      const ready = home?.ready || (!home && tries > 1 && (await isThere(network.url)));
       if (ready && (moved || !staysHere)) {
         leave(home?.url);
         await wait(SLOW_MS);
@@ -183,6 +188,7 @@
     return send.apply(this, args);
   };
 
+  if (network.notice) addEventListener('load', () => say(network.notice, undefined, hide));
   const lost = /^#galaxy-moved=(\d{1,3})$/.exec(location.hash)?.[1];
   if (lost) {
     history.replaceState(history.state, '', path());

@@ -36,6 +36,8 @@ const submitted = z.object({
   createdAt: time,
   /** The earlier job whose result it took, instead of running. */
   copiedFrom: entityId.optional(),
+  /** PeerId of the node that took it in place of the home, and runs it. */
+  standIn: z.string().max(128).optional(),
 });
 type Submitted = Omit<z.output<typeof submitted>, 'id'>;
 

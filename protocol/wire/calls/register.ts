@@ -50,6 +50,8 @@ export const hello = z.object({
   addresses: multiaddrs,
   /** What it offers for copies of others. */
   capacityBytes: z.number().int().nonnegative(),
+  /** It takes guest segments; older versions refuse them. */
+  readsGuests: z.boolean().optional(),
   credential: token,
   members: memberVersion,
 });
@@ -144,6 +146,8 @@ export const peerStatus = z.object({
   awayUntil: time.optional(),
   addresses: multiaddrs,
   publicUrl: z.string().max(512).nullable(),
+  /** As in its last hello. */
+  readsGuests: z.boolean().optional(),
   capacityBytes: z.number().int().nonnegative(),
   freeBytes: z.number().int().nonnegative(),
   slots: z.number().int().nonnegative(),

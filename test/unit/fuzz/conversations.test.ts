@@ -214,6 +214,7 @@ describe('a peer that says anything', () => {
     handover: byCalls('handover'),
     account: byCalls('account'),
     deletion: byCalls('deletion'),
+    detour: byCalls('detour'),
   };
 
   it.each(Object.entries(CONVERSATIONS))('gets answers or typed refusals on %s', async (protocol, converse) => {

@@ -2,6 +2,7 @@
  * Every function that reads what came from a peer, a token or a file from elsewhere, each with a valid message to begin
  * from. Calls and conversations are not here: they are found by themselves (calls.ts).
  */
+
 import { createHash } from 'node:crypto';
 import { cookiesForNode } from '../../../coordinator/http/request-kind.js';
 import { whose } from '../../../coordinator/http/whose.js';
@@ -44,6 +45,7 @@ import {
 import { judgeDigest } from '../../../protocol/membership/heartbeat.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
 import { checkCredential } from '../../../protocol/trust/credential.js';
+import { checkSegmentLease } from '../../../protocol/trust/guest-lease.js';
 import { NodeKey, verifySignature } from '../../../protocol/trust/identity.js';
 import { parseInvitation } from '../../../protocol/trust/invitation.js';
 import { checkLeaseFor } from '../../../protocol/trust/lease.js';
@@ -201,6 +203,16 @@ const tokens: Decoder[] = [
     ['protocol/trust/lease.ts#checkLease', 'protocol/trust/lease.ts#checkLeaseFor'],
     () => lease,
     (text) => checkLeaseFor(text, { account: ACCOUNT, node: node.peerId, coordinator: coordinator.peerId }),
+  ),
+  token(
+    'guest-lease',
+    ['protocol/trust/guest-lease.ts#checkSegmentLease'],
+    () => ({
+      lease: signToken(coordinator, 'lease', lease),
+      credential: signToken(coordinator, 'credential', { ...credential, ...inTime, network: NETWORK }),
+    }),
+    (text) => checkSegmentLease(text, trusted),
+    { signer: node },
   ),
   token(
     'head',

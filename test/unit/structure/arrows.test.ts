@@ -14,7 +14,14 @@ interface Import {
 
 /** The doors: where the world comes in. Core never imports one, and none imports another. */
 const DOORS = ['node/api', 'node/web', 'node/peers', 'coordinator/http', 'coordinator/peers', 'coordinator/dashboard'];
-const ROOTS = ['node/node.ts', 'node/doors.ts', 'node/joined.ts', 'node/join-command.ts', 'coordinator/coordinator.ts'];
+const ROOTS = [
+  'node/node.ts',
+  'node/doors.ts',
+  'node/joined.ts',
+  'node/joined-detours.ts',
+  'node/join-command.ts',
+  'coordinator/coordinator.ts',
+];
 /** What the programs take from a door past the root: the demo's false member joins as a node does, a table has its type. */
 const BIN_TO_DOOR = ['bin/demo/liar.ts → node/peers/join.ts', 'bin/peer-table.ts → coordinator/dashboard/pages.ts'];
 
