@@ -110,6 +110,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     readRestOfBody(request.raw, reply.raw, clock);
     // A range is for GET alone; HEAD tells of the whole.
     if (request.method !== 'GET') delete request.headers.range;
+    // Until then a member would answer as if it stood alone. The coordinator's trial of its URL must not wait.
+    if (!request.routeOptions.config?.public) await options.opening;
   });
   app.addHook('onResponse', async (request, reply) => {
     const data = {

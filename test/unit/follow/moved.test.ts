@@ -23,6 +23,22 @@ afterEach(() => world.close());
 const leave = () => world.leases.lose(account, 2, world.coordinator.peerId);
 const go = `${NETWORK}/network/go`;
 
+it('a node that listens and has not taken up its network yet answers only for plain files', async () => {
+  let open = () => {};
+  const opening = new Promise<void>((resolve) => {
+    open = resolve;
+  });
+  const early = await openWorld({ opening });
+  const order: string[] = [];
+  const asked = early.inject({ method: 'GET', url: '/api/users/current' }).then(() => order.push('answered'));
+  for (const url of ['/robots.txt', '/static/galaxy-node/follow.js']) await early.inject({ method: 'GET', url });
+  order.push('opened');
+  open();
+  await asked;
+  await early.close();
+  expect(order).toEqual(['opened', 'answered']);
+});
+
 describe('an account that moved', () => {
   it('sends its pages to the network’s address, to the same place', async () => {
     await leave();

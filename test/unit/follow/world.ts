@@ -142,6 +142,7 @@ export interface World {
 
 export interface WorldSettings {
   alone?: boolean;
+  opening?: Promise<void>;
   options?: Partial<NodeOptions>;
   routes?: readonly RouteFile[];
 }
@@ -258,6 +259,7 @@ export async function openWorld(settings: WorldSettings = {}): Promise<World> {
       web,
     },
     {
+      opening: settings.opening,
       listen: '127.0.0.1:0',
       networkUrl: () => (joined ? NETWORK : undefined),
       signer: node,
