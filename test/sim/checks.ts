@@ -7,6 +7,7 @@ import { isUnable } from '../../protocol/account/outcome-rank.js';
 import { type AccountView, contentOf, hidOf } from '../../protocol/account/records.js';
 import { canonicalJson } from '../../protocol/log/canonical.js';
 import type { JsonValue } from '../../protocol/log/entry.js';
+import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { digestOf } from './executor.js';
 import type { NodeMachine } from './node-machine.js';
 import type { User } from './user.js';
@@ -92,6 +93,27 @@ export async function numbersAreUnique(world: World, user: User): Promise<void> 
       taken.set(hidOf(item), item.name);
     }
   }
+}
+
+/** However often the news of a run's end is delivered, a home writes it once. Two homes that are cut off may each write it. */
+export async function endsAreWrittenOnce(world: World, user: User): Promise<void> {
+  const { account, name } = user;
+  if (account === undefined) return;
+  const home = await homeOf(world, user);
+  await home.ask(async ({ log }) => {
+    for (const [segment, { seq: last }] of Object.entries(await log.vector(account))) {
+      const key = parseSegmentKey(segment);
+      const runs = new Set<string>();
+      for (let seq = 1; key !== undefined && seq <= last; seq++) {
+        const entry = await log.entry(key, seq);
+        if (entry?.type !== 'job.outcome') continue;
+        const { id, epoch, attempt } = entry.payload;
+        const run = `job ${id} (epoch ${epoch}, attempt ${attempt})`;
+        if (runs.has(run)) throw new Broken('a job ends once', `the log of ${name} ends ${run} twice`, [home.name]);
+        runs.add(run);
+      }
+    }
+  });
 }
 
 /** The repository has the same as the home. */

@@ -1,5 +1,10 @@
 /** A machine with the network's coordinator on it, repository included; users' requests come to its parts, not to a socket. */
-import { type Coordinator, type CoordinatorParts, createCoordinator } from '../../coordinator/coordinator.js';
+import {
+  type Coordinator,
+  type CoordinatorDeps,
+  type CoordinatorParts,
+  createCoordinator,
+} from '../../coordinator/coordinator.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../coordinator/options.js';
 import { loadConfig } from '../../protocol/runtime/config.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -11,6 +16,7 @@ import { initialise } from './node-machine.js';
 const DEFAULTS = loadConfig(COORDINATOR_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} });
 
 export class CoordinatorMachine extends Machine {
+  createDoor: NonNullable<CoordinatorDeps['createDoor']> = (_deps, { listen }) => ({ address: `http://${listen}` });
   private coordinator: Coordinator | undefined;
 
   constructor(
@@ -55,7 +61,7 @@ export class CoordinatorMachine extends Machine {
         key: this.key,
         log,
         fetch: () => Promise.reject(new Error('nothing is fetched in a simulated world')),
-        createDoor: () => ({ address: `http://${options.listen}` }),
+        createDoor: this.createDoor,
       }),
     );
     await process.answer(coordinator.start());

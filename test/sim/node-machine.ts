@@ -36,6 +36,8 @@ export class NodeMachine extends Machine {
   place = { lat: 0, lon: 0 };
   /** When set, every run that starts here takes so long. */
   runMs: number | undefined;
+  /** When set, the node has these doors in place of none. */
+  createDoors: Entries['createDoors'] | undefined;
   private node: GalaxyNode | undefined;
   private commands: Record<string, ControlHandler> = {};
   /** The program ends by itself: drained, or with a problem that an operator has to see. */
@@ -106,6 +108,7 @@ export class NodeMachine extends Machine {
         return {};
       },
     };
+    if (this.createDoors !== undefined) entries.createDoors = this.createDoors;
     const runtime = {
       ...this.surroundings(process),
       bundledTools: false,

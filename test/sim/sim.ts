@@ -4,10 +4,13 @@
  */
 import '../../protocol/runtime/polyfill.js';
 import { type ChildProcess, fork } from 'node:child_process';
-import { createWriteStream } from 'node:fs';
+import { createWriteStream, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { Command, InvalidArgumentError } from 'commander';
+import { Command, InvalidArgumentError, Option } from 'commander';
+import { MENDS, type Mend } from './mends/mends.js';
+import { describeFinding, prove, proveAll } from './mends/proof.js';
+import { takeOut } from './mends/take-out.js';
 import type { Report } from './simulation.js';
 
 interface Options {
@@ -20,6 +23,9 @@ interface Options {
   trace?: string;
   logs?: boolean;
   workers: number;
+  mends?: boolean;
+  with?: Mend;
+  without?: Mend;
 }
 
 interface Ended {
@@ -54,6 +60,24 @@ function duration(text: string): number {
   const [, amount, unit] = /^(\d+)(s|m|h)$/.exec(text) ?? [];
   if (amount === undefined) throw new InvalidArgumentError('It looks like 30s, 8m or 2h.');
   return Number(amount) * { s: 1000, m: 60_000, h: 3_600_000 }[unit as 's' | 'm' | 'h'];
+}
+
+function mendNamed(text: string): Mend {
+  const mend = MENDS.find(({ name }) => name === text);
+  if (mend === undefined) throw new InvalidArgumentError(`It is one of ${MENDS.map(({ name }) => name).join(', ')}.`);
+  return mend;
+}
+
+/** Whether everything held. */
+async function playMend(mend: Mend, { without, trace, logs = false, json }: Options): Promise<boolean> {
+  const lines: string[] = [];
+  try {
+    const finding = await prove(mend, without !== undefined, { withLogs: logs, write: (line) => lines.push(line) });
+    print(json ? JSON.stringify(finding) : `${mend.name}: ${describeFinding(finding)}`);
+    return finding.broken === undefined;
+  } finally {
+    if (trace !== undefined) writeFileSync(trace, `${lines.join('\n')}\n`);
+  }
 }
 
 async function play(seed: number, { minutes, nodes, trace, logs = false }: Options): Promise<Ended> {
@@ -151,6 +175,7 @@ function playAt(worker: ChildProcess, seed: number, endsAt: number): Promise<End
   });
 }
 
+const SEEDED = ['seed', 'seeds', 'for'] as const;
 const program = new Command('sim')
   .description('Plays worlds of nodes, users and faults, and looks whether all promises hold.')
   .option('--seed <number>', 'one world; equal seeds give equal worlds', whole)
@@ -162,10 +187,30 @@ const program = new Command('sim')
   .option('--trace <file>', 'where every step is written')
   .option('--logs', "the nodes' own logs go into the trace too")
   .option('--json', 'one object for each seed')
+  .option(
+    '--without <mend>',
+    'takes a mend out, and plays the seeds, or else the world that finds its fault',
+    mendNamed,
+  )
+  .addOption(
+    new Option('--with <mend>', 'plays that world with the mend')
+      .argParser(mendNamed)
+      .conflicts([...SEEDED, 'without']),
+  )
+  .addOption(
+    new Option('--mends', 'shows of every mend that its fault is found').conflicts([...SEEDED, 'with', 'without']),
+  )
   .option('--worker', 'plays the seeds that its parent sends');
 program.parse();
 const options = program.opts<Options & { worker?: boolean }>();
-if (options.worker) {
+const isSeeded = SEEDED.some((name) => options[name] !== undefined);
+const mend = options.with ?? options.without;
+if (mend !== undefined && isSeeded) await takeOut(mend);
+if (options.mends) {
+  process.exitCode = (await proveAll(fileURLToPath(import.meta.url), options.workers, print)) ? 0 : 1;
+} else if (mend !== undefined && !isSeeded) {
+  process.exitCode = (await playMend(mend, options)) ? 0 : 1;
+} else if (options.worker) {
   process.on('message', async (seed) => {
     process.send?.(await play(seed as number, options));
   });

@@ -2,21 +2,25 @@
  * A directed world: a script says what happens, where a seeded world draws it. What must hold afterwards is left to the same
  * checks. A script that cannot reach its situation throws a plain error, which is never taken for a broken promise.
  */
+import { z } from 'zod';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Chance } from '../chance.js';
-import { Broken, jobsEndOnce, nothingIsLost, numbersAreUnique, viewsAreEqual } from '../checks.js';
-import { Gone, type Machine } from '../machine.js';
+import { Broken, endsAreWrittenOnce, jobsEndOnce, nothingIsLost, numbersAreUnique, viewsAreEqual } from '../checks.js';
+import { type Backup, Gone, type Machine } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
 import { sendFile } from '../tus.js';
 import { User } from '../user.js';
+import { Web } from '../web.js';
 import { World, type WorldOptions } from '../world.js';
 
-const CHECKS = [nothingIsLost, jobsEndOnce, numbersAreUnique, viewsAreEqual];
+const CHECKS = [nothingIsLost, jobsEndOnce, endsAreWrittenOnce, numbersAreUnique, viewsAreEqual];
 const SETTLE_MS = 45_000;
 const WAIT_MAX_MS = 15 * 60_000;
 
 export interface Script {
   nodes: number;
+  /** With the gateway and the nodes' API. */
+  hasWeb?: boolean;
   play(scene: Scene): Promise<void>;
 }
 
@@ -30,8 +34,8 @@ interface SentFile {
 export async function playScript(script: Script, options: Partial<WorldOptions> = {}): Promise<void> {
   const world = await World.create({ seed: 'directed', ...options, nodes: script.nodes });
   try {
+    const scene = new Scene(world, script.hasWeb ? new Web(world) : undefined);
     await world.found();
-    const scene = new Scene(world);
     await script.play(scene);
     await scene.check();
   } finally {
@@ -43,8 +47,12 @@ export class Scene {
   private readonly users: User[] = [];
   /** Files that were acknowledged to their senders, and that no job has taken yet. */
   private readonly sent: SentFile[] = [];
+  private readonly revoked: NodeMachine[] = [];
 
-  constructor(readonly world: World) {}
+  constructor(
+    readonly world: World,
+    private readonly web: Web | undefined,
+  ) {}
 
   node(name: string): NodeMachine {
     const node = this.world.nodes.find((one) => one.name === name);
@@ -84,6 +92,21 @@ export class Scene {
     this.sent.push({ user, text, id: await this.promised('everybody is served', user, sending) });
   }
 
+  /** Returns a program of hers that makes a history through the network's address, and repeats nothing. */
+  async program(user: User): Promise<() => Promise<void>> {
+    const { world, web } = this;
+    if (web === undefined) throw new Error('this script needs hasWeb');
+    const key = await world.until(
+      user.ask('makes an API key', ({ accounts }, account) => accounts.keys.create(account)),
+    );
+    return async () => {
+      const name = `history ${user.memory.histories.size} of a program`;
+      const answer = await this.promised('everybody is served', user, web.post('/api/histories', key, { name }));
+      user.memory.histories.set(z.object({ id: z.string() }).parse(answer).id, { name });
+      world.trace.step(`${user.name} has ${name}`);
+    };
+  }
+
   /** How many of her jobs have an outcome at that node. */
   async endedJobs({ account = '' }: User, node: NodeMachine): Promise<number> {
     const view = await this.world.until(node.ask(({ log }) => log.view(account)));
@@ -99,6 +122,21 @@ export class Scene {
 
   untilAt({ name, account = '' }: User, node: NodeMachine): Promise<void> {
     return this.until(`${name} is at home at ${node.name}`, () => node.parts.homes.status(account).at === 'here');
+  }
+
+  /** Resolves as soon as the node calls each of her datasets safe. */
+  async untilSafe({ name, account = '' }: User, node: NodeMachine): Promise<void> {
+    const { world } = this;
+    const isSafe = () =>
+      node.ask(async ({ log, replication }) => {
+        const view = await log.view(account);
+        const said = await Promise.all([...view.list('dataset')].map((one) => replication.durability(view, one)));
+        return said.every(({ state }) => state === 'safe');
+      });
+    for (const end = world.time.now + WAIT_MAX_MS; !(await world.until(isSafe())); await world.pass(100)) {
+      if (world.time.now > end) throw new Error(`the script waited in vain until all of ${name} is safe`);
+    }
+    world.trace.step(`${node.name} calls all of ${name} safe`);
   }
 
   /** Cuts its lines to the others, by default to all. Returns what mends them. */
@@ -129,6 +167,18 @@ export class Scene {
     this.world.remove(node);
   }
 
+  putBack(machine: Machine, backup: Backup): void {
+    this.world.trace.step(`${machine.name} is put back from its backup`);
+    machine.burn();
+    machine.restore(backup);
+  }
+
+  async revoke(node: NodeMachine): Promise<void> {
+    await this.world.until(this.world.coordinator.running.revoke(node.name, 'its key was stolen'));
+    this.revoked.push(node);
+    this.world.trace.step(`${node.name} is revoked`);
+  }
+
   /** Its disk is wiped once it has its receipt. `meanwhile` happens after the drain has begun. */
   async drain(node: NodeMachine, meanwhile?: () => Promise<void>): Promise<void> {
     const { time, trace } = this.world;
@@ -157,6 +207,10 @@ export class Scene {
     for (const user of users) await this.promised('everybody has a home', user, user.comeBack());
     for (const file of this.sent.splice(0)) await this.promised('nothing acknowledged is lost', file.user, use(file));
     await world.pass(SETTLE_MS);
+    for (const { name, key } of this.revoked) {
+      const state = world.coordinator.parts.registry.get(key.peerId)?.record.state;
+      if (state !== 'revoked') throw new Broken('a revoked node stays out', `${name} is ${state}`, ['coordinator']);
+    }
     for (const user of users) {
       for (const check of CHECKS) await this.promised('everybody is served', user, check(world, user));
     }
