@@ -28,6 +28,7 @@ import { LocalLeases } from './accounts/local-leases.js';
 import { Origins } from './accounts/origins.js';
 import type { Hasher } from './accounts/passwords.js';
 import type { SessionIssuers } from './accounts/session.js';
+import { Unmerged } from './accounts/unmerged.js';
 import { admitsVisitors, visitorsIn } from './accounts/visitors.js';
 import { GuestLeases } from './detour/guest-leases.js';
 import { HandlerPool, type HandlerPoolOptions } from './jobs/handler-pool.js';
@@ -75,6 +76,7 @@ export interface NodeCore {
   leases: HeldLeases;
   /** `leases`, and those of accounts for whose home this node stands in. */
   guests: GuestLeases;
+  unmerged: Unmerged;
   origins: Origins;
   neighbours: CurrentNeighbours;
   localDirectory: LocalDirectory;
@@ -168,9 +170,21 @@ export async function openNodeCore(
     const coordinator = () => membership.record?.coordinator;
     const origins = new Origins({ leases, coordinator });
     const trust = createSegmentTrust({ signer: key, coordinator, origin: (account) => origins.of(account) });
+    const unmerged = new Unmerged({ store, leases });
     const log = lifecycle.add(
       'account log',
-      await openAccountLog({ store, clock, random, log: logger, leases: guests, trust }, { folder: storeFolder }),
+      await openAccountLog(
+        {
+          store,
+          clock,
+          random,
+          log: logger,
+          leases: guests,
+          trust,
+          withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
+        },
+        { folder: storeFolder },
+      ),
     );
     const blobs = lifecycle.add(
       'blobs',
@@ -234,6 +248,7 @@ export async function openNodeCore(
       blobs,
       leases,
       guests,
+      unmerged,
       origins,
       neighbours,
       localDirectory,

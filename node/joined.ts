@@ -212,6 +212,7 @@ export class Joined implements NetworkNeighbours, Part {
       isOwnClaim: (token) => checkLease(token, { coordinator: record.coordinator }).origin === core.key.peerId,
       log,
       leases,
+      unmerged: core.unmerged,
       courier: network.lanes,
       holders: network.peers,
       followers: [

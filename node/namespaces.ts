@@ -7,6 +7,8 @@ export const NODE_NAMESPACE = {
   ids: 'ids',
   members: 'members',
   drain: 'drain',
+  /** Entries of other nodes that are stored and not merged yet. */
+  unmerged: 'unmerged',
   /** E-mail that waits to be sent. */
   mail: 'mail',
   broadcasts: 'broadcasts',

@@ -30,6 +30,7 @@ import type { HeldLeases } from './held-leases.js';
 import { homeErrors } from './home-errors.js';
 import { Merges } from './merges.js';
 import { Tails } from './tails.js';
+import type { Unmerged } from './unmerged.js';
 
 /** What must follow when an account comes or goes. */
 export interface HomeFollower {
@@ -65,6 +66,7 @@ export interface HomesDeps {
   isOwnClaim: (leaseToken: string) => boolean;
   log: AccountLog;
   leases: HeldLeases;
+  unmerged?: Unmerged;
   courier: LogCourier;
   holders: Holders;
   followers: readonly HomeFollower[];
@@ -143,6 +145,7 @@ export class Homes implements Part {
     this.beginCheck();
     for (const { account, epoch, token } of this.deps.leases.arriving())
       this.arrive(account, undefined, { epoch, token });
+    this.merges.resume(log);
     await this.tails.start();
   }
 

@@ -12,11 +12,14 @@ import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { settleHids } from './settle.js';
+import type { RunStart, Unmerged } from './unmerged.js';
 
 const RETRY_MS = 2000;
 
 export interface MergesDeps {
   log: Pick<AccountLog, 'append'>;
+  /** Without it a crash forgets what was not merged yet. */
+  unmerged?: Pick<Unmerged, 'left' | 'merged'>;
   /** At home here, and not just arriving. */
   isHere: (account: string) => boolean;
   /** `blobs`: what the new entries name. */
@@ -27,6 +30,7 @@ export interface MergesDeps {
 
 /** What entries came in for. */
 interface CameIn {
+  runs: RunStart[];
   histories: Set<string>;
   /** Items that were made, or given a number, elsewhere. */
   items: Set<string>;
@@ -49,8 +53,25 @@ export class Merges implements Part {
     await this.background.stop();
   }
 
-  cameIn(account: string, entries: readonly Pick<Entry, 'type' | 'payload'>[]): void {
-    const came = this.waiting.get(account) ?? { histories: new Set(), items: new Set(), blobs: new Map() };
+  /** Takes up what was stored and not merged before this start. */
+  resume(log: Pick<AccountLog, 'entry'>): void {
+    this.background.run('take up merges', async (signal) => {
+      for await (const { account, entries } of this.deps.unmerged?.left(log) ?? []) {
+        if (signal.aborted) return;
+        this.cameIn(account, entries);
+      }
+    });
+  }
+
+  /** `entries` are one run of a segment. */
+  cameIn(account: string, entries: readonly Entry[]): void {
+    const came: CameIn = this.waiting.get(account) ?? {
+      runs: [],
+      histories: new Set(),
+      items: new Set(),
+      blobs: new Map(),
+    };
+    came.runs.push(...entries.slice(0, 1));
     for (const entry of entries) {
       const { type, payload } = entry;
       for (const named of blobsNamedBy(entry))
@@ -80,10 +101,12 @@ export class Merges implements Part {
           try {
             await this.settle(account, came.histories, came.items);
             await this.deps.onMerged(account, [...came.blobs.values()]);
+            await this.deps.unmerged?.merged(came.runs);
             this.deps.logger.info({ account }, 'what another node had of an account was merged');
           } catch (error) {
             const since = this.waiting.get(account);
             this.waiting.set(account, {
+              runs: [...came.runs, ...(since?.runs ?? [])],
               histories: new Set([...came.histories, ...(since?.histories ?? [])]),
               items: new Set([...came.items, ...(since?.items ?? [])]),
               blobs: new Map([...came.blobs, ...(since?.blobs ?? [])]),

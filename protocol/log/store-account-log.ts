@@ -53,7 +53,7 @@ export interface AccountLogDeps {
   leases: LeaseSource;
   trust: SegmentTrust;
   /** What else goes into the batch that stores new entries of a segment which `node` wrote. */
-  withReceived?: (key: SegmentKey, node: string) => StoreOp[];
+  withReceived?: (key: SegmentKey, node: string, entries: readonly Entry[]) => StoreOp[];
 }
 
 export interface AccountLogOptions {
@@ -300,12 +300,13 @@ class StoreAccountLog implements AccountLog {
       const target = segment;
       const ahead = Math.max(...fresh.map(({ entry }) => state.clock.observe(entry.time)));
       this.futureDates.note(run.node, run.text, ahead);
-      const also = this.deps.withReceived?.(run.key, run.node) ?? [];
+      const entries = fresh.map(({ entry }) => entry);
+      const also = this.deps.withReceived?.(run.key, run.node, entries) ?? [];
       const applied = this.memory.nextApplied(state);
       const { ops, needed } = this.memory.whole(() => stage(state, target, fresh, applied, run.headToken));
       this.needs.tell(needed);
       await this.memory.commit(state, target, [...ops, ...also]);
-      this.emit({ account, entries: fresh.map(({ entry }) => entry), own: false });
+      this.emit({ account, entries, own: false });
     }
     return { seq: segment.chain.seq, hash: toHex(segment.chain.hash) };
   }

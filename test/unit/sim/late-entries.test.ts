@@ -24,4 +24,30 @@ describe('entries that the repository has', () => {
         await scene.restart(home);
       },
     }));
+
+  it('are merged by a home that dies as soon as it has stored them', () =>
+    playScript({
+      nodes: 3,
+      async play(scene) {
+        const { world } = scene;
+        const [former, home] = [scene.node('Uppsala'), scene.node('Freiburg')];
+        const anna = await scene.user('anna', former);
+        const mend = scene.cutOff(former);
+        anna.staysAt = former;
+        // This change is stuck on the line, so that all of the upload travels in one piece later.
+        await world.until(anna.newHistory());
+        await scene.upload(anna);
+        await scene.rehome(anna, home);
+        anna.staysAt = home;
+        await scene.upload(anna);
+        await world.pass(5000);
+        home.parts.log.onApplied(({ entries }) => entries.some(({ type }) => type === 'job.outcome') && home.kill());
+        former.kill();
+        await world.pass(60_000);
+        mend();
+        await scene.restart(former);
+        await scene.until('the home has died', () => !home.isRunning);
+        await scene.restart(home);
+      },
+    }));
 });
