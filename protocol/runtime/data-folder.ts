@@ -10,6 +10,7 @@ import { createHash } from 'node:crypto';
 import {
   closeSync,
   existsSync,
+  fchownSync,
   fsyncSync,
   mkdirSync,
   openSync,
@@ -213,6 +214,13 @@ export class DataFolder {
   }
 }
 
+/** After `sudo galaxy-node config set` the service, which runs as another user, must still be able to read its options. */
+function keepOwner(file: number, replaced: string): void {
+  if (process.getuid?.() !== 0) return;
+  const before = statSync(replaced, { throwIfNoEntry: false });
+  if (before !== undefined && before.uid !== 0) fchownSync(file, before.uid, before.gid);
+}
+
 /** Written whole or not at all: temporary file, fsync, rename, fsync of the folder. */
 export function writeDurably(folder: string, name: string, text: string | Uint8Array, mode = 0o600): void {
   const target = join(folder, name);
@@ -222,6 +230,7 @@ export function writeDurably(folder: string, name: string, text: string | Uint8A
     rmSync(temporary, { force: true });
     const file = openSync(temporary, 'wx', mode);
     try {
+      keepOwner(file, target);
       writeFileSync(file, text);
       fsyncSync(file);
     } finally {

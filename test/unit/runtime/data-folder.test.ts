@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chmodSync,
+  chownSync,
   cpSync,
   existsSync,
   mkdirSync,
@@ -169,6 +170,17 @@ describe('a durable write', () => {
     expect(() => writeDurably(path, 'b.json', 'new')).toThrow(/cannot be written/);
     expect(readdirSync(path).sort()).toEqual(['a.json', 'b.json']);
     expect(readFileSync(join(path, 'a.json'), 'utf8')).toBe('old');
+  });
+
+  it('leaves the file to its owner, also when root writes it', () => {
+    const path = fresh();
+    mkdirSync(path);
+    const file = join(path, 'options');
+    writeDurably(path, 'options', 'old');
+    if (process.getuid?.() === 0) chownSync(file, 900, 901);
+    const { uid, gid } = statSync(file);
+    writeDurably(path, 'options', 'new');
+    expect(statSync(file)).toMatchObject({ uid, gid });
   });
 
   it('gives the file its own permissions, whatever an interrupted one left', () => {
