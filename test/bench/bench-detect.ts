@@ -25,6 +25,8 @@ export interface DetectOptions {
 }
 
 const NOTICED_MS = 60_000;
+/** A member that has just started is busy with the handshakes of its connections. */
+const AT_REST_MS = 3000;
 /** The starved process runs for 50 ms of each 500. */
 const [STARVED_RUNS_MS, STARVED_WAITS_MS] = [50, 450];
 const STOPPED_MS = 2000;
@@ -74,21 +76,29 @@ async function measure(cluster: Cluster, name: string, figures: Figures, options
     figures.add({ case: name, metric, value: ms / 1000, unit: 's' });
     say(`${name}: ${metric} ${(ms / 1000).toFixed(2)} s`);
   };
+  const [victim, ...others] = [...members].reverse() as [string, ...string[]];
+  const leave = async () => {
+    const since = systemClock.monotonic();
+    await cluster.leave(victim);
+    const ended = systemClock.monotonic() - since;
+    const { all } = await sightings.seenBy(others, victim, ['left', 'dead'], since, NOTICED_MS);
+    await cluster.revive(victim);
+    return { ended, all };
+  };
   for (let run = 0; run < runs; run++) {
     signal.throwIfAborted();
-    const [victim, ...others] = [...members].reverse() as [string, ...string[]];
     let since = systemClock.monotonic();
     await cluster.crash(victim);
     const crash = await sightings.seenBy(others, victim, ['dead'], since, NOTICED_MS);
     add('crash_first', crash.first);
     add('crash_all', crash.all);
     await cluster.revive(victim);
+    if (run === 0) add('leave_starting', (await leave()).all);
 
-    since = systemClock.monotonic();
-    await cluster.leave(victim);
-    add('leave_ended', systemClock.monotonic() - since);
-    add('leave_all', (await sightings.seenBy(others, victim, ['left', 'dead'], since, NOTICED_MS)).all);
-    await cluster.revive(victim);
+    await sleep(systemClock, AT_REST_MS, signal);
+    const left = await leave();
+    add('leave_ended', left.ended);
+    add('leave_all', left.all);
 
     // Connections stay open, and nothing comes through them: as when a line is cut.
     since = systemClock.monotonic();
