@@ -48,6 +48,7 @@ function talk(socket: Socket, smtp: SmtpServer, onLetter: () => void): void {
   const answer = (line: string): string => {
     const verb = line.split(/[ :]/)[0]?.toUpperCase();
     if (verb === 'EHLO') return '250-loopback\r\n250 AUTH PLAIN';
+    if (verb === 'STARTTLS') return '502 not implemented';
     if (verb === 'AUTH') return '235 welcome';
     if (verb === 'MAIL') return smtp.refuse ?? '250 ok';
     if (verb === 'RCPT') to.push(/<(.*)>/.exec(line)?.[1] ?? '');

@@ -230,7 +230,7 @@ describe('a peer that says anything', () => {
 
   it('is heard on every call that there is', () => {
     const served = Object.keys(PROTOCOLS).filter((protocol) => calls.some((one) => one.protocol === protocol));
-    expect(served).toEqual(['join', 'members', 'directory', 'log', 'handover', 'account', 'deletion']);
+    expect(served).toEqual(['join', 'members', 'directory', 'log', 'handover', 'account', 'deletion', 'detour']);
     expect(channels.map(({ protocol }) => protocol)).toEqual(['register']);
   });
 });
