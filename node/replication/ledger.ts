@@ -20,6 +20,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { SharedLock } from '../../protocol/runtime/shared-lock.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store.js';
+import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { type BlobRow, BlobTable, type IndexedBlob, LOST, without } from './blob-table.js';
 import { type DomainOf, holdersOf } from './holder-sets.js';
 import type { Confirmed } from './repair.js';
@@ -88,7 +89,7 @@ export class Ledger implements Part {
   private readonly cursors = new Map<string, number>();
   /** holder → the store that everything it confirmed is in; '' for more than one, until the older ones lapse. */
   private readonly stores = new Map<string, string>();
-  private readonly listeners = new Set<(change: LedgerChange) => void>();
+  private readonly listeners = new Listeners<LedgerChange>();
   /** Nothing is tracked or confirmed while blobs are released. */
   private readonly lock = new SharedLock();
 
@@ -168,7 +169,7 @@ export class Ledger implements Part {
       const free = new Set<BlobId>();
       for (const blob of blobs) if (!(await isNeeded(blob))) free.add(blob);
       const released = await this.table.change([...free], () => undefined);
-      if (released.length > 0) this.emit({ blobs: released, log: false });
+      if (released.length > 0) this.listeners.tell({ blobs: released, log: false });
       return released.length;
     });
   }
@@ -195,7 +196,7 @@ export class Ledger implements Part {
     for (const [account] of accounts) this.foreign.get(peer)?.delete(account);
     if (keepStoreId === undefined) this.stores.delete(peer);
     else this.stores.set(peer, keepStoreId);
-    if (ops.length > 0) this.emit({ blobs: [], holder: peer, log: writers.length > 0 });
+    if (ops.length > 0) this.listeners.tell({ blobs: [], holder: peer, log: writers.length > 0 });
     return blobs + writers.length + accounts.length;
   }
 
@@ -245,7 +246,7 @@ export class Ledger implements Part {
     await this.deps.store.commit([json(NS_LOG, `${writer}/${peer}`, confirmation)]);
     this.note(peer, storeId);
     inner(this.logs, writer).set(peer, confirmation);
-    this.emit({ blobs: [], log: true });
+    this.listeners.tell({ blobs: [], log: true });
   }
 
   /** Which segments of other nodes the holder has of an account, as a digest of the list; undefined: none that is known. */
@@ -296,8 +297,7 @@ export class Ledger implements Part {
   }
 
   onChange(listener: (change: LedgerChange) => void): () => void {
-    this.listeners.add(listener);
-    return () => this.listeners.delete(listener);
+    return this.listeners.add(listener);
   }
 
   private async trackNow(
@@ -313,7 +313,7 @@ export class Ledger implements Part {
       cursor === undefined ? [] : [json(NS_CURSOR, cursor.writer, cursor.position)],
     );
     if (cursor) this.cursors.set(cursor.writer, Math.max(cursor.position, this.cursor(cursor.writer)));
-    if (added.length > 0) this.emit({ blobs: added, log: false });
+    if (added.length > 0) this.listeners.tell({ blobs: added, log: false });
     return added;
   }
 
@@ -328,7 +328,7 @@ export class Ledger implements Part {
       // Holders that are gone leave the row when it is written anyway.
       return { ...row, by: [...without(row, (holder) => this.table.holder(holder) === undefined), [number, at]] };
     });
-    if (confirmed.length > 0) this.emit({ blobs: confirmed, log: false });
+    if (confirmed.length > 0) this.listeners.tell({ blobs: confirmed, log: false });
   }
 
   private async lapseSome(blobs: readonly BlobId[], gone: readonly number[]): Promise<number> {
@@ -336,7 +336,7 @@ export class Ledger implements Part {
     const lapsed = await this.table.change(blobs, (row) =>
       row?.by.some(([holder]) => isGone(holder)) ? { ...row, by: without(row, isGone) } : row,
     );
-    if (lapsed.length > 0) this.emit({ blobs: lapsed, log: false });
+    if (lapsed.length > 0) this.listeners.tell({ blobs: lapsed, log: false });
     return lapsed.length;
   }
 
@@ -355,10 +355,6 @@ export class Ledger implements Part {
   private note(peer: string, storeId: string): void {
     const known = this.stores.get(peer);
     this.stores.set(peer, known === undefined || known === storeId ? storeId : '');
-  }
-
-  private emit(change: LedgerChange): void {
-    for (const listener of [...this.listeners]) listener(change);
   }
 }
 
