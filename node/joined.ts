@@ -48,6 +48,7 @@ import { isHeldElsewhere } from './replication/blob-finder.js';
 import { BlobReplicator } from './replication/blob-replicator.js';
 import { bringAway } from './replication/bring-away.js';
 import { HolderWatch } from './replication/holder-watch.js';
+import { Inventories } from './replication/inventories.js';
 import type { Ledger } from './replication/ledger.js';
 import { LogReplicator } from './replication/log-replicator.js';
 import type { Replication } from './replication/replication.js';
@@ -88,6 +89,7 @@ export class Joined implements NetworkNeighbours, Part {
   readonly jobCalls: JobCalls;
   readonly accountCalls: AccountCalls;
   readonly otherHomes: OtherHomes;
+  private readonly inventories: Inventories;
   private readonly writtenUntil: WrittenUntil;
   /** As the coordinator named it last. */
   private repository: { peer: string; storeId: string } | undefined;
@@ -191,6 +193,10 @@ export class Joined implements NetworkNeighbours, Part {
         pushDeadlineMs: BLOB_PUSH_MS,
         paused: options['replication.paused'],
       },
+    );
+    this.inventories = new Inventories(
+      { store: core.store, ledger, lane: network.lanes, holders: this.holders, clock, logger },
+      { self: core.key.peerId, intervalMs: Math.ceil(options['replication.compareHours'] * 3_600_000) },
     );
     this.writtenUntil = new WrittenUntil({
       log,
@@ -352,6 +358,7 @@ export class Joined implements NetworkNeighbours, Part {
       this.lifecycle.add('watch over holders', this.holders);
       this.lifecycle.add('log replicator', this.logReplicator);
       this.lifecycle.add('blob replicator', this.blobReplicator);
+      this.lifecycle.add('inventories', this.inventories);
       this.lifecycle.add('report of the log', this.writtenUntil);
       this.lifecycle.add(
         'restored holders',
@@ -475,7 +482,11 @@ export class Joined implements NetworkNeighbours, Part {
       holders: network.peers.list(),
       guests: this.deps.core.guests.owed.size,
       statuses: network.peers.statuses(),
-      repair: { ...this.blobReplicator.repairCount(), missing: this.holders.missing() },
+      repair: {
+        ...this.blobReplicator.repairCount(),
+        missing: this.holders.missing(),
+        comparedAgoMs: this.inventories.endedAgoMs(),
+      },
       livenessOf: (peer) => network.peers.liveness(peer),
       waitingFor: (account) =>
         this.waiting

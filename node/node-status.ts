@@ -65,6 +65,8 @@ export interface NetworkFacts {
 export interface RepairStatus extends RepairCount {
   /** Holders whose copies do not count, because they do not answer. */
   missing: MissingHolder[];
+  /** Since a holder was last asked about all that it has confirmed; null: none was yet. Older versions do not say. */
+  comparedAgoMs?: number | null;
 }
 
 export interface WaitingElsewhere {

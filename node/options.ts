@@ -229,6 +229,11 @@ export const NODE_OPTIONS = {
     30,
     'How long a holder that does not answer is waited for before its copies are replaced, minutes. They are shown as at risk meanwhile.',
   ),
+  'replication.compareHours': option(
+    z.number().positive().max(8760),
+    24,
+    'Each holder is asked about all files that it has confirmed once in so many hours. Those that it lacks are copied again.',
+  ),
   'replication.repairBytesPerSecond': option(
     z.number().int().min(100_000).nullable(),
     25_000_000,

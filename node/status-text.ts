@@ -39,7 +39,7 @@ export function statusText(report: NodeReport, problems: readonly { file: string
         ? 'At risk: nothing'
         : `At risk: ${counted(atRisk.objects, 'file')}, ${inBytes(atRisk.bytes)}, the oldest for ${inTime(atRisk.oldestAgeMs)}; ${counted(copies.logEntriesAtRisk, 'change')}`,
     );
-    if (report.repair) lines.push(...repairText(report.repair));
+    if (report.repair) lines.push(...repairText(report.repair), ...comparisonText(report.repair));
     if (copies.paused) lines.push('Copying is paused (replication.paused).');
   }
   lines.push(
@@ -64,6 +64,11 @@ function repairText({ awaited, due, missing }: RepairStatus): string[] {
     lines.push(`Repair: waiting for ${who} to come back with ${files(awaited)}; begins in ${inTime(inMs)}`);
   }
   return lines.length > 0 ? lines : ['Repair: nothing to do'];
+}
+
+function comparisonText({ comparedAgoMs }: RepairStatus): string[] {
+  if (comparedAgoMs === undefined) return [];
+  return [`Last comparison with a holder: ${comparedAgoMs === null ? 'none yet' : `${inTime(comparedAgoMs)} ago`}`];
 }
 
 function scrubText({ damaged, unreadable, healed, checkedAgoMs }: ScrubStatus): string[] {

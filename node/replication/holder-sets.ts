@@ -55,11 +55,15 @@ export class HolderSets {
     }
   }
 
+  /** The sets that the holder is in. */
+  namesWith(holder: number): string[] {
+    const isIn = new RegExp(`\\b${holder}\\b`);
+    return [...this.sets.keys()].filter((name) => isIn.test(name));
+  }
+
   /** How many blobs the holder has confirmed. */
   heldBy(holder: number): number {
-    let blobs = 0;
-    for (const set of this.sets.values()) if (holdersOf(set.name).includes(holder)) blobs += set.blobs;
-    return blobs;
+    return this.namesWith(holder).reduce((sum, name) => sum + (this.sets.get(name)?.blobs ?? 0), 0);
   }
 
   count(copies: number, domainOf: DomainOf): { safe: Amount; atRisk: Amount; oldest: number | undefined } {

@@ -90,6 +90,8 @@ export class Ledger implements Part {
   /** holder → the store that everything it confirmed is in; '' for more than one, until the older ones lapse. */
   private readonly stores = new Map<string, string>();
   private readonly listeners = new Listeners<LedgerChange>();
+  /** Questions to holders that are under way, each with the blobs that its holder has not confirmed since it began. */
+  private readonly questions = new Set<{ peer: string; doubted: Set<BlobId> }>();
   /** Nothing is tracked or confirmed while blobs are released. */
   private readonly lock = new SharedLock();
 
@@ -157,7 +159,36 @@ export class Ledger implements Part {
 
   /** Blobs that are not tracked are passed over. */
   confirmBlobs(peer: string, storeId: string, blobs: readonly BlobId[]): Promise<void> {
+    for (const question of this.questions) {
+      if (question.peer === peer) for (const blob of blobs) question.doubted.delete(blob);
+    }
     return this.lock.share(() => this.confirmNow(peer, storeId, blobs));
+  }
+
+  /**
+   * Lets lapse what the holder says it lacks, and returns how many confirmations went. What it confirms while the question is
+   * under way may be newer than the answer, and stays.
+   */
+  async compare(
+    peer: string,
+    blobs: readonly BlobId[],
+    ask: () => Promise<{ storeId: string; held: readonly BlobId[] }>,
+  ): Promise<number> {
+    const doubted = new Set(blobs);
+    const question = { peer, doubted };
+    const known = this.stores.get(peer);
+    const numbers = this.table.numbersOf(peer, undefined);
+    this.questions.add(question);
+    try {
+      const { storeId, held } = await ask();
+      if (this.stores.get(peer) !== known) return 0;
+      const withStore = await this.lapse(peer, storeId);
+      for (const blob of held) doubted.delete(blob);
+      if (doubted.size === 0) return withStore;
+      return withStore + (await this.lapseSome([...doubted], numbers, (blob) => doubted.has(blob)));
+    } finally {
+      this.questions.delete(question);
+    }
   }
 
   /**
@@ -231,6 +262,32 @@ export class Ledger implements Part {
   /** The next blobs of such a set, the oldest first. */
   slice(set: string, limit: number, after?: string): Promise<IndexedBlob[]> {
     return this.table.slice(set, limit, after);
+  }
+
+  /** Those that have confirmed a blob at some time, out of a store that still counts. */
+  blobHolders(): Set<string> {
+    return new Set(Array.from(this.table.stores(), ({ peer }) => peer));
+  }
+
+  /**
+   * What a holder has confirmed, off the disk, `limit` at a time; `after` is the key of a blob that was given before. A blob
+   * whose holders change meanwhile may be left out, or come twice.
+   */
+  async *confirmedBy(peer: string, limit: number, after?: string): AsyncGenerator<IndexedBlob[], void, undefined> {
+    const first = after?.slice(0, after.indexOf('/')) ?? '';
+    const sets = this.table.numbersOf(peer, undefined).flatMap((number) => this.table.sets.namesWith(number));
+    let found: IndexedBlob[] = [];
+    for (const set of sets.filter((name) => name >= first).sort()) {
+      let from = set === first ? after : undefined;
+      while (true) {
+        found.push(...(await this.table.slice(set, limit - found.length, from)));
+        if (found.length < limit) break;
+        from = found.at(-1)?.key;
+        yield found;
+        found = [];
+      }
+    }
+    if (found.length > 0) yield found;
   }
 
   logConfirmation(writer: string, peer: string): LogConfirmation | undefined {
@@ -331,10 +388,14 @@ export class Ledger implements Part {
     if (confirmed.length > 0) this.listeners.tell({ blobs: confirmed, log: false });
   }
 
-  private async lapseSome(blobs: readonly BlobId[], gone: readonly number[]): Promise<number> {
+  private async lapseSome(
+    blobs: readonly BlobId[],
+    gone: readonly number[],
+    isStillLost: (blob: BlobId) => boolean = () => true,
+  ): Promise<number> {
     const isGone = (holder: number) => gone.includes(holder);
-    const lapsed = await this.table.change(blobs, (row) =>
-      row?.by.some(([holder]) => isGone(holder)) ? { ...row, by: without(row, isGone) } : row,
+    const lapsed = await this.table.change(blobs, (row, blob) =>
+      row?.by.some(([holder]) => isGone(holder)) && isStillLost(blob) ? { ...row, by: without(row, isGone) } : row,
     );
     if (lapsed.length > 0) this.listeners.tell({ blobs: lapsed, log: false });
     return lapsed.length;
