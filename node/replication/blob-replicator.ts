@@ -80,7 +80,7 @@ export class BlobReplicator implements Part {
   /** Holder → blobs that it refused, until it changes or a minute passed. */
   private readonly refused = new Map<string, Map<BlobId, string>>();
   /** Who is there, and how much room each had when it was last looked at. */
-  private known = '';
+  private known = new Map<string, Holder>();
   private readonly room = new Map<string, number>();
   private readonly releases: (() => void)[] = [];
   private paused: boolean;
@@ -237,17 +237,12 @@ export class BlobReplicator implements Part {
   }
 
   private noteHolders(): boolean {
-    const before = this.known;
-    this.known = this.deps.holders
-      .list()
-      .map((holder) => {
-        const { peer, domain, kind, serving, absence } = holder;
-        return JSON.stringify([peer, domain, kind, serving, absence, canReach(holder)]);
-      })
-      .sort()
-      .join();
-    if (this.known !== before) this.noteRoom();
-    return this.known === before;
+    const holders = this.deps.holders.list();
+    const isSame = holders.length === this.known.size && holders.every((one) => isAlike(one, this.known.get(one.peer)));
+    if (isSame) return true;
+    this.known = new Map(holders.map((holder) => [holder.peer, holder]));
+    this.noteRoom();
+    return false;
   }
 
   private noteRoom(): boolean {
@@ -407,6 +402,17 @@ export class BlobReplicator implements Part {
     const holders = new Map(all.map((holder) => [holder.peer, holder]));
     return { holders, serving, ownDomain, copies, isLeaving, domainOf: (peer) => domains.get(peer) };
   }
+}
+
+/** Whether a holder counts, and can be given something, as it did before. */
+function isAlike(now: Holder, before: Holder | undefined): boolean {
+  if (before === undefined || canReach(now) !== canReach(before)) return false;
+  return (
+    now.domain === before.domain &&
+    now.kind === before.kind &&
+    now.serving === before.serving &&
+    now.absence === before.absence
+  );
 }
 
 function earliest(...delays: (number | undefined)[]): number | undefined {

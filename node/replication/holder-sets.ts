@@ -1,6 +1,6 @@
 /**
- * Blobs counted by who has confirmed them. However many blobs there are, the sets of holders are few, so whether enough
- * institutions have each blob is a question about sets, asked again only when a holder comes, goes or changes sides.
+ * Blobs counted by who has confirmed them. Whether enough institutions have each blob is a question about sets, asked again
+ * only when a holder comes, goes or changes sides. How many sets there can be: docs/ARCHITECTURE.md.
  */
 export type DomainOf = (peer: string) => string | undefined;
 

@@ -9,7 +9,7 @@ import type { Logger } from '../../protocol/runtime/logger.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 import type { PeerStatus } from '../../protocol/wire/calls/register.js';
-import type { Holder, HolderAbsence, Holders } from './holders.js';
+import { type Holder, type HolderAbsence, type Holders, holderOf } from './holders.js';
 import { absenceAfter } from './repair.js';
 
 export interface HolderWatchDeps {
@@ -43,6 +43,9 @@ export class HolderWatch implements Holders, Part {
   private absent = new Map<string, Absent>();
   /** When this node last heard nobody at all: the silence until then may have been its own. */
   private cutOffAtMs = Number.NEGATIVE_INFINITY;
+  private isCutOff = false;
+  /** The peer book has said something since all members were looked at. */
+  private isStale = true;
   private release: (() => void) | undefined;
 
   constructor(
@@ -54,7 +57,10 @@ export class HolderWatch implements Holders, Part {
   }
 
   async start(): Promise<void> {
-    this.release = this.deps.peers.onChange(() => this.wakeup.wake());
+    this.release = this.deps.peers.onChange(() => {
+      this.isStale = true;
+      this.wakeup.wake();
+    });
     this.background.run('watch holders', async (signal) => {
       while (!signal.aborted) {
         this.look();
@@ -74,14 +80,12 @@ export class HolderWatch implements Holders, Part {
   }
 
   list(): Holder[] {
-    return this.deps.peers.list().map((holder) => {
-      const absent = this.absent.get(holder.peer);
-      if (absent === undefined) return holder;
-      const { absence } = absent;
-      return this.isReturning(holder.peer)
-        ? { ...holder, absence, serving: true, reachable: false }
-        : { ...holder, absence };
-    });
+    return this.deps.peers.list().map((holder) => this.withAbsence(holder));
+  }
+
+  get(peer: string): Holder | undefined {
+    const holder = holderOf(this.deps.peers, peer);
+    return holder && this.withAbsence(holder);
   }
 
   onChange(listener: () => void): () => void {
@@ -105,11 +109,25 @@ export class HolderWatch implements Holders, Part {
     }));
   }
 
+  private withAbsence(holder: Holder): Holder {
+    const absent = this.absent.get(holder.peer);
+    if (absent === undefined) return holder;
+    const { absence } = absent;
+    return this.isReturning(holder.peer)
+      ? { ...holder, absence, serving: true, reachable: false }
+      : { ...holder, absence };
+  }
+
+  /** Time alone changes nothing for those who are there, so only a word of the peer book has everybody looked at. */
   private look(): void {
     const { peers, clock, log } = this.deps;
     const now = clock.monotonic();
-    const holders = peers.list();
-    if (!holders.some(({ connected }) => connected)) this.cutOffAtMs = now;
+    const holders = this.isStale
+      ? peers.list()
+      : [...this.absent.keys()].flatMap((peer) => holderOf(peers, peer) ?? []);
+    if (this.isStale) this.isCutOff = !holders.some(({ connected }) => connected);
+    this.isStale = false;
+    if (this.isCutOff) this.cutOffAtMs = now;
     const next = new Map<string, Absent>();
     let isChanged = false;
     for (const holder of holders) {

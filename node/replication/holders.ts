@@ -58,11 +58,16 @@ export function servingHolders(holders: Pick<Holders, 'domain' | 'list'>): Holde
 
 /** The holders as a drain sees them: copies at a node that is away count for no receipt. */
 export function withoutAway(holders: Holders): Holders {
+  const seen = (holder: Holder) => (holder.absence === 'away' ? { ...holder, serving: false } : holder);
   return {
     get domain() {
       return holders.domain;
     },
-    list: () => holders.list().map((holder) => (holder.absence === 'away' ? { ...holder, serving: false } : holder)),
+    list: () => holders.list().map(seen),
+    get: (peer) => {
+      const holder = holderOf(holders, peer);
+      return holder && seen(holder);
+    },
     onChange: (listener) => holders.onChange(listener),
   };
 }

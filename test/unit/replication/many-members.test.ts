@@ -1,0 +1,64 @@
+/** What must not grow with the network, tried with some hundred members. */
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { isHeldElsewhere } from '../../../node/replication/blob-finder.js';
+import { BlobReplicator } from '../../../node/replication/blob-replicator.js';
+import { HolderWatch } from '../../../node/replication/holder-watch.js';
+import { servingDomains, withoutAway } from '../../../node/replication/holders.js';
+import { Ledger } from '../../../node/replication/ledger.js';
+import { likelyHolders } from '../../../node/replication/placement.js';
+import { silentLogger as logger } from '../../../protocol/runtime/logger.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { MemoryStore } from '../../support/memory-store.js';
+import { driveUntil, evenRandom as random } from '../drain/world.js';
+import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
+
+const running: { stop(): Promise<void> }[] = [];
+
+afterEach(async () => {
+  for (const part of running.splice(0)) await part.stop();
+});
+
+async function world() {
+  const clock = new ManualClock();
+  const ledger = new Ledger({ store: new MemoryStore(), clock });
+  await ledger.start();
+  const nodes = Array.from({ length: 200 }, (_, n) => new FakeHolder(`node ${n}`));
+  const all = new FakeHolders([...nodes, new FakeHolder('repo', 'repository', 'repository')]);
+  const peers = Object.assign(all, {
+    get: (peer: string) => all.of(peer).holder,
+    liveness: (peer: string) => (all.of(peer).connected ? ('alive' as const) : ('dead' as const)),
+    status: () => undefined,
+  });
+  const holders = new HolderWatch({ peers, clock, log: logger }, { graceMs: 60_000 });
+  const lane = new FakeLanes(all);
+  const replicator = new BlobReplicator(
+    { blobs: { has: () => true }, ledger, lane, holders, clock, random, logger },
+    { copies: 2, maySendTo: null, pushDeadlineMs: 1e8, paused: false },
+  );
+  for (const part of [holders, replicator]) await part.start();
+  running.push(replicator, holders);
+  const track = (blobs: string[]) => ledger.track(blobs.map((blob) => ({ blob, size: 10 })));
+  const atRisk = () => ledger.count(2, servingDomains(holders)).atRisk.blobs;
+  const pass = (ms: number, end = clock.monotonic() + ms) => driveUntil(clock, () => clock.monotonic() >= end, 1000);
+  return { clock, ledger, nodes, peers, holders, lane, replicator, track, atRisk, pass };
+}
+
+const names = (count: number, prefix = 'blob') => Array.from({ length: count }, (_, n) => `${prefix} ${n}`);
+
+describe('with many members', () => {
+  it('nobody lists them each second, for a report or because one is missing', async () => {
+    const { clock, peers, holders, pass } = await world();
+    peers.of('node 1').connected = false;
+    peers.changed();
+    await pass(20_000);
+    const list = vi.spyOn(peers, 'list');
+    const get = vi.spyOn(peers, 'get');
+    await pass(10_000);
+    expect(get.mock.calls.length).toBeLessThanOrEqual(11);
+    for (const some of [holders, withoutAway(holders)]) {
+      expect(['node 1', 'node 2'].map(servingDomains(some))).toEqual([undefined, 'node 2']);
+    }
+    expect(list).not.toHaveBeenCalled();
+    await driveUntil(clock, () => holders.missing()[0]?.repairInMs === 0, 1000);
+  });
+});
