@@ -4,20 +4,26 @@
  * be placed anew. Asking costs one question for thousands of blobs, bringing costs the bytes.
  */
 import type { BlobId } from '../../protocol/blobs/blob.js';
-import type { Clock } from '../../protocol/runtime/clock.js';
+import { type Clock, nextTurn } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Background } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { type BlobLane, canReach, type Holders, reachableHolders } from './holders.js';
+import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import { type BlobLane, canReach, type Holder, type Holders, reachableHolders } from './holders.js';
 import type { Ledger } from './ledger.js';
+import { likelyHolders } from './placement.js';
 
 const ASKED_AT_ONCE = 4096;
 const ASK_MS = 20_000;
-/** The repository, and as many others: in a network of thousands most have nothing of it. */
+/** Up to so many holders are all asked about every blob; and no more are asked at a time. */
 const HOLDERS_ASKED_MAX = 32;
+/** Among more, the repository and so many nodes: those with whom the blob would be placed. */
+const LIKELY_MAX = 16;
+/** Each holder costs a hash for each blob. After so many, everything else has its turn. */
+const HASHES_PER_TURN = 5000;
 const FETCHES_AT_ONCE = 4;
 const WAITING_MAX = 20_000;
 
@@ -105,8 +111,9 @@ export class BlobFinder {
     try {
       while (this.toAsk.size > 0 && !signal.aborted) {
         const blobs = firstOf(this.toAsk, ASKED_AT_ONCE);
-        const holders = reachableHolders(this.deps.holders).slice(0, HOLDERS_ASKED_MAX);
-        await Promise.all(holders.map(({ peer }) => this.askOne(peer, blobs, signal)));
+        const places = new Limit(HOLDERS_ASKED_MAX);
+        const questions = await this.questions(blobs, signal);
+        await Promise.all([...questions].map(([peer, some]) => places.run(() => this.askOne(peer, some, signal))));
         for (const blob of blobs) {
           this.toAsk.delete(blob);
           if (!this.deps.blobs.has(blob)) this.asked.add(blob);
@@ -118,7 +125,26 @@ export class BlobFinder {
     }
   }
 
+  /** Which holder is asked about which of them. */
+  private async questions(blobs: readonly BlobId[], signal: AbortSignal): Promise<Map<string, readonly BlobId[]>> {
+    const holders = reachableHolders(this.deps.holders);
+    if (holders.length <= HOLDERS_ASKED_MAX) return new Map(holders.map(({ peer }) => [peer, blobs]));
+    const questions = new Map<string, BlobId[]>();
+    const blobsPerTurn = Math.ceil(HASHES_PER_TURN / holders.length);
+    for (const [index, blob] of blobs.entries()) {
+      if (signal.aborted) break;
+      for (const { peer } of toBeAsked(blob, holders)) {
+        const some = questions.get(peer) ?? [];
+        some.push(blob);
+        questions.set(peer, some);
+      }
+      if ((index + 1) % blobsPerTurn === 0) await nextTurn();
+    }
+    return questions;
+  }
+
   private async askOne(peer: string, blobs: readonly BlobId[], signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return;
     const { clock, lane, ledger } = this.deps;
     try {
       const { storeId, held } = await within(clock, ASK_MS, signal, (limit) => lane.have(peer, blobs, limit));
@@ -179,7 +205,7 @@ export async function isHeldElsewhere(
   blob: BlobId,
   signal: AbortSignal,
 ): Promise<boolean> {
-  for (const { peer } of reachableHolders(holders).slice(0, HOLDERS_ASKED_MAX)) {
+  for (const { peer } of toBeAsked(blob, reachableHolders(holders))) {
     const answer = await within(clock, ASK_MS, signal, (limit) => lane.have(peer, [blob], limit)).catch(
       () => undefined,
     );
@@ -187,6 +213,11 @@ export async function isHeldElsewhere(
     if (answer?.held.includes(blob)) return true;
   }
   return false;
+}
+
+function toBeAsked(blob: BlobId, holders: readonly Holder[]): readonly Holder[] {
+  if (holders.length <= HOLDERS_ASKED_MAX) return holders;
+  return [...holders.filter(({ kind }) => kind === 'repository'), ...likelyHolders(blob, holders, LIKELY_MAX)];
 }
 
 function firstOf<T>(all: Iterable<T>, count: number): T[] {

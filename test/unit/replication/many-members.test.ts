@@ -62,3 +62,22 @@ describe('with many members', () => {
     await driveUntil(clock, () => holders.missing()[0]?.repairInMs === 0, 1000);
   });
 });
+
+describe('a new home among many members', () => {
+  it('asks those with whom the blobs were placed, and sends nothing again', async () => {
+    const { clock, peers, holders, lane, replicator, track, atRisk } = await world();
+    const blobs = names(20);
+    for (const blob of blobs) {
+      peers.of('repo').blobs.add(blob);
+      for (const { peer } of likelyHolders(blob, peers.list(), 1)) peers.of(peer).blobs.add(blob);
+    }
+    replicator.survey(blobs);
+    await track(blobs);
+    await driveUntil(clock, () => atRisk() === 0, 1);
+    expect(lane.sent).toEqual([]);
+    expect(lane.asked.flatMap((one) => one.blobs)).toHaveLength(20 * 17);
+    peers.of('repo').blobs.clear();
+    const { signal } = new AbortController();
+    for (const blob of blobs) expect(await isHeldElsewhere({ lane, holders, clock }, blob, signal)).toBe(true);
+  });
+});
