@@ -335,7 +335,7 @@ export class BlobReplicator implements Part {
     let placement = place(request, free);
     if (placement.missing > 0 && free.length < open.length) placement = place(request, open);
     const isRarest = need.have.size === (need.is === 'repair' ? 1 : 0);
-    for (const { peer } of placement.chosen) pushes.add(peer, blob, size, isRarest);
+    for (const holder of placement.chosen) pushes.add(holder, blob, size, isRarest);
     if (placement.missing === 0) return;
     this.hasParked = true;
     // Where nobody refuses or rests, only others or more room help: these are heard of, but for a little more room.

@@ -1,6 +1,8 @@
 /**
- * Blobs on their way out: a queue for each holder, one push at a time to it, many small blobs to a push. A holder that failed
- * rests for a while. The replicator has two of these, so that new data never stands behind a slow repair.
+ * Blobs on their way out: a queue for each holder, one push at a time to it, many small blobs to a push. The repository never
+ * waits; nodes take turns, a few at a time. A holder that failed rests for a while.
+ *
+ * The replicator has two of these, so that new data never stands behind a slow repair.
  */
 import type { BlobId } from '../../protocol/blobs/blob.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -10,13 +12,15 @@ import type { Logger } from '../../protocol/runtime/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
-import type { BlobLane, Pacer } from './holders.js';
+import type { BlobLane, Holder, Pacer } from './holders.js';
 import type { Ledger } from './ledger.js';
 import { type PushLimits, PushQueue } from './push-queue.js';
 
 export const BLOBS_PER_PUSH = 256;
 export const BYTES_PER_PUSH = 64 * 2 ** 20;
 const PUSH: PushLimits = { blobsMax: BLOBS_PER_PUSH, bytesMax: BYTES_PER_PUSH };
+/** Each may be a dial, and under a cap each must get its bytes often enough not to count as stalled. */
+const NODES_AT_ONCE = 7;
 /** A holder that failed so often in a row is passed over while it rests. */
 const FAILURES_PATIENCE = 3;
 /** It is coming to the holder from somebody else: no refusal, soon to be seen as held. */
@@ -45,6 +49,7 @@ export class Pushes {
   /** With the holders that each is queued for or on its way to. */
   private readonly placed = new Map<BlobId, { size: number; peers: Set<string> }>();
   private readonly running = new Map<string, AbortController>();
+  private repository: string | undefined;
   /** Holders that failed; no more than there are holders. */
   private readonly resting = new Map<string, { failures: number; until: number }>();
   /** Time in which pushes ran side by side counts once. */
@@ -83,7 +88,8 @@ export class Pushes {
     return ms > 0 ? Math.round((bytes * 1000) / ms) : undefined;
   }
 
-  add(peer: string, blob: BlobId, size: number, isRarest: boolean): void {
+  add({ peer, kind }: Pick<Holder, 'peer' | 'kind'>, blob: BlobId, size: number, isRarest: boolean): void {
+    if (kind === 'repository') this.repository = peer;
     const queue = this.queues.get(peer) ?? new PushQueue();
     queue.add(blob, isRarest);
     this.queues.set(peer, queue);
@@ -110,25 +116,33 @@ export class Pushes {
     }
   }
 
-  /** Begins a push to each holder that is free. Milliseconds until the next one has rested. */
+  /** Begins a push to each holder whose turn it is. Milliseconds until the next one has rested. */
   step(): number {
     const now = this.deps.clock.monotonic();
     let next = Number.POSITIVE_INFINITY;
     for (const [peer, queue] of this.queues) {
-      if (this.running.has(peer)) continue;
+      if (this.running.has(peer) || !this.hasPlaceFor(peer)) continue;
       const until = this.resting.get(peer)?.until ?? 0;
       if (until > now) {
         next = Math.min(next, until - now);
         continue;
       }
       const { blobs } = queue.take(PUSH, (blob) => this.placed.get(blob)?.size);
-      if (queue.size === 0) this.queues.delete(peer);
+      // What is left of its queue goes behind the others.
+      this.queues.delete(peer);
+      if (queue.size > 0) this.queues.set(peer, queue);
       if (blobs.length === 0) continue;
       const controller = new AbortController();
       this.running.set(peer, controller);
       this.deps.background.run(`blobs to ${peer}`, (signal) => this.push(peer, blobs, [signal, controller.signal]));
     }
     return next;
+  }
+
+  private hasPlaceFor(peer: string): boolean {
+    const { repository, running } = this;
+    const toNodes = running.size - Number(repository !== undefined && running.has(repository));
+    return peer === repository || toNodes < NODES_AT_ONCE;
   }
 
   private async push(peer: string, blobs: BlobId[], signals: AbortSignal[]): Promise<void> {

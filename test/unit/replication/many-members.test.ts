@@ -81,3 +81,21 @@ describe('a new home among many members', () => {
     for (const blob of blobs) expect(await isHeldElsewhere({ lane, holders, clock }, blob, signal)).toBe(true);
   });
 });
+
+describe('pushes to many members', () => {
+  it('are eight at a time, of which one is always free for the repository, and everybody has a turn', async () => {
+    const { clock, nodes, peers, lane, track, atRisk, pass } = await world();
+    let open = () => {};
+    const hold = new Promise<void>((resolve) => {
+      open = resolve;
+    });
+    for (const node of nodes) node.hold = hold;
+    await track(names(50));
+    await pass(5000);
+    expect(lane.sent).toHaveLength(8);
+    await track(['late']);
+    await driveUntil(clock, () => peers.of('repo').blobs.has('late'));
+    open();
+    await driveUntil(clock, () => atRisk() === 0);
+  });
+});
