@@ -18,7 +18,8 @@ export class Allowance {
   isUrgent = false;
   private readonly all: Throttle | undefined;
   private readonly repairsOut: Throttle | undefined;
-  private readonly repairsIn: Throttle | undefined;
+  /** When the next fetch for a repair may begin. */
+  private fetchAtMs = 0;
 
   constructor(
     private readonly clock: Clock,
@@ -27,7 +28,6 @@ export class Allowance {
     const throttle = (perSecond: number | null | undefined) => (perSecond ? new Throttle(clock, perSecond) : undefined);
     this.all = throttle(limits.maxBytesPerSecond);
     this.repairsOut = throttle(limits.repairBytesPerSecond);
-    this.repairsIn = throttle(limits.repairBytesPerSecond);
   }
 
   isOpen(): boolean {
@@ -50,8 +50,18 @@ export class Allowance {
     };
   }
 
-  /** Before a blob is fetched for a repair. It comes whole, so the cap holds on average. */
-  async mayFetch(bytes: number, signal: AbortSignal): Promise<void> {
-    await this.repairsIn?.take(bytes, signal);
+  /** Until the next blob may be fetched for a repair. It comes whole, so the cap holds on average. */
+  fetchInMs(): number {
+    return this.isUrgent ? 0 : Math.max(0, this.fetchAtMs - this.clock.monotonic());
+  }
+
+  /** Returns what takes the charge back. A fetch that fails keeps its chunks, and the one that ends the blob pays for all. */
+  chargeFetch(bytes: number): () => void {
+    const { repairBytesPerSecond } = this.limits;
+    const ms = repairBytesPerSecond && !this.isUrgent ? (bytes * 1000) / repairBytesPerSecond : 0;
+    this.fetchAtMs = Math.max(this.fetchAtMs, this.clock.monotonic()) + ms;
+    return () => {
+      this.fetchAtMs -= ms;
+    };
   }
 }

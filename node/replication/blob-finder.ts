@@ -12,6 +12,7 @@ import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import type { Allowance } from './allowance.js';
 import { type BlobLane, canReach, type Holder, type Holders, reachableHolders } from './holders.js';
 import type { Ledger } from './ledger.js';
 import { likelyHolders } from './placement.js';
@@ -36,8 +37,9 @@ export interface BlobFinderDeps {
   random: Random;
   logger: Logger;
   background: Background;
-  /** Still lacks copies, and this node is answerable for it. The answer may wait for a cap. */
-  isWanted: (blob: BlobId, signal: AbortSignal) => boolean | Promise<boolean>;
+  allowance: Pick<Allowance, 'fetchInMs' | 'chargeFetch'>;
+  /** Still lacks copies, and this node is answerable for it. */
+  isWanted: (blob: BlobId) => boolean | Promise<boolean>;
   /** Asked for, or brought: to be looked at again. */
   onFound: (blobs: readonly BlobId[]) => void;
 }
@@ -48,9 +50,11 @@ export class BlobFinder {
   /** Asked for since the holders last changed, and not here. */
   private readonly asked = new Set<BlobId>();
   private readonly toBring = new Set<BlobId>();
+  /** These wait for the cap of repairs, with their sizes, and take no place from others meanwhile. */
+  private readonly toRepair = new Map<BlobId, number>();
   private readonly fetching = new Set<BlobId>();
   /** Could not be fetched; tried again by and by. */
-  private readonly resting = new Map<BlobId, { failures: number; until: number }>();
+  private readonly resting = new Map<BlobId, { failures: number; until: number; repairBytes: number | undefined }>();
   private restsUntil = Number.POSITIVE_INFINITY;
 
   constructor(
@@ -64,7 +68,7 @@ export class BlobFinder {
   }
 
   get waiting(): number {
-    return this.toAsk.size + this.toBring.size;
+    return this.toAsk.size + this.toBring.size + this.toRepair.size;
   }
 
   /** So many wait that no more should be looked for. */
@@ -76,10 +80,12 @@ export class BlobFinder {
     for (const blob of blobs) this.toAsk.add(blob);
   }
 
-  /** Not here: holders are asked first, then it is brought. */
-  find(blob: BlobId): void {
-    if (this.fetching.has(blob) || this.resting.has(blob)) return;
-    if (this.asked.has(blob)) this.toBring.add(blob);
+  /** Not here: holders are asked first, then it is brought. `repairBytes` is its size, if the cap of repairs holds for it. */
+  find(blob: BlobId, repairBytes?: number): void {
+    const rest = this.resting.get(blob);
+    if (rest !== undefined) rest.repairBytes = repairBytes;
+    if (this.fetching.has(blob) || rest !== undefined) return;
+    if (this.asked.has(blob)) this.queue(blob, repairBytes);
     else this.toAsk.add(blob);
   }
 
@@ -87,6 +93,7 @@ export class BlobFinder {
   forgetAsked(): void {
     this.asked.clear();
     this.toBring.clear();
+    this.toRepair.clear();
     this.resting.clear();
     this.restsUntil = Number.POSITIVE_INFINITY;
   }
@@ -104,7 +111,31 @@ export class BlobFinder {
       if (this.deps.blobs.has(blob)) this.deps.onFound([blob]);
       else this.bring(blob);
     }
-    return Number.isFinite(this.restsUntil) ? Math.max(0, this.restsUntil - this.deps.clock.monotonic()) : undefined;
+    const waitMs = Math.min(this.bringRepairs(), this.restsUntil - this.deps.clock.monotonic());
+    return Number.isFinite(waitMs) ? Math.max(0, waitMs) : undefined;
+  }
+
+  private queue(blob: BlobId, repairBytes: number | undefined): void {
+    if (repairBytes === undefined) {
+      this.toRepair.delete(blob);
+      this.toBring.add(blob);
+    } else {
+      this.toBring.delete(blob);
+      this.toRepair.set(blob, repairBytes);
+    }
+  }
+
+  /** Milliseconds until the cap lets the next one come. */
+  private bringRepairs(): number {
+    for (const [blob, bytes] of this.toRepair) {
+      if (this.fetching.size >= FETCHES_AT_ONCE) break;
+      const waitMs = this.deps.allowance.fetchInMs();
+      if (waitMs > 0) return waitMs;
+      this.toRepair.delete(blob);
+      if (this.deps.blobs.has(blob)) this.deps.onFound([blob]);
+      else this.bring(blob, bytes);
+    }
+    return Number.POSITIVE_INFINITY;
   }
 
   private async askAll(signal: AbortSignal): Promise<void> {
@@ -156,26 +187,28 @@ export class BlobFinder {
     }
   }
 
-  private bring(blob: BlobId): void {
+  private bring(blob: BlobId, repairBytes?: number): void {
     this.fetching.add(blob);
+    const refund = repairBytes === undefined ? undefined : this.deps.allowance.chargeFetch(repairBytes);
     this.deps.background.run(`fetch ${blob}`, async (signal) => {
       const { clock, lane, holders, logger } = this.deps;
       // A node that drains sends its copies itself, within its caps and hours. A fetch from it would get around those.
       const leavers = holders.list().filter((holder) => !holder.serving && canReach(holder));
       const spared = new Set(leavers.map(({ peer }) => peer));
       try {
-        if (await this.deps.isWanted(blob, signal)) {
+        if (await this.deps.isWanted(blob)) {
           await within(clock, this.options.fetchDeadlineMs, signal, (limit) =>
             lane.fetch(blob, limit, undefined, spared),
           );
-        }
+        } else refund?.();
         this.asked.delete(blob);
         this.resting.delete(blob);
       } catch (error) {
         if (signal.aborted) return;
+        refund?.();
         const failures = (this.resting.get(blob)?.failures ?? 0) + 1;
         const until = this.deps.clock.monotonic() + backoffMs(failures, this.deps.random.float());
-        this.resting.set(blob, { failures, until });
+        this.resting.set(blob, { failures, until, repairBytes });
         this.restsUntil = Math.min(this.restsUntil, until);
         logger[spared.size > 0 ? 'debug' : 'warn'](
           { blob, reason: describeError(error), failures },
@@ -192,9 +225,9 @@ export class BlobFinder {
     const now = this.deps.clock.monotonic();
     if (this.restsUntil > now) return;
     this.restsUntil = Number.POSITIVE_INFINITY;
-    for (const [blob, { until }] of this.resting) {
+    for (const [blob, { until, repairBytes }] of this.resting) {
       if (until > now) this.restsUntil = Math.min(this.restsUntil, until);
-      else if (!this.fetching.has(blob)) this.toBring.add(blob);
+      else if (!this.fetching.has(blob)) this.queue(blob, repairBytes);
     }
   }
 }

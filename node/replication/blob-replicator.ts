@@ -105,16 +105,17 @@ export class BlobReplicator implements Part {
     this.copies = options.copies;
     this.background = new Background({ log: deps.logger });
     this.wakeup = new Wakeup(deps.clock);
+    this.allowance = new Allowance(deps.clock, options);
     this.finder = new BlobFinder(
       {
         ...deps,
         background: this.background,
-        isWanted: (blob, signal) => this.mayFetch(blob, signal),
+        allowance: this.allowance,
+        isWanted: (blob) => this.lacksCopies(blob),
         onFound: (blobs) => this.changed(blobs),
       },
       { fetchDeadlineMs: options.pushDeadlineMs },
     );
-    this.allowance = new Allowance(deps.clock, options);
     this.usual = this.track(false);
     this.repairs = this.track(true);
   }
@@ -317,7 +318,7 @@ export class BlobReplicator implements Part {
       const right = need.is === 'repair' ? this.repairs : usual;
       if (right !== track) right.backlog.add([one.blob]);
       else if (this.deps.blobs.has(one.blob)) this.place(one, need, round, track.pushes);
-      else finder.find(one.blob);
+      else finder.find(one.blob, need.is === 'repair' ? one.size : undefined);
     }
     return false;
   }
@@ -382,13 +383,9 @@ export class BlobReplicator implements Part {
     });
   }
 
-  /** Whether a blob that is not here still needs copies; for a repair it resolves when the cap lets it come. */
-  private async mayFetch(blob: BlobId, signal: AbortSignal): Promise<boolean> {
+  private async lacksCopies(blob: BlobId): Promise<boolean> {
     const tracked = await this.deps.ledger.blob(blob);
-    if (tracked === undefined) return false;
-    const need = needOf(confirmedOf(tracked), this.round());
-    if (need.is === 'repair') await this.allowance.mayFetch(tracked.size, signal);
-    return isToCopy(need);
+    return tracked !== undefined && isToCopy(needOf(confirmedOf(tracked), this.round()));
   }
 
   private round(): Round {

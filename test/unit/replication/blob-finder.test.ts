@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Allowance } from '../../../node/replication/allowance.js';
 import { BlobFinder } from '../../../node/replication/blob-finder.js';
 import { Background } from '../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
@@ -58,6 +59,7 @@ describe('blobs of an account that came here', () => {
         random: evenRandom,
         logger: silentLogger,
         background,
+        allowance: new Allowance(clock, {}),
         isWanted: (blob) => !unwanted.has(blob),
         onFound: (blobs) => found.push(...blobs),
       },

@@ -161,3 +161,35 @@ describe('caps and hours', () => {
     expect([lane.sent.length, atRisk()]).toEqual([1, 1]);
   });
 });
+
+describe('fetches for a repair', () => {
+  /** Each takes 100 s of the cap. */
+  async function inherited(count: number) {
+    const found = await world({});
+    const far = Array.from({ length: count }, (_, n) => `far ${n}`);
+    for (const blob of far) found.all.of('a').blobs.add(blob);
+    await found.ledger.inherit(far.map((blob) => ({ blob, size: BYTES })));
+    return found;
+  }
+
+  it('cost nothing of the cap when they fail', async () => {
+    const { lane, until } = await inherited(3);
+    lane.onFetch = () => Promise.reject(new Error('nobody has it'));
+    expect(await until(() => lane.fetched.length === 3)).toBeLessThan(20_000);
+  });
+
+  it('hold up no other fetch while they wait for the cap', async () => {
+    const { ledger, all, lane, until, pass } = await inherited(8);
+    await pass(10_000);
+    all.of('a').blobs.add('far and new');
+    await ledger.track([{ blob: 'far and new', size: BYTES }]);
+    expect(await until(() => lane.fetched.includes('far and new'))).toBeLessThan(20_000);
+  });
+
+  it('wait no longer once it is urgent', async () => {
+    const { lane, replicator, until, pass } = await inherited(8);
+    await pass(10_000);
+    replicator.setCopies(2, true, false);
+    expect(await until(() => lane.fetched.length === 8)).toBeLessThan(20_000);
+  });
+});
