@@ -136,8 +136,12 @@ export async function openNodeKey(file: string): Promise<NodeKey> {
   return exists ? loadNodeKey(file) : createNodeKey(file);
 }
 
+const PEER_ID_CHARS_MAX = 64;
+
 /** The raw 32-byte Ed25519 key inside a PeerId. Throws for any other text. */
 export function publicKeyOf(peerId: string): Uint8Array {
+  // Reading base58 takes the square of its length: seconds for 64 KiB.
+  if (peerId.length > PEER_ID_CHARS_MAX) throw new Error('not the PeerId of an Ed25519 key');
   const parsed = peerIdFromString(peerId);
   if (parsed.type !== 'Ed25519' || parsed.toString() !== peerId) throw new Error('not the PeerId of an Ed25519 key');
   return parsed.publicKey.raw;
