@@ -71,3 +71,31 @@ describe('whatever is sent, it is taken or refused by a typed error', () => {
     },
   );
 });
+
+describe('a large message costs its reader little time', () => {
+  const LARGE_BYTES = 2 ** 20;
+
+  it.each(DECODERS.map((decoder) => [decoder.covers[0] as string, decoder] as const))(
+    'at %s',
+    async (name, decoder) => {
+      await eachRound(`large ${name}`, 0.02, async (chance) => {
+        // A piece of a valid message, repeated in its place, makes a long text, number or list, or a deep one.
+        const valid = decoder.valid(chance);
+        const start = chance.below(valid.length + 1);
+        const piece = valid.subarray(start, start + 1 + chance.below(16));
+        const filling = Buffer.alloc(LARGE_BYTES - Math.min(LARGE_BYTES, valid.length), piece.length > 0 ? piece : '[');
+        const message = Buffer.concat([valid.subarray(0, start), filling, valid.subarray(start)]);
+        await verdictOf(message.length, () => decoder.decode(message));
+      });
+    },
+  );
+
+  it('or it fails, although it is refused in the end', async () => {
+    const slow = () => {
+      const before = process.cpuUsage();
+      while (process.cpuUsage(before).user < 5000);
+      return undefined;
+    };
+    await expect(verdictOf(1, slow, 1)).rejects.toThrow('of the processor');
+  });
+});

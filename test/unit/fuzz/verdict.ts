@@ -6,9 +6,24 @@ const TURNS_MAX = 2000;
 /** So much larger than the message may be what was made of it; small ones get an allowance. */
 const GROWTH_MAX = 16;
 const ALLOWANCE = 64 * 1024;
+/** Time of the processor, which a busy machine does not add to. Readers need a small part of it; a quadratic one needs more. */
+const CPU_MS_MAX = 3000;
 
 /** `taken`, or `refused` by a typed error or with nothing. Throws what is neither. */
-export async function verdictOf(sent: number, read: () => unknown): Promise<'taken' | 'refused'> {
+export async function verdictOf(
+  sent: number,
+  read: () => unknown,
+  cpuMsMax = CPU_MS_MAX,
+): Promise<'taken' | 'refused'> {
+  const before = process.cpuUsage();
+  const verdict = await outcomeOf(sent, read);
+  const { user, system } = process.cpuUsage(before);
+  const cpuMs = (user + system) / 1000;
+  if (cpuMs > cpuMsMax) throw new Error(`${sent} bytes took ${Math.round(cpuMs)} ms of the processor`);
+  return verdict;
+}
+
+async function outcomeOf(sent: number, read: () => unknown): Promise<'taken' | 'refused'> {
   let result: unknown;
   try {
     result = await inTurns(Promise.resolve().then(read));
