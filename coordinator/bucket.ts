@@ -134,6 +134,10 @@ class S3Bucket implements Bucket {
     return (await this.ended(signal, this.client.objectExists(this.prefix + name))) === true;
   }
 
+  size(name: string, signal: AbortSignal): Promise<number> {
+    return this.ended(signal, this.client.getContentLength(this.prefix + name));
+  }
+
   async *list(signal: AbortSignal): AsyncGenerator<{ name: string; size: number }, void, undefined> {
     let after: string | undefined;
     do {

@@ -21,6 +21,7 @@ declare module 's3mini' {
     /** Bytes from `from` up to, not including, `to`. */
     getObjectRaw(key: string, isWhole: boolean, from: number, to: number): Promise<Response>;
     objectExists(key: string): Promise<boolean | null>;
+    getContentLength(key: string): Promise<number>;
     putObject(key: string, bytes: Uint8Array): Promise<Response>;
     deleteObject(key: string): Promise<boolean>;
     getMultipartUploadId(key: string): Promise<string>;

@@ -89,6 +89,7 @@ class FileBlobStore implements BlobStore {
   private readonly uploads = new Set<AbortController>();
   readonly open?: (id: BlobId) => Promise<BlobFile>;
   readonly problem?: () => string | null;
+  readonly comparison?: () => { isUnderWay: boolean; missing: number };
   private stopped = false;
   private readonly running = new Set<Promise<unknown>>();
 
@@ -106,6 +107,7 @@ class FileBlobStore implements BlobStore {
     if (offsite !== undefined) {
       this.open = (id) => this.openBlob(id);
       this.problem = () => offsite.problem;
+      this.comparison = () => offsite.comparison;
     }
     this.space = new Space(
       { freeBytes: () => disk.freeBytes(options.folder), storedBytes: () => index.bytes },

@@ -80,6 +80,8 @@ export interface BlobStore extends Part {
   open?(id: BlobId): Promise<BlobFile>;
   /** Only there: why nothing new is taken now; null: it is. */
   problem?(): string | null;
+  /** Only there: whether records and bucket are being compared, and how many blobs that has found missing since the start. */
+  comparison?(): { isUnderWay: boolean; missing: number };
   manifest(id: BlobId): Promise<Manifest>;
   /** Streams into the store; fsynced when it resolves. Errors: `blobs/no-space`, `blobs/too-large`. Half-written never shows. */
   put(source: AsyncIterable<Uint8Array>, options?: { sizeMax?: number; signal?: AbortSignal }): Promise<BlobRef>;

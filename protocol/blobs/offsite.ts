@@ -3,7 +3,8 @@
  * is recorded, so whoever was told that it is here may count on it when this disk is gone.
  *
  * Bucket and records are compared after each start: what only this folder has is brought there, what only the bucket has is read,
- * checked and recorded, and what neither has is damage. Before that is done no file is dropped here.
+ * checked and recorded, and what neither has is damage. Before that is done no file is dropped here. An object that a read finds
+ * missing or cut short is damage too, and no outage; more may have gone with it, so they are compared again.
  *
  * A bucket that does not answer is left alone for a while: nothing new is taken meanwhile, and who brings it comes again.
  */
@@ -26,6 +27,8 @@ export interface Bucket {
   read(name: string, range: { start: number; end: number }, signal: AbortSignal): Promise<Uint8Array>;
   remove(name: string, signal: AbortSignal): Promise<void>;
   has(name: string, signal: AbortSignal): Promise<boolean>;
+  /** How long an object is that it has. */
+  size?(name: string, signal: AbortSignal): Promise<number>;
   /** In order of names. */
   list(signal: AbortSignal): AsyncIterable<{ name: string; size: number }>;
 }
@@ -44,6 +47,7 @@ export interface OffsiteDeps {
 }
 
 const UPLOADS_AT_ONCE = 16;
+const MISSING = 'it is missing in the bucket';
 const REST_MS = 10_000;
 const COMPARE_AGAIN_MS = 30_000;
 /** Read in one request; chunks are asked for in order. */
@@ -56,6 +60,7 @@ export class Offsite {
   private readonly cached = new Set<BlobId>();
   private cachedBytes = 0;
   private isCompared = false;
+  private missing = 0;
   private failed: { reason: string; atMs: number } | undefined;
 
   constructor(
@@ -78,6 +83,10 @@ export class Offsite {
   /** Why the bucket is not used just now. */
   get problem(): string | null {
     return this.failed?.reason ?? null;
+  }
+
+  get comparison(): { isUnderWay: boolean; missing: number } {
+    return { isUnderWay: !this.isCompared, missing: this.missing };
   }
 
   /** Before somebody sends bytes for nothing. Error: `blobs/bucket-away`. */
@@ -125,7 +134,7 @@ export class Offsite {
       const start = position - (position % BLOCK_BYTES);
       if (block?.start !== start) {
         const range = { start, end: Math.min(size, start + BLOCK_BYTES) };
-        const bytes = this.ask((signal) => this.deps.bucket.read(id, range, signal));
+        const bytes = this.read({ blob: id, size }, range);
         block = { start, bytes };
         bytes.catch(() => {
           block = undefined;
@@ -146,6 +155,37 @@ export class Offsite {
         block = undefined;
       },
     };
+  }
+
+  /** Errors: `blobs/damaged`, `blobs/not-found`, `blobs/bucket-away`. */
+  private async read(ref: BlobRef, range: { start: number; end: number }): Promise<Uint8Array> {
+    const { bucket, index } = this.deps;
+    const { blob } = ref;
+    const bytes = await this.ask((signal) =>
+      bucket.read(blob, range, signal).catch(async (error: unknown) => {
+        if (await this.isWhole(ref, signal)) throw error;
+        return undefined;
+      }),
+    );
+    if (bytes !== undefined) return bytes;
+    if (!index.has(blob) && index.damage(blob) === undefined) throw blobErrors('not-found', { blob });
+    if (!this.cached.has(blob)) this.noteMissing(ref);
+    if (this.isCompared) {
+      this.isCompared = false;
+      this.background.run('compare with the bucket', (signal) => this.compareUntilDone(signal));
+    }
+    throw blobErrors('damaged', { blob, reason: MISSING });
+  }
+
+  private async isWhole({ blob, size }: BlobRef, signal: AbortSignal): Promise<boolean> {
+    const { bucket } = this.deps;
+    return (await bucket.has(blob, signal)) && ((await bucket.size?.(blob, signal)) ?? size) === size;
+  }
+
+  /** In memory only: with the right bucket or prefix it is back at the next start. */
+  private noteMissing({ blob, size }: BlobRef): void {
+    this.deps.log.error({ blob }, 'a recorded blob is neither here nor in the bucket; it is not served');
+    this.deps.index.noteDamage({ id: blob, size, reason: MISSING });
   }
 
   private note(id: BlobId): void {
@@ -199,19 +239,23 @@ export class Offsite {
     let record = await next();
     for await (const { name, size } of bucket.list(signal)) {
       for (; record !== undefined && record.blob < name; record = await next()) await this.bring(record, signal);
-      if (record?.blob === name) record = await next();
-      else if (!index.has(name)) await this.takeIn(name, size);
+      if (record?.blob === name) {
+        if (record.size !== size) await this.bring(record, signal);
+        record = await next();
+      } else if (!index.has(name)) await this.takeIn(name, size);
     }
     for (; record !== undefined; record = await next()) await this.bring(record, signal);
   }
 
-  /** Recorded, and not in the list; it may have come since that was made. */
+  /** Recorded, and not in the list as it should be; it may have come since that was made. */
   private async bring({ blob, size }: BlobRef, signal: AbortSignal): Promise<void> {
-    const { bucket, index, path, log } = this.deps;
-    if (!index.has(blob) || (await this.ask(() => bucket.has(blob, signal)))) return;
+    const { index, path } = this.deps;
+    if (!index.has(blob) || (await this.ask(() => this.isWhole({ blob, size }, signal)))) return;
     if (this.cached.has(blob)) return this.put({ blob, size }, path(blob));
-    log.error({ blob }, 'a recorded blob is neither here nor in the bucket; it is not served');
-    index.noteDamage({ id: blob, size, reason: 'it is missing in the bucket' });
+    // Deleted while the bucket was asked.
+    if (!index.has(blob)) return;
+    this.noteMissing({ blob, size });
+    this.missing += 1;
   }
 
   /** Left there by a crash, or by a coordinator that lost its disk. */

@@ -25,6 +25,7 @@ const server = createServer((request, response) => {
   request.resume().on('end', () => {
     const query = new URL(request.url ?? '', 'http://127.0.0.1').searchParams;
     methods.push(request.method);
+    if (request.method === 'HEAD') response.setHeader('content-length', answer.length);
     response.writeHead(200, { 'content-type': 'application/xml', etag: '"1"' });
     if (query.has('uploads'))
       response.end('<InitiateMultipartUploadResult><UploadId>u</UploadId></InitiateMultipartUploadResult>');
@@ -61,4 +62,9 @@ it('a 200 with an error inside is no stored file, no removal and no empty list; 
   await expect(bucket.remove('a', signal)).rejects.toThrow(/InternalError/);
   await expect(bucket.list(signal)[Symbol.asyncIterator]().next()).rejects.toThrow(/InternalError/);
   expect(Buffer.from(await bucket.read('a', { start: 0, end: FAILURE.length }, signal)).toString()).toBe(FAILURE);
+});
+
+it('says how long an object is', async () => {
+  answer = 'seven b';
+  expect(await bucket.size?.('a', signal)).toBe(7);
 });
