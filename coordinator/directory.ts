@@ -36,6 +36,8 @@ const storedAccount = z.object({
   createdAt: z.number(),
   /** Sign-ins at the network's address from before this do not count any more (the password was changed). */
   sessionsAfter: z.number(),
+  /** Names and password were read from a log that may go on elsewhere, and no home has told them since. */
+  isFromLog: z.boolean().optional(),
 });
 export type Account = z.output<typeof storedAccount>;
 
@@ -164,7 +166,7 @@ export class Directory {
     if (change.username !== undefined) names.push(`username/${fold(change.username)}`);
     return this.turns.take(names, async () => {
       const before = await this.required(id);
-      const after: Account = { ...before, ...defined(change) };
+      const after: Account = { ...before, ...defined(change), isFromLog: undefined };
       if (change.passwordHash !== undefined && change.passwordHash !== before.passwordHash) {
         after.sessionsAfter = this.deps.clock.now();
       }
@@ -230,6 +232,7 @@ export class Directory {
     const { account: id, email, username, home, epoch } = told;
     return this.turns.take([`email/${fold(email)}`, `username/${fold(username)}`, `account/${id}`], async () => {
       const before = await this.byId(id);
+      if (told.isFromLog && before !== undefined && !before.isFromLog) return before;
       // Whoever has the higher epoch was told later. Under the same one there is one home, or two coordinators gave it.
       if (before !== undefined && before.epoch > epoch) return before;
       if (before !== undefined && before.epoch === epoch && before.home !== home) return this.granted(before);
@@ -238,6 +241,7 @@ export class Directory {
       const after: Account = {
         ...before,
         ...told,
+        isFromLog: told.isFromLog,
         createdAt: before?.createdAt ?? now,
         sessionsAfter: before !== undefined && !isSame ? now : (before?.sessionsAfter ?? 0),
       };

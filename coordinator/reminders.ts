@@ -49,20 +49,29 @@ export class Reminders {
     await directory.wentOn(account, peer, { epoch, home });
   }
 
-  /** Only what the directory does not know: its home may know better, and tells it when it comes. Errors: as `held`. */
+  /**
+   * For an account that the directory does not know, or only from a log, which may have grown since. What a home has told stands.
+   * Errors: as `held`.
+   */
   async fromLog(account: string): Promise<void> {
     const { directory, repository, terms } = this.deps;
+    const known = await directory.byId(account);
+    if (known !== undefined && !known.isFromLog) return;
     const lease = await repository.newestLease(account);
     const view = await repository.accounts.view(account);
     const record = view.get('account', account);
     if (lease === undefined || record === undefined) return;
-    const { epoch, node: home, origin, preferred } = lease;
-    await terms.hearEpoch(epoch, this.nameOf(home));
-    if ((await directory.byId(account)) !== undefined) return;
+    await terms.hearEpoch(lease.epoch, this.nameOf(lease.node));
+    // It may have been given a home since, which the log does not show yet.
+    const { epoch, home, origin, preferred } =
+      known !== undefined && known.epoch >= lease.epoch ? known : { ...lease, home: lease.node };
     const { email, username, passwordHash } = record;
     const places = { home, ...(origin && { origin }), ...(preferred && { preferred }) };
-    await directory.restore({ account, email, username, passwordHash, epoch, ...places });
-    for (const { hash, revoked } of keyHashesOf(view)) await directory.putKey({ account, hash, revoked });
+    const told = { account, email, username, passwordHash, epoch, ...places, isFromLog: true };
+    if (!(await directory.restore(told)).isFromLog) return;
+    for (const { hash, revoked } of keyHashesOf(view)) {
+      if (!(await directory.isKeyRevoked(hash))) await directory.putKey({ account, hash, revoked });
+    }
   }
 
   private nameOf(peer: string): string {

@@ -1,0 +1,46 @@
+/** An account that the directory knows from its log alone. */
+import { expect, it } from 'vitest';
+import { Counters } from '../../../coordinator/counters.js';
+import { Directory } from '../../../coordinator/directory.js';
+import { Reminders, type RemindersDeps } from '../../../coordinator/reminders.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
+import { ManualClock, MemoryStore } from './support.js';
+
+const account = '1'.padStart(16, '0');
+const names = { email: 'anna@example.org', username: 'anna' };
+
+async function world() {
+  const store = new MemoryStore();
+  const signer = await NodeKey.generate();
+  const directory = new Directory({ store, clock: new ManualClock(), signer, counters: new Counters({ store }) });
+  /** The repository's log says so much by now. */
+  const readLog = (passwordHash: string, keys: { hash: string; revoked: boolean }[] = []) => {
+    const view = { get: () => ({ ...names, passwordHash }), list: (kind: string) => (kind === 'key' ? keys : []) };
+    const repository = { newestLease: async () => ({ epoch: 1, node: 'lost' }), accounts: { view: async () => view } };
+    const deps = { directory, repository, terms: { hearEpoch: async () => {} }, registry: { get: () => undefined } };
+    return new Reminders(deps as unknown as RemindersDeps).fromLog(account);
+  };
+  await readLog('old', [{ hash: 'first', revoked: false }]);
+  return { directory, readLog };
+}
+
+it('follows the log as more of it comes, and keeps a home that it was given meanwhile', async () => {
+  const { directory, readLog } = await world();
+  await directory.rehome(account, 'lost', 'next');
+  await readLog('new', [
+    { hash: 'first', revoked: true },
+    { hash: 'second', revoked: false },
+  ]);
+  expect(await directory.byKeyHash('second')).toMatchObject({ passwordHash: 'new', home: 'next' });
+  expect(await directory.byKeyHash('first')).toBeUndefined();
+});
+
+it.each<[string, (directory: Directory) => Promise<unknown>]>([
+  ['shown its lease', (one) => one.restore({ account, ...names, passwordHash: 'told', home: 'lost', epoch: 1 })],
+  ['changed it', (one) => one.update(account, { passwordHash: 'told' })],
+])('follows it no more once a home has %s', async (_, tell) => {
+  const { directory, readLog } = await world();
+  await tell(directory);
+  await readLog('stale');
+  expect((await directory.byId(account))?.passwordHash).toBe('told');
+});
