@@ -34,7 +34,7 @@ import {
   renderOptions,
 } from './options.js';
 import { peerTable } from './peer-table.js';
-import { rebuildText, repositoryText } from './repository-text.js';
+import { damageText, rebuildText, repositoryText } from './repository-text.js';
 import { type Running, runCommand, runUntilStopped } from './run.js';
 
 const SOURCES = {
@@ -270,6 +270,7 @@ function statusText({ network, networkUrl, nodes, serving, problems, ...more }: 
     `${network} at ${networkUrl}: ${counted(nodes, 'node')}, ${serving} serving`,
     repositoryText(more.repository),
     ...(more.rebuild === null ? [] : [rebuildText(more.rebuild, more.now)]),
+    ...(more.scrub === undefined ? [] : damageText(more.scrub)),
     ...deletionText(more.deletion),
     ...(more.notice === null ? [] : [more.notice]),
     ...problems.map(({ name, problem }) => `Problem at ${name}: ${problem}`),

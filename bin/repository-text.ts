@@ -1,5 +1,6 @@
 /** What the coordinator's commands say of the main repository. */
 import type { RebuildStatus } from '../coordinator/rebuild.js';
+import type { ScrubStatus } from '../protocol/blobs/scrub.js';
 import { counted, inBytes } from '../protocol/runtime/amounts.js';
 
 interface Usage {
@@ -12,6 +13,18 @@ interface Usage {
 export function repositoryText({ blobs, bytes, freeBytes, problem }: Usage): string {
   const takes = problem ? `takes nothing new now: ${problem}` : `${inBytes(freeBytes)} free`;
   return `Repository: ${counted(blobs, 'file')}, ${inBytes(bytes)}; ${takes}`;
+}
+
+/** Nothing while the repository is whole. */
+export function damageText({ damaged, unreadable, healed }: ScrubStatus): string[] {
+  const lines: string[] = [];
+  if (damaged.objects > 0) {
+    const amount = `${counted(damaged.objects, 'file')}, ${inBytes(damaged.bytes)}`;
+    lines.push(`Damaged or missing in the repository: ${amount}; fetched again when a node has it`);
+  }
+  if (unreadable > 0) lines.push(`Unreadable in the repository: ${counted(unreadable, 'file')}; see the log`);
+  if (healed > 0) lines.push(`Damaged and fetched again since the start: ${counted(healed, 'file')}`);
+  return lines;
 }
 
 export function rebuildText(rebuild: RebuildStatus, now: number): string {

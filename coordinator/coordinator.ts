@@ -4,7 +4,7 @@
  */
 
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
-import { Scrub } from '../protocol/blobs/scrub.js';
+import { Scrub, type ScrubStatus } from '../protocol/blobs/scrub.js';
 import { Deletion, type DeletionStatus } from '../protocol/deletion/deletion.js';
 import { DAY_MS } from '../protocol/deletion/verdict.js';
 import { parseCidr } from '../protocol/runtime/addresses.js';
@@ -135,6 +135,8 @@ export interface CoordinatorStatus {
   serving: number;
   repository: ReturnType<Repository['usage']>;
   rebuild: RebuildStatus | null;
+  /** Damage in the repository. An older coordinator does not say it. */
+  scrub?: ScrubStatus;
   deletion: DeletionStatus;
   notice: string | null;
   problems: { name: string; problem: string | null }[];
@@ -300,7 +302,22 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
     const rebuild = lifecycle.add(
       'rebuild',
       new Rebuild(
-        { store: lineage.uncounted, repository, terms, directory, registry, reminders, sources, clock, log },
+        {
+          store: {
+            get: (...key) => store.get(...key),
+            iterate: (...range) => store.iterate(...range),
+            commit: (ops) => lineage.uncounted.commit(ops),
+          },
+          repository,
+          terms,
+          directory,
+          registry,
+          reminders,
+          sources,
+          onRenewed: (): void => registrations.welcomeAgain(),
+          clock,
+          log,
+        },
         {
           startGraceMs: options['liveness.startGraceMs'],
           bytesPerSecond: options['repository.rebuildBytesPerSecond'],
@@ -308,7 +325,15 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       ),
     );
 
-    const reports = new Reports({ registry, storeId: () => terms.storeId });
+    const reports = new Reports({
+      registry,
+      storeId: () => terms.storeId,
+      doubts: {
+        isUnheard: () => counters.isUnheard,
+        isFromBefore: (peer) => terms.isBeforeRestore(members.get(peer)?.credential.issuedAt ?? 0),
+        awaitsLogsOf: (peer) => rebuild.awaitsLogsOf(peer),
+      },
+    });
     const graceMs = options['repository.graceDays'] * DAY_MS;
     const judges = new DeletionJudges({ accounts: () => repository.accounts, reports, clock }, { graceMs });
     const deletion = lifecycle.add(
@@ -324,7 +349,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       ),
     );
 
-    lifecycle.add(
+    const scrub = lifecycle.add(
       'scrub',
       new Scrub(
         {
@@ -336,7 +361,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
           log,
           heal: (blob, signal) => rebuild.bring(blob, signal),
           isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
-          isBusy: () => rebuild.status() !== null,
+          isBusy: () => rebuild.isBusy,
         },
         { withinMs: options['repository.scrubDays'] * DAY_MS },
       ),
@@ -406,6 +431,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
         serving: rows.filter((row) => row.state === 'serving' && row.presence === 'alive').length,
         repository: repository.usage(),
         rebuild: rebuild.status(),
+        scrub: scrub.status(),
         deletion: deletion.status(),
         notice: notice(),
         problems: rows

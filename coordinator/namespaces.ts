@@ -20,6 +20,8 @@ export const NAMESPACES = {
   homes: 'homes',
   /** Ids of accounts whose home may lack entries that the repository has; see forwarding.ts. */
   forwarding: 'forwarding',
+  /** Ids of files whose loss has made the repository another store, until they are back; see losses.ts. */
+  lost: 'lost',
   /** Ids of single-use tokens, until they would have expired. */
   spent: 'spent',
   /** Drains under way; see inventories.ts. */

@@ -2,7 +2,7 @@
  * A repository that has lost what it had, all of it or files, gets it back from the members. It begins as another store, so that what
  * it had confirmed lapses everywhere, and homes bring their accounts again by themselves. What no home brings is fetched here:
  *
- * - logs of accounts whose home does not serve: each member is asked once whose logs it has;
+ * - logs of accounts whose home does not serve: each member is asked whose logs it has until it has answered, however late it comes;
  * - accounts that the directory does not know either, from those logs (reminders.ts);
  * - bytes that only such accounts need, and files that were here: every chunk is verified before it is written.
  *
@@ -17,7 +17,9 @@ import { Background, type Part } from '../protocol/runtime/lifecycle.js';
 import type { Logger } from '../protocol/runtime/logger.js';
 import { readJson, type Store } from '../protocol/runtime/store.js';
 import type { Directory } from './directory.js';
+import { Losses, type LossesDeps } from './losses.js';
 import { NAMESPACES } from './namespaces.js';
+import type { Peer } from './peer.js';
 import type { Registry } from './registry.js';
 import type { Reminders } from './reminders.js';
 import type { Terms } from './terms.js';
@@ -33,9 +35,9 @@ export interface Sources {
   fetch(blob: string, peers: readonly string[], signal: AbortSignal): Promise<number>;
 }
 
-export interface RebuildDeps {
-  store: Pick<Store, 'get' | 'commit'>;
-  repository: { blobs: Pick<BlobStore, 'has' | 'damaged'>; accounts: Pick<AccountLog, 'needs'> };
+export interface RebuildDeps extends Pick<LossesDeps, 'onRenewed'> {
+  store: Pick<Store, 'get' | 'iterate' | 'commit'>;
+  repository: { blobs: Pick<BlobStore, 'has' | 'damaged' | 'comparison'>; accounts: Pick<AccountLog, 'needs'> };
   terms: Pick<Terms, 'storeId' | 'renewStore'>;
   directory: Pick<Directory, 'homeOf'>;
   registry: Pick<Registry, 'list' | 'get' | 'startedAtMs'>;
@@ -64,22 +66,34 @@ export interface RebuildStatus {
 
 const KEY = 'rebuild';
 const LOOK_MS = 2000;
-/** What nobody had is asked for again. */
+/** What failed is tried again. */
 const AGAIN_MS = 60_000;
 const ASKED_AT_ONCE = 4096;
 
 const stored = z.object({
   storeId: z.string(),
   since: z.number(),
-  /** Members that were asked for logs. */
+  /** Members that have given their logs. A rebuild is not over without one, so over with none means that nothing was ever lost. */
   asked: z.array(z.string()),
-  /** Files that were missing or bad when it was last looked. */
+  /** Files that were missing or bad at the start. Older versions go by it; see losses.ts. */
   damaged: z.number().int(),
   isOver: z.boolean(),
 });
 type Stored = z.output<typeof stored>;
 
+/** What the last search for files came to. */
+interface Search {
+  /** Members that were not there, and may have what nobody else had. */
+  absent: string[];
+  /** When it is repeated because something failed; undefined: nothing did. */
+  againAtMs: number | undefined;
+}
+
 export class Rebuild implements Part {
+  private readonly losses: Losses;
+  private search: Search | undefined;
+  /** Member → when it is asked again after a failure. */
+  private readonly failed = new Map<string, number>();
   private readonly background: Background;
   private state: Stored | undefined;
   private readonly brought = { logs: 0, files: 0, bytes: 0 };
@@ -91,25 +105,37 @@ export class Rebuild implements Part {
     private readonly options: RebuildOptions,
   ) {
     this.background = new Background({ log: deps.log });
+    this.losses = new Losses(deps);
   }
 
   /** Before the first member comes: it is told of the store that this one is from now on. */
   async start(): Promise<void> {
-    const { store, repository, terms, clock, log } = this.deps;
+    const { store, repository, terms, clock } = this.deps;
     const before = stored.optional().parse(readJson(await store.get(NAMESPACES.meta, KEY)));
     const damaged = repository.blobs.damaged().length;
-    if (damaged > (before?.damaged ?? 0)) {
-      log.warn({ files: damaged }, 'files of the repository are missing or damaged; they are fetched from the nodes');
-      await terms.renewStore();
-    }
     // A folder without this note is new, or of a version that did not write it: then nothing was lost until now.
-    const state = before ?? { storeId: terms.storeId, since: clock.now(), asked: [], damaged, isOver: damaged === 0 };
+    const state = before ?? { storeId: terms.storeId, since: clock.now(), asked: [], damaged, isOver: true };
     await this.save({ ...state, damaged });
-    this.background.run('rebuild the repository', (signal) => this.run(signal));
+    await this.losses.start();
+    await this.noticeNewStore();
+    this.background.run('rebuild the repository', (signal) => this.again(signal, () => this.step(signal)));
+    this.background.run('look for lost files', (signal) => this.again(signal, () => this.losses.look()));
   }
 
   stop(): Promise<void> {
     return this.background.stop();
+  }
+
+  /** Whether the member may have logs that the repository lost and has not got back. */
+  awaitsLogsOf(peer: string): boolean {
+    const { state } = this;
+    if (state?.storeId !== this.deps.terms.storeId) return true;
+    return (!state.isOver || state.asked.length > 0) && !state.asked.includes(peer);
+  }
+
+  /** Not while it only waits for members that are away. */
+  get isBusy(): boolean {
+    return this.state?.isOver === false && (this.search === undefined || this.search.againAtMs !== undefined);
   }
 
   /** Null: there is nothing to bring back. */
@@ -120,42 +146,64 @@ export class Rebuild implements Part {
 
   /** One file, found damaged while everything else is here. */
   async bring(blob: string, signal: AbortSignal): Promise<void> {
-    const holders = await this.holdersOf([blob], signal);
+    const { holders } = await this.holdersOf([blob], signal);
     await this.deps.sources.fetch(blob, holders.get(blob) ?? [], signal);
   }
 
   /** Whether a member says now that it has the blob. */
   async isElsewhere(blob: string, signal: AbortSignal): Promise<boolean> {
-    return (await this.holdersOf([blob], signal)).has(blob);
+    return (await this.holdersOf([blob], signal)).holders.has(blob);
   }
 
-  private async run(signal: AbortSignal): Promise<void> {
-    const { clock, registry, log } = this.deps;
-    let lookAgainAt = 0;
+  private async again(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+    const { clock, log } = this.deps;
     while (!signal.aborted) {
+      let pauseMs = LOOK_MS;
       try {
-        await this.noticeNewStore();
-        const now = clock.monotonic();
-        const isDue = this.state?.isOver === false && now - registry.startedAtMs >= this.options.startGraceMs;
-        if (isDue && ((await this.askNext(signal)) || now >= lookAgainAt)) {
-          await this.bringFiles(signal);
-          lookAgainAt = clock.monotonic() + AGAIN_MS;
-        }
+        await work();
       } catch (error) {
         if (signal.aborted) return;
         log.warn({ reason: describeError(error) }, 'the repository could not be brought forward; tried again');
-        lookAgainAt = clock.monotonic() + AGAIN_MS;
+        pauseMs = AGAIN_MS;
       }
-      await sleep(clock, LOOK_MS, signal).catch(() => {});
+      await sleep(clock, pauseMs, signal).catch(() => {});
     }
   }
 
-  /** The coordinator began a new term: its repository is not what it was. */
+  private async step(signal: AbortSignal): Promise<void> {
+    const { clock, registry, log } = this.deps;
+    await this.noticeNewStore();
+    if (this.state?.isOver && this.state.asked.length === 0) return;
+    if (clock.monotonic() - registry.startedAtMs < this.options.startGraceMs) return;
+    await this.askMembers(signal);
+    const { state } = this;
+    if (state === undefined || state.isOver) return;
+    if (this.search === undefined || this.isOutdated(this.search)) {
+      this.search = undefined;
+      this.search = await this.bringFiles(signal);
+    }
+    const { absent, againAtMs } = this.search;
+    const isAsked = state.asked.length > 0 && !this.members().some((peer) => this.awaitsLogsOf(peer));
+    if (!isAsked || (this.left > 0 && (againAtMs !== undefined || absent.length > 0))) return;
+    await this.save({ ...state, damaged: this.deps.repository.blobs.damaged().length, isOver: true });
+    if (this.left > 0) log.error({ files: this.left }, 'no member has these files of the repository');
+    log.info(this.brought, 'the repository has everything again that its members could give');
+  }
+
+  /** A search walks through all that is needed, so it is repeated only when it can end otherwise. */
+  private isOutdated({ absent, againAtMs }: Search): boolean {
+    if (againAtMs !== undefined && this.deps.clock.monotonic() >= againAtMs) return true;
+    const stillAbsent = new Set(this.absent());
+    return this.left > 0 && absent.some((peer) => !stillAbsent.has(peer));
+  }
+
+  /** The coordinator began a new term, or files were lost: its repository is not what it was. */
   private async noticeNewStore(): Promise<void> {
     const { terms, clock } = this.deps;
     const { storeId } = terms;
     if (this.state === undefined || this.state.storeId === storeId) return;
     await this.save({ ...this.state, storeId, since: clock.now(), asked: [], isOver: false });
+    this.search = undefined;
   }
 
   private async save(state: Stored): Promise<void> {
@@ -163,62 +211,89 @@ export class Rebuild implements Part {
     this.state = state;
   }
 
-  /** Whether a member was asked that had not been. */
-  private async askNext(signal: AbortSignal): Promise<boolean> {
-    let isNew = false;
+  /** One that fails keeps nobody else waiting. */
+  private async askMembers(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.deps;
+    const asked = new Set(this.state?.asked);
     for (const peer of this.members()) {
-      const { state } = this;
-      if (state === undefined || state.asked.includes(peer)) continue;
+      if (asked.has(peer) || clock.monotonic() < (this.failed.get(peer) ?? 0)) continue;
       try {
         await this.bringLogs(peer, signal);
       } catch (error) {
         signal.throwIfAborted();
+        log.warn({ peer, reason: describeError(error) }, 'a member does not give the logs that it has');
         // An older version does not know the question, and another may not want to answer it: neither is asked again.
-        if (!isDomainError(error) || !/^(wire\/unknown-method|exchange\/not-allowed)$/.test(error.code)) throw error;
-        this.deps.log.warn({ peer, reason: describeError(error) }, 'a member does not say whose logs it has');
+        if (!isDomainError(error, 'wire/unknown-method') && !isDomainError(error, 'exchange/not-allowed')) {
+          this.failed.set(peer, clock.monotonic() + AGAIN_MS);
+          continue;
+        }
       }
-      await this.save({ ...state, asked: [...state.asked, peer] });
-      isNew = true;
+      this.failed.delete(peer);
+      if (this.state !== undefined) await this.save({ ...this.state, asked: [...this.state.asked, peer] });
+      this.search = undefined;
     }
-    return isNew;
   }
 
+  /** Rejects when another try may bring more, after the logs that could be brought. */
   private async bringLogs(peer: string, signal: AbortSignal): Promise<void> {
-    const { sources, directory, reminders, log } = this.deps;
+    const { sources, registry, log } = this.deps;
+    let failure: unknown;
     for await (const account of sources.accounts(peer, signal)) {
       if (this.hasHome(account)) continue;
+      // A latecomer's logs may need files. Noted first, so that a crash does not lose the search for them.
+      if (this.state?.isOver) await this.save({ ...this.state, isOver: false });
       try {
-        if ((await sources.pull(peer, account, signal)) > 0) this.brought.logs += 1;
-        if (directory.homeOf(account) === undefined) await reminders.fromLog(account);
+        await this.bringLog(peer, account, signal);
       } catch (error) {
         signal.throwIfAborted();
-        if (!isDomainError(error)) throw error;
+        if (registry.get(peer)?.presence !== 'alive') throw error;
+        if (mayPass(error)) failure ??= error;
         log.warn(
           { peer, account, reason: describeError(error) },
           'the log of an account could not be brought back whole',
         );
       }
     }
+    if (failure !== undefined) throw failure;
   }
 
-  private async bringFiles(signal: AbortSignal): Promise<void> {
+  private async bringLog(peer: string, account: string, signal: AbortSignal): Promise<void> {
+    const { sources, reminders } = this.deps;
+    try {
+      if ((await sources.pull(peer, account, signal)) > 0) {
+        this.brought.logs += 1;
+        this.search = undefined;
+      }
+    } catch (error) {
+      // A segment that is refused for good does not keep the others from counting.
+      if (!mayPass(error)) await reminders.fromLog(account);
+      throw error;
+    }
+    await reminders.fromLog(account);
+  }
+
+  private async bringFiles(signal: AbortSignal): Promise<Search> {
+    const absent = this.absent();
     const wanted = await this.wanted();
+    let isAnswered = true;
     this.left = wanted.length;
     this.nowhere = 0;
     for (let at = 0; at < wanted.length; at += ASKED_AT_ONCE) {
       const some = wanted.slice(at, at + ASKED_AT_ONCE);
-      const holders = await this.holdersOf(some, signal);
+      const there = this.members();
+      const { holders, answers } = await this.holdersOf(some, signal);
+      isAnswered &&= answers === there.length;
       for (const blob of some) {
         const peers = holders.get(blob);
         if (peers === undefined) this.nowhere += 1;
         else if (await this.bringFile(blob, peers, signal)) this.left -= 1;
       }
     }
-    const { state } = this;
-    const isAsked = this.members().every((peer) => state?.asked.includes(peer));
-    if (this.left > 0 || !isAsked || state === undefined) return;
-    await this.save({ ...state, damaged: 0, isOver: true });
-    this.deps.log.info(this.brought, 'the repository has everything again that its members could give');
+    const hasFailed = !isAnswered || this.left > this.nowhere;
+    return {
+      absent: [...new Set([...absent, ...this.absent()])],
+      againAtMs: hasFailed ? this.deps.clock.monotonic() + AGAIN_MS : undefined,
+    };
   }
 
   /** What was here, and what no home brings. */
@@ -231,19 +306,24 @@ export class Rebuild implements Part {
     return [...wanted];
   }
 
-  private async holdersOf(blobs: readonly string[], signal: AbortSignal): Promise<Map<string, string[]>> {
+  private async holdersOf(
+    blobs: readonly string[],
+    signal: AbortSignal,
+  ): Promise<{ holders: Map<string, string[]>; answers: number }> {
     const holders = new Map<string, string[]>();
+    let answers = 0;
     for (const peer of this.members()) {
       try {
         for (const blob of await this.deps.sources.held(peer, blobs, signal)) {
           holders.set(blob, [...(holders.get(blob) ?? []), peer]);
         }
+        answers += 1;
       } catch (error) {
         signal.throwIfAborted();
         this.deps.log.warn({ peer, reason: describeError(error) }, 'a member does not say which files it has');
       }
     }
-    return holders;
+    return { holders, answers };
   }
 
   private async bringFile(blob: string, peers: readonly string[], signal: AbortSignal): Promise<boolean> {
@@ -271,11 +351,26 @@ export class Rebuild implements Part {
   }
 
   private members(): string[] {
-    const isThere = (peer: ReturnType<Registry['list']>[number]) =>
-      peer.presence === 'alive' && (peer.record.state === 'serving' || peer.record.state === 'draining');
     return this.deps.registry
       .list()
       .filter(isThere)
       .map(({ record }) => record.peerId);
   }
+
+  private absent(): string[] {
+    return this.deps.registry
+      .list()
+      .filter((peer) => !isThere(peer) && peer.record.state !== 'revoked' && peer.record.state !== 'drained')
+      .map(({ record }) => record.peerId);
+  }
+}
+
+function isThere({ presence, record }: Peer): boolean {
+  return presence === 'alive' && (record.state === 'serving' || record.state === 'draining');
+}
+
+/** Whether the failure is one of the line or of the moment, and not of the log. */
+function mayPass(error: unknown): boolean {
+  if (!isDomainError(error) || error.code.startsWith('host/')) return true;
+  return ['unavailable', 'timeout', 'too-many', 'internal'].includes(error.kind);
 }

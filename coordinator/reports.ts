@@ -13,6 +13,14 @@ export class Reports {
       registry: Pick<Registry, 'rows'>;
       /** The repository's store: what was written into another one is not known here. */
       storeId: () => string;
+      /** What a coordinator that lost its data cannot know. Without it nothing was lost. */
+      doubts?: {
+        /** It was made from its key, and does not even know its members. */
+        isUnheard(): boolean;
+        /** The member is from before a restore, so it may have registered with the coordinator that was. */
+        isFromBefore(peer: string): boolean;
+        awaitsLogsOf(peer: string): boolean;
+      };
     },
   ) {}
 
@@ -23,15 +31,19 @@ export class Reports {
 
   /**
    * Who was revoked has no say any more. Who has its receipt left nothing behind, and who never registered has seen nothing
-   * of this network.
+   * of this network. A report speaks only of a member's own accounts: after a loss it counts once the logs that the member holds
+   * for others are back too.
    */
   list(): Report[] {
     const storeId = this.deps.storeId();
-    const reports: Report[] = [];
+    const { doubts } = this.deps;
+    const reports: Report[] = doubts?.isUnheard() ? [{ name: 'the coordinator', until: undefined }] : [];
     for (const { peerId, name, state } of this.deps.registry.rows()) {
-      if (state === 'revoked' || state === 'drained' || state === 'joined') continue;
+      if (state === 'revoked' || state === 'drained') continue;
+      if (state === 'joined' && !doubts?.isFromBefore(peerId)) continue;
       const written = this.written.get(peerId);
-      reports.push({ name, until: written?.storeId === storeId ? written.until : undefined });
+      const counts = written?.storeId === storeId && !doubts?.awaitsLogsOf(peerId);
+      reports.push({ name, until: counts ? written.until : undefined });
     }
     return inOrder(reports);
   }

@@ -154,6 +154,11 @@ export class Terms {
     });
   }
 
+  /** Whether this happened before the coordinator last found out that it had forgotten something. */
+  isBeforeRestore(at: number): boolean {
+    return this.isHalfBegun || (this.restored !== undefined && at <= this.restored.at);
+  }
+
   /** For the operator, while it is news. */
   notice(): Restored | null {
     const { restored } = this;

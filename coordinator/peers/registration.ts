@@ -153,6 +153,11 @@ export class Registrations {
     return commandProblem(this.commands.failures(peer), audience);
   }
 
+  /** Only a welcome names the repository's store. A node whose line ends comes back by itself, and loses nothing. */
+  welcomeAgain(): void {
+    for (const line of this.welcomed()) line.channel.abort(new Error('the repository is another store'));
+  }
+
   private sendCommand(peer: string, id: number, command: Command): boolean {
     const line = this.lines.get(peer);
     if (!line?.isWelcome) return false;

@@ -16,13 +16,21 @@ let here: Set<string>;
 let damaged: string[];
 let needed: Map<string, string[]>;
 let homes: Map<string, string>;
-let members: Map<string, { alive: boolean; logs: string[]; files: string[]; error?: DomainError }>;
+let members: Map<
+  string,
+  { alive: boolean; logs: string[]; files: string[]; error?: DomainError; pullError?: DomainError }
+>;
+let comparison: { isUnderWay: boolean; missing: number };
+/** How often all needs were walked, and accounts that were read from their logs. */
+let walks: number;
+let read: string[];
 let asked: string[];
 
 beforeEach(() => {
   clock = new ManualClock();
   disk = new MemoryStore();
   storeId = 'first';
+  [comparison, walks, read] = [{ isUnderWay: false, missing: 0 }, 0, []];
   [here, damaged, needed, homes, members, asked] = [new Set(), [], new Map(), new Map(), new Map(), []];
 });
 
@@ -37,6 +45,8 @@ async function start(): Promise<Rebuild> {
     },
     pull: async (peer, account) => {
       asked.push(`${account} of ${peer}`);
+      const error = members.get(peer)?.pullError;
+      if (error) throw error;
       return 1;
     },
     held: async (peer, blobs) => new Set(blobs.filter((blob) => member(peer).files.includes(blob))),
@@ -56,11 +66,13 @@ async function start(): Promise<Rebuild> {
     repository: {
       blobs: {
         has: (blob: string) => here.has(blob),
+        comparison: () => comparison,
         damaged: () => damaged.map((id) => ({ id, size: 1, reason: '' })),
       },
       accounts: {
         needs: {
           all: async function* () {
+            walks += 1;
             for (const [blob, accounts] of needed) yield { blob, neededBy: new Set(accounts) };
           },
         },
@@ -82,6 +94,7 @@ async function start(): Promise<Rebuild> {
     },
     reminders: {
       fromLog: async (account: string) => {
+        read.push(account);
         homes.set(account, 'gone');
       },
     },
@@ -101,14 +114,19 @@ const until = (look: () => boolean) =>
     return look();
   });
 
+async function pass(seconds: number): Promise<void> {
+  for (let second = 0; second < seconds; second += 2) {
+    clock.advance(2000);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+}
+
 describe('the repository', () => {
   it('asks nobody for anything as long as it has lost nothing', async () => {
     members.set('a', { alive: true, logs: ['x'], files: [] });
     const rebuild = await start();
-    for (let second = 0; second < 100; second++) {
-      clock.advance(2000);
-      await new Promise((resolve) => setImmediate(resolve));
-    }
+    await pass(200);
+    expect(rebuild.awaitsLogsOf('a')).toBe(false);
     expect([asked, rebuild.status(), storeId]).toEqual([[], null, 'first']);
     await rebuild.stop();
   });
@@ -139,6 +157,7 @@ describe('the repository', () => {
 
   it('is another store as soon as files are missing, once for each loss, and fetches them whoever needs them', async () => {
     members.set('a', { alive: true, logs: [], files: ['f1'] });
+    members.set('b', { alive: false, logs: [], files: ['f2'] });
     homes.set('athome', 'a');
     await (await start()).stop();
     damaged = ['f1', 'f2'];
@@ -149,9 +168,80 @@ describe('the repository', () => {
     await until(() => rebuild.status()?.filesNowhere === 1);
     members.set('b', { alive: true, logs: [], files: ['f2'] });
     await until(() => rebuild.status() === null);
+    await pass(2);
     await rebuild.stop();
+    here.delete('f1');
     damaged = ['f1'];
     await (await start()).stop();
     expect(storeId).toBe('first again again');
+  });
+
+  it('is not done before somebody was asked, and asks who comes after the end', async () => {
+    const rebuild = await start();
+    storeId = 'second';
+    expect(rebuild.awaitsLogsOf('a')).toBe(true);
+    await pass(100);
+    expect(rebuild.status()).not.toBeNull();
+    members.set('a', { alive: true, logs: ['x'], files: [] });
+    await until(() => rebuild.status() === null);
+    expect([rebuild.awaitsLogsOf('a'), rebuild.awaitsLogsOf('late')]).toEqual([false, true]);
+    await rebuild.stop();
+
+    const restarted = await start();
+    members.set('late', { alive: true, logs: ['x'], files: ['f1'] });
+    needed.set('f1', ['x']);
+    await pass(10);
+    expect([[...here], read, restarted.status()]).toEqual([['f1'], ['x', 'x'], null]);
+    await restarted.stop();
+  });
+
+  it('asks a member again whose line failed, and the others meanwhile', async () => {
+    members.set('a', { alive: true, logs: ['x'], files: [], pullError: wireErrors('closed', {}) as DomainError });
+    members.set('b', { alive: true, logs: [], files: [] });
+    const rebuild = await start();
+    storeId = 'second';
+    await pass(30);
+    expect(asked).toEqual(['a', 'x of a', 'b']);
+    expect(rebuild.status()).not.toBeNull();
+    members.set('a', { alive: true, logs: ['x'], files: [] });
+    await pass(70);
+    expect([read, rebuild.status()]).toEqual([['x'], null]);
+    await rebuild.stop();
+  });
+
+  it('is another store after a smaller loss that follows one that was nearly healed', async () => {
+    members.set('a', { alive: true, logs: [], files: ['f1', 'f2'] });
+    damaged = ['f1', 'f2', 'f3'];
+    const rebuild = await start();
+    await pass(30);
+    await rebuild.stop();
+    here.delete('f1');
+    damaged = ['f1', 'f3'];
+    await (await start()).stop();
+    expect(storeId).toBe('first again again');
+  });
+
+  it('looks for a file that nobody has only when somebody comes back, and ends when nobody is left to wait for', async () => {
+    members.set('a', { alive: true, logs: [], files: [] }).set('b', { alive: false, logs: [], files: [] });
+    damaged = ['f1'];
+    const rebuild = await start();
+    await pass(300);
+    expect([walks, rebuild.isBusy, rebuild.status()?.filesNowhere]).toEqual([1, false, 1]);
+    members.set('b', { alive: true, logs: [], files: [] });
+    await pass(300);
+    expect([walks, rebuild.status()]).toEqual([2, null]);
+    await rebuild.stop();
+  });
+
+  it('is another store when the comparison with its bucket finds a loss, and not again at each start', async () => {
+    for (const _start of [1, 2]) {
+      [here, damaged, comparison] = [new Set(['f1']), [], { isUnderWay: true, missing: 0 }];
+      const rebuild = await start();
+      await pass(4);
+      [here, damaged, comparison] = [new Set(), ['f1'], { isUnderWay: false, missing: 1 }];
+      await pass(4);
+      expect(storeId).toBe('first again');
+      await rebuild.stop();
+    }
   });
 });

@@ -9,6 +9,7 @@ import { silentLogger } from '../../../protocol/runtime/logger.js';
 import { openGate } from '../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
+import { mayDeleteCall } from '../../../protocol/wire/calls/deletion.js';
 import { directoryCalls } from '../../../protocol/wire/calls/directory.js';
 import { standingCall } from '../../../protocol/wire/calls/join.js';
 import { MEMBERS_PAGE_CHARS, membersCall } from '../../../protocol/wire/calls/members.js';
@@ -108,6 +109,9 @@ it('a restored coordinator learns from one member what it has forgotten, and rep
   expect(row(freiburg)?.state).toBe('revoked');
   expect(row(late)?.name).toBe('Melbourne');
   await eventually(() => !freiburg.host.isConnected(coordinator.key.peerId));
+  // Melbourne is known from the member list alone, and may be the home of what looks unneeded.
+  const question = { graceMs: 0, blobs: [{ blob: 'old', keptAt: 0 }] };
+  expect((await call(...at(uppsala), mayDeleteCall, question)).late).toEqual(['Melbourne', 'Uppsala']);
   const { notice } = coordinator.peers();
   expect(notice).toMatch(/restored from a backup, as Uppsala could show.* 1 open invitation was withdrawn/);
   expect(peerTable(coordinator.peers()).join('\n')).toContain(notice);
