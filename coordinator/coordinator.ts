@@ -38,6 +38,7 @@ import { Gateway } from './http/gateway.js';
 import { type HttpDeps, HttpDoor, type HttpOptions } from './http/server.js';
 import { Invitations, type OpenInvitation } from './invitations.js';
 import { locate, openGeoDatabase, parseLocation, parseLocationTable } from './location.js';
+import { LostHomes } from './lost-homes.js';
 import { NAMESPACES } from './namespaces.js';
 import { NetworkKey } from './network-key.js';
 import type { CoordinatorOptions } from './options.js';
@@ -365,6 +366,11 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
         },
         { withinMs: options['repository.scrubDays'] * DAY_MS },
       ),
+    );
+
+    lifecycle.add(
+      'lost homes',
+      new LostHomes({ directory, registry, homes, clock, log }, { graceMs: options['liveness.graceMinutes'] * 60_000 }),
     );
 
     // Doors.

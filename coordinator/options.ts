@@ -138,6 +138,11 @@ export const COORDINATOR_OPTIONS = {
     5000,
     'A node that cannot be reached for this long may lose the homes of users who ask for them, ms.',
   ),
+  'liveness.graceMinutes': option(
+    z.number().min(1).max(525_600),
+    30,
+    'A node that cannot be reached for this long loses the homes of all its users, so that their copies are repaired, minutes.',
+  ),
   'liveness.redialMs': option(milliseconds, 700, 'How long the one redial after a lost registration may take, ms.'),
   'liveness.massWindowMs': option(
     milliseconds,

@@ -1,0 +1,45 @@
+/** Accounts whose home stays away get another without anybody asking. */
+import { expect, it } from 'vitest';
+import { preferredHome } from '../../../coordinator/directory.js';
+import { isGivenUp, type LostQuestion } from '../../../coordinator/lost-homes.js';
+import { playScript } from '../../sim/mends/scene.js';
+import { peerOf } from './peer-of.js';
+
+it.each<[string, Partial<LostQuestion>, boolean]>([
+  ['dead for the grace period', {}, true],
+  ['dead for less', { home: peerOf('a', {}, 71) }, false],
+  ['there', { home: peerOf('a') }, false],
+  ['revoked a moment ago', { home: peerOf('a', { state: 'revoked' }, 99) }, true],
+  ['a little late from an announced absence', { home: peerOf('a', { awayUntil: 971 }, 0) }, false],
+  ['very late from it', { home: peerOf('a', { awayUntil: 970 }, 0) }, true],
+  ['dead to a coordinator that hears nobody', { hearsSinceMs: undefined }, false],
+  ['dead to one that has just begun to hear', { hearsSinceMs: 71 }, false],
+])('a home that is %s', (_, change, expected) => {
+  const question = { home: peerOf('a', {}, 70), hearsSinceMs: 0, nowMs: 100, now: 1000, graceMs: 30 };
+  expect(isGivenUp({ ...question, ...change })).toBe(expected);
+});
+
+it('an idle user of a lost node gets another home, which makes her data safe; she still prefers her node', () =>
+  playScript({
+    nodes: 3,
+    async play(scene) {
+      const { world } = scene;
+      Object.assign(world.coordinator, { options: { 'liveness.graceMinutes': 1 } });
+      await scene.restart(world.coordinator);
+      await world.pass(15_000);
+      const lost = scene.node('Uppsala');
+      const anna = await scene.user('anna', lost);
+      await scene.upload(anna);
+      await world.pass(10_000);
+      scene.lose(lost);
+      await world.pass(50_000);
+      expect(scene.homeOf(anna)).toBeUndefined();
+      await world.pass(30_000);
+      const other = scene.homeOf(anna);
+      if (other === undefined) throw new Error('she has no other home');
+      await scene.untilAt(anna, other);
+      await scene.untilSafe(anna, other);
+      const account = await world.until(world.coordinator.parts.directory.find('anna'));
+      expect(account && preferredHome(account)).toBe(lost.key.peerId);
+    },
+  }));
