@@ -68,6 +68,7 @@ export class Homes {
         state: home?.record.state ?? 'revoked',
         presence: home?.presence ?? 'dead',
         isAway: home?.awayUntil !== undefined,
+        awaySinceMs: home?.awaySinceMs,
         ...(home?.lostAtMs !== undefined ? { lostAtMs: home.lostAtMs } : {}),
       },
       nodes: registry.routingNodes(account.home),

@@ -96,6 +96,8 @@ export interface Peer {
   readonly url: UrlCheck;
   /** It goes away for a while, or is away, and is expected back by then, ms since 1970. Undefined once that has passed. */
   readonly awayUntil?: number | undefined;
+  /** When it said so to this process; monotonic. */
+  readonly awaySinceMs?: number | undefined;
   /** Whether new requests go to it. */
   readonly routable: boolean;
   readonly logPartners: readonly string[];

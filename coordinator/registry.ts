@@ -43,6 +43,7 @@ interface Entry {
   presenceReason: string;
   lostAtMs: number | undefined;
   wellSinceMs: number | undefined;
+  awaySinceMs?: number;
   load: PeerLoad | undefined;
   url: UrlCheck;
   logPartners: readonly string[];
@@ -244,6 +245,7 @@ export class Registry {
   async goesAway(peerId: string, awayUntil: number): Promise<void> {
     const entry = this.required(peerId);
     entry.record = { ...entry.record, awayUntil };
+    entry.awaySinceMs = this.deps.clock.monotonic();
     await this.deps.store.commit([this.op(entry.record)]);
     this.judge(entry);
     this.deps.log.info({ peer: peerId, name: entry.record.name, awayUntil }, 'a peer goes away for a while');
@@ -434,6 +436,7 @@ export class Registry {
       load,
       url,
       awayUntil: this.awayUntil(entry),
+      awaySinceMs: entry.awaySinceMs,
       routable: presence === 'alive' && load !== undefined && record.state !== 'revoked',
       logPartners,
       assigned: entry.expected.size,

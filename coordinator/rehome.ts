@@ -1,14 +1,15 @@
 /**
  * Whether an account whose home does not answer gets another home now: pure, with its reasons.
  *
- * Taking a home away is expensive, so it happens only for a user who asks now, at once when the home said that it goes, and
- * else only after it was out of reach for a while, and never while the coordinator has reason to doubt itself: it has just started, its own timers are late, others
+ * Taking a home away is expensive, so it happens only for a user who asks now, at once when the home said that it goes and has
+ * had its time to hand the account over itself, and else only after it was out of reach for a while, and never while the coordinator has reason to doubt itself: it has just started, its own timers are late, others
  * reach the home, or so many nodes fell silent at once that its own network is the likelier cause.
  *
  * That last doubt ends early when another node does not reach the home either, and nobody would miss anything: everything
  * that was heard of the account is in the repository. Otherwise the silent ones get a minute to come back with it.
  */
 
+import { AWAY_HAND_OVER_MS } from '../protocol/wire/calls/handover.js';
 import type { PeerState } from './peer.js';
 import type { Presence } from './presence.js';
 import { nearest, type RoutingNode, type RoutingQuestion } from './routing.js';
@@ -17,7 +18,15 @@ import type { Testimony } from './witnesses.js';
 export interface RehomeQuestion extends Omit<RoutingQuestion, 'home' | 'exclude'> {
   /** Monotonic, like the other times here. */
   nowMs: number;
-  home: { peerId: string; name: string; state: PeerState; presence: Presence; lostAtMs?: number; isAway?: boolean };
+  home: {
+    peerId: string;
+    name: string;
+    state: PeerState;
+    presence: Presence;
+    lostAtMs?: number;
+    isAway?: boolean;
+    awaySinceMs?: number | undefined;
+  };
   nodes: readonly RoutingNode[];
   /** Every member that served, and when it was lost (undefined: it is there). */
   servers: readonly { peerId: string; lostAtMs?: number }[];
@@ -49,10 +58,22 @@ export type RehomeDecision =
 const MASS_SHARE = 0.3;
 /** The words of others come soon. */
 const WITNESSES_MS = 250;
+/** A node counts its time for handing over from the answer, which may be this late. */
+const AWAY_ANSWER_MS = 5000;
 
 export function decideRehome(question: RehomeQuestion): RehomeDecision {
   const { home, nowMs, self, thresholds } = question;
   const planned = home.state === 'drained' || home.state === 'revoked' || home.isAway === true;
+  const awayMs = nowMs - (home.awaySinceMs ?? Number.NEGATIVE_INFINITY);
+  if (
+    home.isAway &&
+    home.state === 'serving' &&
+    home.presence === 'alive' &&
+    awayMs < AWAY_HAND_OVER_MS + AWAY_ANSWER_MS
+  ) {
+    // Only the home can send along what is not in the log yet, such as an upload under way.
+    return stay(`${home.name} goes away for a while and hands its accounts over itself`, 0, true);
+  }
   if (!planned) {
     if (home.presence === 'alive') return stay(`${home.name} is ${home.state} and answers`, 0, true);
     if (self.loopLateMs > thresholds.loopLateMs) {

@@ -11,8 +11,9 @@
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
-import { startDeadline, within } from '../../protocol/runtime/waiting/deadline.js';
+import { startDeadline, waitAtMost, within } from '../../protocol/runtime/waiting/deadline.js';
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import { AWAY_HAND_OVER_MS } from '../../protocol/wire/calls/handover.js';
 import { type HandOverDeps, handOver, type NewHome, stay } from '../accounts/hand-over.js';
 import type { DrainGate } from '../drain/gate.js';
 import type { LeavingJobs } from '../drain/uploads.js';
@@ -65,11 +66,15 @@ export interface AwayProgress extends Record<string, unknown> {
   bytesLeft?: number;
 }
 
+/** Monotonic: until when runs may end by themselves, and when everything is over. */
+interface Times {
+  soonMs: number;
+  endMs: number;
+}
+
 /** With the stop that follows, the process ends within two minutes. */
 export const LEAVING_MS = 90_000;
 const TELL_MS = 5000;
-/** For all accounts; who is left then gets another home when she asks for one. */
-const ACCOUNTS_MS = 30_000;
 const ACCOUNTS_AT_ONCE = 8;
 /** What ends by itself in a moment need not run twice. */
 const RUNS_MS = 10_000;
@@ -80,6 +85,10 @@ const LOOK_MS = 100;
 export class Absence {
   private going: Promise<AwayEnd> | undefined;
   private readonly controller = new AbortController();
+  /** Accounts whose hand-over was tried, and whether they went. */
+  private readonly went = new Map<string, boolean>();
+  private readonly givenUp = new Set<string>();
+  private followedMs = 0;
 
   constructor(private readonly deps: AbsenceDeps) {}
 
@@ -106,27 +115,27 @@ export class Absence {
     gate.close();
     jobs.stopTaking({ keepUploads: true });
     const told = await this.tell(forMs, signal);
-    let [moved, stayed] = [0, 0];
-    if (told.until !== undefined) {
-      report({ step: 'accounts', say: 'handing the accounts of people at work over to other nodes' });
-      [moved, stayed] = await this.handOverAll(signal);
+    // Who is left after this gets another home when she asks for one.
+    const handing = told.until === undefined ? undefined : startDeadline(clock, AWAY_HAND_OVER_MS, signal);
+    try {
+      if (handing) {
+        report({ step: 'accounts', say: 'handing the accounts of people at work over to other nodes' });
+        await this.handOverAll(handing.signal);
+      }
+      const soonMs = Math.min(endMs, clock.monotonic() + RUNS_MS);
+      // Who went meanwhile has left runs and files behind, too.
+      for (let before = -1; before < this.moved; ) {
+        before = this.moved;
+        await this.withLatecomers(this.bringAll({ soonMs, endMs }, report), handing?.signal);
+      }
+    } finally {
+      handing?.cancel();
     }
-    const followedMs = clock.monotonic() + (moved > 0 ? FOLLOWED_MS : 0);
-    const say = 'bringing away what only this node has';
-    report({ step: 'data', say });
-    const onLeft = ({ changes, objects, bytes }: OnlyHere) =>
-      report({ step: 'data', say, objectsLeft: changes + objects, bytesLeft: bytes });
-    const [elsewhere] = await Promise.all([
-      this.endRuns(endMs, signal),
-      this.deps.bringAway(Math.max(0, endMs - clock.monotonic()), onLeft),
-    ]);
-    // An outcome that came last is a change too.
-    await this.deps.bringAway(Math.max(0, endMs - clock.monotonic()), onLeft);
-    if (clock.monotonic() < followedMs) await sleep(clock, followedMs - clock.monotonic(), signal);
     const end: AwayEnd = {
       ...told,
-      ...{ moved, stayed },
-      runs: { elsewhere, here: this.ownRuns().length },
+      moved: this.moved,
+      stayed: this.went.size - this.moved,
+      runs: { elsewhere: this.givenUp.size, here: this.ownRuns().length },
       waiting: onlyHere(),
     };
     logger.info({ ...end }, 'this node goes away for a while');
@@ -149,22 +158,49 @@ export class Absence {
     }
   }
 
-  private async handOverAll(signal: AbortSignal): Promise<[moved: number, stayed: number]> {
+  private get moved(): number {
+    return [...this.went.values()].filter(Boolean).length;
+  }
+
+  private async bringAll(times: Times, report: (progress: AwayProgress) => void): Promise<void> {
+    const { clock, bringAway } = this.deps;
+    const { signal } = this.controller;
+    const say = 'bringing away what only this node has';
+    report({ step: 'data', say });
+    const onLeft = ({ changes, objects, bytes }: OnlyHere) =>
+      report({ step: 'data', say, objectsLeft: changes + objects, bytesLeft: bytes });
+    const bring = () => bringAway(Math.max(0, times.endMs - clock.monotonic()), onLeft);
+    await Promise.all([this.endRuns(times, signal), bring()]);
+    // An outcome that came last is a change too.
+    await bring();
+    if (clock.monotonic() < this.followedMs) await sleep(clock, this.followedMs - clock.monotonic(), signal);
+  }
+
+  /** The coordinator still sends people here, so whoever begins to work during `work` is handed over as well. */
+  private async withLatecomers(work: Promise<void>, handing: AbortSignal | undefined): Promise<void> {
+    let isOver = false;
+    const end = () => {
+      isOver = true;
+    };
+    const ended = work.then(end, end);
+    while (!isOver && handing?.aborted === false) {
+      await waitAtMost(this.deps.clock, LOOK_MS, ended);
+      await this.handOverAll(handing);
+    }
+    await work;
+  }
+
+  private async handOverAll(signal: AbortSignal): Promise<void> {
     const { atWork, leases, clock } = this.deps;
     const places = new Limit(ACCOUNTS_AT_ONCE);
-    const limit = startDeadline(clock, ACCOUNTS_MS, signal);
     // Epoch 0: of this node alone, the directory does not know it.
-    const accounts = atWork().filter((account) => (leases.current(account)?.epoch ?? 0) > 0);
-    try {
-      const gone = await Promise.all(
-        accounts.map((account) => places.run(() => this.handOverOne(account, limit.signal))),
-      );
-      signal.throwIfAborted();
-      const moved = gone.filter(Boolean).length;
-      return [moved, accounts.length - moved];
-    } finally {
-      limit.cancel();
-    }
+    const accounts = atWork().filter((account) => !this.went.has(account) && (leases.current(account)?.epoch ?? 0) > 0);
+    const hand = async (account: string) => {
+      const isGone = await this.handOverOne(account, signal);
+      this.went.set(account, isGone);
+      if (isGone) this.followedMs = clock.monotonic() + FOLLOWED_MS;
+    };
+    await Promise.all(accounts.map((account) => places.run(() => hand(account))));
   }
 
   private async handOverOne(account: string, signal: AbortSignal): Promise<boolean> {
@@ -182,17 +218,16 @@ export class Absence {
     }
   }
 
-  /** Resolves with how many were given up: of accounts that have gone. What runs for others is begun again at the next start. */
-  private async endRuns(endMs: number, signal: AbortSignal): Promise<number> {
+  /** Gives up the runs of accounts that have gone. What runs for others is begun again at the next start. */
+  private async endRuns({ soonMs, endMs }: Times, signal: AbortSignal): Promise<void> {
     const { jobs, clock } = this.deps;
-    const soonMs = Math.min(endMs, clock.monotonic() + RUNS_MS);
-    const givenUp = new Set<string>();
+    const { givenUp } = this;
     for (;;) {
       const now = clock.monotonic();
       const foreign = jobs.running().filter(({ account, isUpload }) => !isUpload && !this.isHere(account));
       // The bytes of an upload are only here. An outcome that nobody takes now is on disk.
       const isBusy = jobs.uploadsLeft > 0 || foreign.length > 0 || (jobs.undelivered > 0 && now < soonMs);
-      if (!isBusy || now >= endMs) return givenUp.size;
+      if (!isBusy || now >= endMs) return;
       for (const { job } of now >= soonMs ? foreign : []) {
         if (givenUp.has(job)) continue;
         givenUp.add(job);

@@ -15,6 +15,9 @@ const protocol = 'handover';
 /** Who is away for longer leaves: then everything it holds needs another copy. */
 export const AWAY_MAX_MS = 24 * 3600 * 1000;
 
+/** So long after `away` a node hands accounts over itself; the coordinator sends their requests to it meanwhile. */
+export const AWAY_HAND_OVER_MS = 30_000;
+
 export const INVENTORY_PAGE_MAX = 5000;
 /** Objects of one inventory, and the pages that they may come in. A node that has more cannot be drained as one. */
 export const INVENTORY_ITEMS_MAX = 1_000_000;

@@ -103,6 +103,12 @@ describe('a node that goes away for a while', () => {
     expect(await absence.go(1, () => {})).toBe(end);
   });
 
+  it('hands over who begins to work meanwhile, and gives up what runs for her', async () => {
+    runs = [{ account: 'bob', job: 'his', isUpload: false }];
+    clock.after(2000, () => working.push('bob'));
+    expect(await go()).toMatchObject({ moved: 2, runs: { elsewhere: 1, here: 0 } });
+  });
+
   it('opens an account again that could not go', async () => {
     stuck.add('ada');
     expect(await go()).toMatchObject({ moved: 0, stayed: 1 });

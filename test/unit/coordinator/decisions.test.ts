@@ -253,6 +253,15 @@ describe('a new home', () => {
 });
 
 describe('a home that goes away for a while', () => {
+  it('keeps its accounts for the time in which it hands them over, unless it has gone', () => {
+    const nodes = [node('a', { isAway: true }), node('b')];
+    const decide = (presence: 'alive' | 'away', agoMs: number) =>
+      decideRehome(question({ home: home({ presence, isAway: true, awaySinceMs: NOW - agoMs }), nodes }));
+    expect(decide('alive', 30_000)).toMatchObject({ rehome: false, homeServes: true });
+    expect(decide('alive', 35_000)).toMatchObject({ rehome: true });
+    expect(decide('away', 1000)).toMatchObject({ rehome: true });
+  });
+
   it('is left at once by who asks, and serves until it has gone where nobody else can', () => {
     const nodes = (isAway: boolean) => [node('a', { isAway: true }), node('b', { isAway })];
     const going = home({ presence: 'alive', isAway: true });
