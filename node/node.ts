@@ -359,6 +359,7 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
         drainState: () => drain.state,
         onlyHere: () => replication.onlyHere(),
         jobs,
+        uploads: domain.uploads,
       }),
       join: joinCommand({ core, takePart }),
       stop: async () => {

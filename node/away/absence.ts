@@ -24,7 +24,27 @@ export interface OnlyHere {
   bytes: number;
 }
 
+/** All that nobody else has: beside changes and files, what is in no log yet. */
+export interface LeftHere extends OnlyHere {
+  /** Uploads that a job has taken and not made datasets of. */
+  uploads: number;
+  /** Uploads that no job has taken, finished or not. */
+  unusedUploads: number;
+  /** Outcomes that no home has acknowledged. */
+  outcomes: number;
+}
+
+export function leftHere(deps: {
+  onlyHere: () => OnlyHere;
+  jobs: Pick<LeavingJobs, 'uploadsLeft' | 'undelivered'>;
+  uploads: { readonly unused: number };
+}): LeftHere {
+  const { onlyHere, jobs, uploads } = deps;
+  return { ...onlyHere(), uploads: jobs.uploadsLeft, unusedUploads: uploads.unused, outcomes: jobs.undelivered };
+}
+
 export interface AbsenceDeps extends HandOverDeps {
+  uploads: HandOverDeps['uploads'] & { readonly unused: number };
   coordinator: {
     /** When this node is expected back, ms since 1970. */
     away(forMs: number, signal: AbortSignal): Promise<number>;
@@ -56,7 +76,7 @@ export interface AwayEnd {
   /** Runs that start again: at the new homes of their accounts, and here. */
   runs: { elsewhere: number; here: number };
   /** On this disk alone. */
-  waiting: OnlyHere;
+  waiting: LeftHere;
 }
 
 export interface AwayProgress extends Record<string, unknown> {
@@ -108,7 +128,7 @@ export class Absence {
   }
 
   private async leave(forMs: number, report: (progress: AwayProgress) => void): Promise<AwayEnd> {
-    const { gate, jobs, clock, onlyHere, logger } = this.deps;
+    const { gate, jobs, clock, logger } = this.deps;
     const { signal } = this.controller;
     const endMs = clock.monotonic() + LEAVING_MS;
     report({ step: 'tell', say: 'telling the coordinator that this node goes away for a while' });
@@ -136,7 +156,7 @@ export class Absence {
       moved: this.moved,
       stayed: this.went.size - this.moved,
       runs: { elsewhere: this.givenUp.size, here: this.ownRuns().length },
-      waiting: onlyHere(),
+      waiting: leftHere(this.deps),
     };
     logger.info({ ...end }, 'this node goes away for a while');
     return end;

@@ -8,7 +8,7 @@ import { limitsText } from '../drain/estimate.js';
 import type { Leaving } from '../drain/leaving.js';
 import type { DrainPlan } from '../drain/plan.js';
 import type { DrainState } from '../drain.js';
-import { type Absence, type AwayEnd, LEAVING_MS, type OnlyHere } from './absence.js';
+import { type Absence, type AwayEnd, LEAVING_MS, type LeftHere, leftHere, type OnlyHere } from './absence.js';
 import { awayErrors } from './errors.js';
 
 const argumentsShape = z.object({ forMs: z.number().int().positive().max(AWAY_MAX_MS).optional() });
@@ -41,11 +41,11 @@ export function awayText({ until, problem, moved, stayed, runs, waiting }: AwayE
     lines.push(`${counted(stayed, 'account')} in use could not go yet: the network looks for another home.`);
   if (runs.elsewhere > 0) lines.push(`${counted(runs.elsewhere, 'running job')} begin again at the new homes.`);
   if (runs.here > 0) lines.push(`${counted(runs.here, 'running job')} begin again when this node is back.`);
-  const isNothing = waiting.changes + waiting.objects === 0;
+  const left = leftText(waiting);
   lines.push(
-    isNothing
+    left === ''
       ? 'Others have everything that is here.'
-      : `Here alone until this node is back: ${onlyHereText(waiting)}. Keep the data folder.`,
+      : `Here alone until this node is back: ${left}. Keep the data folder.`,
     until === undefined
       ? `The node stops. Others do not know that it comes back: ${problem}`
       : `The node stops. It is expected back by ${inDate(until)}; start it before then.`,
@@ -59,13 +59,14 @@ export interface CanStopDeps {
   drainState: () => DrainState;
   onlyHere: () => OnlyHere;
   jobs: { counts(): { queued: number; running: number }; readonly uploadsLeft: number; readonly undelivered: number };
+  uploads: { readonly unused: number };
 }
 
 export interface StopReport extends Record<string, unknown> {
   /** Whether the machine may be switched off now and nobody would miss anything. */
   may: boolean;
   state: DrainState | 'away' | 'alone';
-  onlyHere: OnlyHere & { uploads: number; outcomes: number };
+  onlyHere: LeftHere;
   jobs: { queued: number; running: number };
   /** How long each would take; null: not known. */
   awayMs: number | null;
@@ -78,7 +79,7 @@ export function canStopCommand(deps: CanStopDeps): ControlHandler {
   return async (_args, _progress, signal): Promise<StopReport> => {
     const { queued, running } = deps.jobs.counts();
     const leaving = deps.leaving();
-    const onlyHere = { ...deps.onlyHere(), uploads: deps.jobs.uploadsLeft, outcomes: deps.jobs.undelivered };
+    const onlyHere = leftHere(deps);
     const jobs = { queued, running };
     if (leaving === undefined) {
       const text = [
@@ -90,7 +91,7 @@ export function canStopCommand(deps: CanStopDeps): ControlHandler {
     const drain = deps.drainState();
     const state = drain === 'serving' && deps.absence()?.isGoing ? 'away' : drain;
     const plan = await leaving.plan(undefined, signal);
-    const may = onlyHere.changes + onlyHere.objects + onlyHere.uploads + onlyHere.outcomes === 0;
+    const may = leftText(onlyHere) === '';
     const report = { may, state, onlyHere, jobs, awayMs: awayMs(onlyHere, plan) } as const;
     const rest = { drainMs: plan.estimateMs, drainPossible: plan.possible };
     return { ...report, ...rest, text: canStopText(report, plan) };
@@ -112,13 +113,8 @@ function canStopText(
   { may, state, onlyHere, jobs, awayMs: away }: Pick<StopReport, 'may' | 'state' | 'onlyHere' | 'jobs' | 'awayMs'>,
   plan: DrainPlan,
 ): string[] {
-  const { uploads, outcomes } = onlyHere;
-  const parts: string[] = [];
-  if (onlyHere.changes + onlyHere.objects > 0) parts.push(onlyHereText(onlyHere));
-  if (uploads > 0) parts.push(`${counted(uploads, 'upload')} on the way in`);
-  if (outcomes > 0) parts.push(`${counted(outcomes, 'end')} of jobs that other nodes wait for`);
   const lines = [
-    may ? 'Yes: others have everything that users made here.' : `Not yet. Only this node has ${parts.join(', ')}.`,
+    may ? 'Yes: others have everything that users made here.' : `Not yet. Only this node has ${leftText(onlyHere)}.`,
   ];
   if (plan.unknown.blobs > 0) {
     lines.push(
@@ -143,6 +139,17 @@ function drainTime({ estimateMs, lacking, jobs }: DrainPlan): string {
   const and = jobs.running > 0 ? ', and as long as its running jobs' : '';
   if (estimateMs === null) return `has ${inBytes(lacking.bytes)} to copy; how long that takes is not known${and}`;
   return `takes about ${inTime(Math.max(AWAY_LEAST_MS, estimateMs))}${and}`;
+}
+
+/** Empty when others have everything. */
+function leftText(left: LeftHere): string {
+  const { uploads, unusedUploads, outcomes } = left;
+  const parts: string[] = [];
+  if (left.changes + left.objects > 0) parts.push(onlyHereText(left));
+  if (uploads > 0) parts.push(`${counted(uploads, 'upload')} on the way in`);
+  if (unusedUploads > 0) parts.push(`${counted(unusedUploads, 'upload')} not finished or not used yet`);
+  if (outcomes > 0) parts.push(`${counted(outcomes, 'end')} of jobs that other nodes wait for`);
+  return parts.join(', ');
 }
 
 function onlyHereText({ changes, objects, bytes }: OnlyHere): string {

@@ -63,6 +63,10 @@ export class DeclaredUploads {
     return upload;
   }
 
+  get size(): number {
+    return this.uploads.size;
+  }
+
   idsOf(account: string): string[] {
     return [...this.uploads].filter(([, upload]) => upload.account === account).map(([id]) => id);
   }

@@ -206,6 +206,11 @@ export class Uploads implements Part {
     await Promise.all([...visits, ...claims].map(({ ended }) => ended));
   }
 
+  /** Uploads that no job has taken, finished or not: their bytes are on this disk alone. */
+  get unused(): number {
+    return this.declared.size + this.receiving.size;
+  }
+
   /** The requests that are sending bytes now, and how many of them still are. */
   underWay(): { readonly left: number } {
     const { current, receiving } = this;

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Absence, type AwayProgress, LEAVING_MS } from '../../../node/away/absence.js';
+import { Absence, type AbsenceDeps, type AwayProgress, LEAVING_MS } from '../../../node/away/absence.js';
 import { AtWork } from '../../../node/away/at-work.js';
 import { awayCommand, awayText } from '../../../node/away/command.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
@@ -25,6 +25,7 @@ describe('a node that goes away for a while', () => {
   let refusal: Error | undefined;
   let stuck: Set<string>;
   let absence: Absence;
+  let deps: AbsenceDeps;
 
   beforeEach(() => {
     clock = new ManualClock();
@@ -39,7 +40,7 @@ describe('a node that goes away for a while', () => {
     did = [];
     refusal = undefined;
     stuck = new Set();
-    absence = new Absence({
+    deps = {
       leases: {
         current: (account) => {
           const epoch = here.get(account);
@@ -51,7 +52,7 @@ describe('a node that goes away for a while', () => {
         unseal: (account) => void did.push(`unseal ${account}`),
         leave: async (account) => void here.delete(account),
       },
-      uploads: { leave: async () => {}, stay: () => {} },
+      uploads: { leave: async () => {}, stay: () => {}, unused: 0 },
       coordinator: {
         away: async (forMs) => {
           if (refusal !== undefined) throw refusal;
@@ -83,7 +84,8 @@ describe('a node that goes away for a while', () => {
       },
       clock,
       logger: silentLogger,
-    });
+    };
+    absence = new Absence(deps);
   });
 
   const go = (said: AwayProgress[] = []) =>
@@ -138,6 +140,12 @@ describe('a node that goes away for a while', () => {
     expect(clock.monotonic() - began).toBeLessThanOrEqual(LEAVING_MS + 1000);
     expect(said.at(-1)).toMatchObject({ step: 'data', objectsLeft: 3, bytesLeft: 5_000_000 });
     expect(awayText(end).join(' ')).toMatch(/Here alone until this node is back: 3 files, 5\.0 MB/);
+  });
+
+  it('names uploads and outcomes that are only here', async () => {
+    const jobs = { ...deps.jobs, uploadsLeft: 1, undelivered: 3 };
+    absence = new Absence({ ...deps, jobs, uploads: { ...deps.uploads, unused: 2 } });
+    expect(awayText(await go()).join(' ')).toMatch(/back: 1 upload on the way in, 2 uploads not finished .*, 3 ends/);
   });
 
   it('is refused while it leaves for good, and with a time that is none', async () => {
