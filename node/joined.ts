@@ -334,6 +334,7 @@ export class Joined implements NetworkNeighbours, Part {
     this.atWork = new AtWork({ clock });
     this.absence = new Absence({
       ...{ leases, homes, uploads, coordinator: handover, gate: deps.gate, jobs, clock, logger },
+      guests: core.guests,
       atWork: () => this.atWork.accounts(),
       onlyHere: () => replication.onlyHere(),
       bringAway: (waitMs, onLeft) => this.bring({ waitMs, onLeft }),

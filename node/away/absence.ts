@@ -50,6 +50,8 @@ export interface AbsenceDeps extends HandOverDeps {
     away(forMs: number, signal: AbortSignal): Promise<number>;
     rehome(account: string, signal: AbortSignal): Promise<NewHome>;
   };
+  /** The leases of accounts at home here, and of guests. */
+  guests: HandOverDeps['leases'];
   /** Who is at work, the latest first. */
   atWork: () => string[];
   gate: Pick<DrainGate, 'close'>;
@@ -262,6 +264,6 @@ export class Absence {
   }
 
   private isHere(account: string): boolean {
-    return this.deps.leases.current(account) !== undefined;
+    return this.deps.guests.current(account) !== undefined;
   }
 }

@@ -47,6 +47,7 @@ describe('a node that goes away for a while', () => {
           return epoch === undefined ? undefined : { account, epoch, token: '' };
         },
       },
+      guests: { current: (account) => deps.leases.current(account === 'guest' ? 'local' : account) },
       homes: {
         seal: async (account) => void did.push(`seal ${account}`),
         unseal: (account) => void did.push(`unseal ${account}`),
@@ -124,6 +125,12 @@ describe('a node that goes away for a while', () => {
     ];
     expect(await go()).toMatchObject({ runs: { elsewhere: 1, here: 1 } });
     expect(did.filter((one) => one.startsWith('abandon'))).toEqual(['abandon hers']);
+  });
+
+  it('leaves what runs for a guest to its next start', async () => {
+    working = ['guest'];
+    runs = [{ account: 'guest', job: 'hers', isUpload: false }];
+    expect(await go()).toMatchObject({ moved: 0, stayed: 0, runs: { elsewhere: 0, here: 1 } });
   });
 
   it('moves nobody when the coordinator cannot be told, and says why', async () => {
