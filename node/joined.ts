@@ -337,7 +337,7 @@ export class Joined implements NetworkNeighbours, Part {
       guests: core.guests,
       atWork: () => this.atWork.accounts(),
       onlyHere: () => replication.onlyHere(),
-      bringAway: (waitMs, onLeft) => this.bring({ waitMs, onLeft }),
+      bringAway: (waitMs, onLeft, signal) => this.bring({ waitMs, onLeft, signal }),
     });
   }
 

@@ -1,5 +1,6 @@
 /** One account goes to another node: its unused uploads are written into its log, it is sealed here, and its new home named. */
 import type { LeaseSource } from '../../protocol/log/account-log.js';
+import { orAborted } from '../../protocol/runtime/waiting/deadline.js';
 import { homeErrors } from './home-errors.js';
 
 export interface NewHome {
@@ -46,7 +47,10 @@ export async function handOver(
   if (leases.current(account) !== undefined) await uploads.leave(account, signal);
   await homes.seal(account, signal);
   const next = await name(account, signal);
-  await homes.leave(account, next.epoch, next.home);
+  await orAborted(homes.leave(account, next.epoch, next.home), signal).catch((error: unknown) => {
+    // The account has gone even if its tail is still on the way, and that stays owed to the new home.
+    if (!signal.aborted || leases.current(account) !== undefined) throw error;
+  });
   if (leases.current(account) !== undefined) throw homeErrors('stays', { account, home: next.name || next.home });
   return next;
 }

@@ -11,7 +11,7 @@
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
-import { startDeadline, waitAtMost, within } from '../../protocol/runtime/waiting/deadline.js';
+import { orAborted, startDeadline, waitAtMost, within } from '../../protocol/runtime/waiting/deadline.js';
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import { AWAY_HAND_OVER_MS } from '../../protocol/wire/calls/handover.js';
 import { type HandOverDeps, handOver, type NewHome, stay } from '../accounts/hand-over.js';
@@ -60,7 +60,7 @@ export interface AbsenceDeps extends HandOverDeps {
   };
   onlyHere: () => OnlyHere;
   /** Waits until others have everything, or cannot take it. */
-  bringAway: (waitMs: number, onLeft: (left: OnlyHere) => void) => Promise<unknown>;
+  bringAway: (waitMs: number, onLeft: (left: OnlyHere) => void, signal: AbortSignal) => Promise<unknown>;
   clock: Clock;
   logger: Logger;
 }
@@ -191,10 +191,11 @@ export class Absence {
     report({ step: 'data', say });
     const onLeft = ({ changes, objects, bytes }: OnlyHere) =>
       report({ step: 'data', say, objectsLeft: changes + objects, bytesLeft: bytes });
-    const bring = () => bringAway(Math.max(0, times.endMs - clock.monotonic()), onLeft);
+    const bring = () => bringAway(Math.max(0, times.endMs - clock.monotonic()), onLeft, signal);
     await Promise.all([this.endRuns(times, signal), bring()]);
     // An outcome that came last is a change too.
     await bring();
+    signal.throwIfAborted();
     if (clock.monotonic() < this.followedMs) await sleep(clock, this.followedMs - clock.monotonic(), signal);
   }
 
@@ -253,7 +254,7 @@ export class Absence {
       for (const { job } of now >= soonMs ? foreign : []) {
         if (givenUp.has(job)) continue;
         givenUp.add(job);
-        await jobs.abandon(job);
+        await waitAtMost(clock, Math.max(0, endMs - clock.monotonic()), orAborted(jobs.abandon(job), signal));
       }
       await sleep(clock, LOOK_MS, signal);
     }

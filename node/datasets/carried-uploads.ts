@@ -60,12 +60,18 @@ export class CarriedUploads {
     const { blobs, clock } = this.deps;
     const before = await noteAt(path);
     if (before !== undefined && !(await exists(path))) return before.blob;
-    const { manifest } = await hashFile(path);
+    const { manifest } = await hashFile(path, signal);
     signal.throwIfAborted();
     await writeFile(`${path}${NOTE}`, `${clock.now()} ${manifestId(manifest)}`);
     await syncPath(`${path}${NOTE}`);
     await syncPath(join(path, '..'));
-    return (await blobs.adopt(path)).blob;
+    try {
+      return (await blobs.adopt(path, signal)).blob;
+    } catch (error) {
+      // It goes on as a file, and must not be found as a blob once it is used.
+      if (await exists(path)) await rm(`${path}${NOTE}`, { force: true });
+      throw error;
+    }
   }
 
   private async forget(store: FileStore, id: string): Promise<void> {

@@ -70,9 +70,10 @@ export class MovingUploads {
     if (this.carried === undefined) return;
     this.leaving.add(account);
     const { store, declared, hush } = this.deps;
-    await hush(account);
+    await orAborted(hush(account), signal);
     for (const id of declared.idsOf(account)) {
-      await this.coming.get(`${account}/${id}`)?.catch(() => {});
+      const coming = this.coming.get(`${account}/${id}`);
+      if (coming !== undefined) await orAborted(coming, signal).catch(() => {});
       signal.throwIfAborted();
       const upload = (await store.getUpload(id).catch(() => undefined)) ?? (await this.halfGiven(account, id));
       if (upload !== undefined) await this.carried.give(store, account, upload, signal);

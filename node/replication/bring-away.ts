@@ -27,10 +27,14 @@ const LOOK_MS = 100;
 /** True when others have everything. */
 export async function bringAway(
   deps: BringAwayDeps,
-  { waitMs, onLeft }: { waitMs: number; onLeft?: (left: ReturnType<Replication['onlyHere']>) => void },
+  {
+    waitMs,
+    onLeft,
+    signal,
+  }: { waitMs: number; signal?: AbortSignal; onLeft?: (left: ReturnType<Replication['onlyHere']>) => void },
 ): Promise<boolean> {
   const { replication, ledger, holders, clock, logger } = deps;
-  const limit = startDeadline(clock, waitMs);
+  const limit = startDeadline(clock, waitMs, signal);
   const wakeup = new Wakeup(clock);
   const releases = [ledger.onChange(() => wakeup.wake()), holders.onChange(() => wakeup.wake())];
   const canGo = ({ changes }: { changes: number }) =>

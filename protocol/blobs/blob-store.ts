@@ -167,8 +167,8 @@ class FileBlobStore implements BlobStore {
     return this.track(this.putNow(source, options));
   }
 
-  adopt(file: string): Promise<BlobRef> {
-    return this.track(this.adoptNow(file));
+  adopt(file: string, signal?: AbortSignal): Promise<BlobRef> {
+    return this.track(this.adoptNow(file, signal));
   }
 
   partial(id: BlobId, manifestBytes: Uint8Array): Promise<PartialBlob> {
@@ -290,7 +290,7 @@ class FileBlobStore implements BlobStore {
     }
   }
 
-  private async adoptNow(path: string): Promise<BlobRef> {
+  private async adoptNow(path: string, signal?: AbortSignal): Promise<BlobRef> {
     if (this.stopped) throw blobErrors('stopped');
     const file = resolve(path);
     const handle = await openPlainFile(file);
@@ -300,7 +300,7 @@ class FileBlobStore implements BlobStore {
       }
       const before = await handle.stat();
       // Whoever holds another name of it can write it: only a copy is ours alone.
-      const taken = before.nlink > 1 ? undefined : await this.takeOver(file, handle);
+      const taken = before.nlink > 1 ? undefined : await this.takeOver(file, handle, signal);
       if (taken?.placed) return taken.ref;
       // Known before the first byte is copied.
       if (taken === undefined && before.size > this.space.room()) throw blobErrors('no-space', { needed: before.size });
@@ -317,11 +317,15 @@ class FileBlobStore implements BlobStore {
   }
 
   /** By renaming; undefined where that cannot be done (another file system, another owner). */
-  private async takeOver(file: string, handle: FileHandle): Promise<{ ref: BlobRef; placed: boolean } | undefined> {
+  private async takeOver(
+    file: string,
+    handle: FileHandle,
+    signal?: AbortSignal,
+  ): Promise<{ ref: BlobRef; placed: boolean } | undefined> {
     const before = await handle.stat();
     try {
       await handle.chmod(0o444);
-      const { size, manifest } = await hashHandle(handle);
+      const { size, manifest } = await hashHandle(handle, signal);
       const after = await handle.stat();
       if (size !== before.size || after.mtimeMs !== before.mtimeMs || after.nlink > 1) {
         throw blobErrors('changed', { file });

@@ -89,7 +89,7 @@ export interface BlobStore extends Part {
    * Takes a file over (renamed when on the same file system, else copied): it is gone from its place afterwards. The
    * caller must have closed it. Errors: `blobs/not-a-file` (a symbolic link, a folder), `blobs/changed`.
    */
-  adopt(file: string): Promise<BlobRef>;
+  adopt(file: string, signal?: AbortSignal): Promise<BlobRef>;
   /** Bytes from `start` up to, not including, `end`. Errors: `blobs/not-found`, `blobs/bad-range`, `blobs/damaged`. */
   read(id: BlobId, range?: { start: number; end: number }): AsyncIterable<Uint8Array>;
   /**

@@ -118,24 +118,29 @@ export interface HashedFile {
 }
 
 /** Reads a file once, a chunk at a time. Not through a symbolic link. */
-export async function hashFile(path: string): Promise<HashedFile> {
+export async function hashFile(path: string, signal?: AbortSignal): Promise<HashedFile> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW);
   try {
-    return await hashHandle(file);
+    return await hashHandle(file, signal);
   } finally {
     await file.close();
   }
 }
 
-export async function hashHandle(file: FileHandle): Promise<HashedFile> {
-  return hashAll(file, (await file.stat()).size);
+export async function hashHandle(file: FileHandle, signal?: AbortSignal): Promise<HashedFile> {
+  return hashAll(file, (await file.stat()).size, signal);
 }
 
-export async function hashAll(file: Pick<BlobFile, 'read'>, expected: number): Promise<HashedFile> {
+export async function hashAll(
+  file: Pick<BlobFile, 'read'>,
+  expected: number,
+  signal?: AbortSignal,
+): Promise<HashedFile> {
   const buffer = new Uint8Array(Math.min(CHUNK_BYTES, Math.max(1, expected)));
   const hashes = new HashList();
   let size = 0;
   while (true) {
+    signal?.throwIfAborted();
     const length = await readFully(file, buffer, size);
     if (length === 0) break;
     hashes.add(blake3(buffer.subarray(0, length)));

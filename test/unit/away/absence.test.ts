@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { Absence, type AbsenceDeps, type AwayProgress, LEAVING_MS } from '../../../node/away/absence.js';
 import { AtWork } from '../../../node/away/at-work.js';
 import { awayCommand, awayText } from '../../../node/away/command.js';
+import { sleep } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { drive } from '../drain/world.js';
@@ -78,10 +79,10 @@ describe('a node that goes away for a while', () => {
         },
       },
       onlyHere: () => left,
-      bringAway: async (waitMs, onLeft) => {
+      bringAway: async (waitMs, onLeft, signal) => {
         if (left.objects === 0) return;
         onLeft(left);
-        await new Promise<void>((resolve) => clock.after(waitMs, resolve));
+        await sleep(clock, waitMs, signal).catch(() => {});
       },
       clock,
       logger: silentLogger,
@@ -147,6 +148,27 @@ describe('a node that goes away for a while', () => {
     expect(clock.monotonic() - began).toBeLessThanOrEqual(LEAVING_MS + 1000);
     expect(said.at(-1)).toMatchObject({ step: 'data', objectsLeft: 3, bytesLeft: 5_000_000 });
     expect(awayText(end).join(' ')).toMatch(/Here alone until this node is back: 3 files, 5\.0 MB/);
+  });
+
+  it('ends in time when a new home takes no tail and a run does not end', async () => {
+    const never = new Promise<void>(() => {});
+    runs = [{ account: 'ada', job: 'hers', isUpload: false }];
+    deps.jobs.abandon = () => never;
+    deps.homes.leave = (account) => {
+      here.delete(account);
+      return never;
+    };
+    const began = clock.monotonic();
+    expect(await go()).toMatchObject({ moved: 1, stayed: 0 });
+    expect(clock.monotonic() - began).toBeLessThanOrEqual(LEAVING_MS + 1000);
+  });
+
+  it('is broken off at once by a stop', async () => {
+    left = { changes: 0, objects: 3, bytes: 5_000_000 };
+    const began = clock.monotonic();
+    clock.after(1000, () => void absence.stop());
+    await expect(go()).rejects.toThrow('the node stops');
+    expect(clock.monotonic() - began).toBeLessThan(5000);
   });
 
   it('names uploads and outcomes that are only here', async () => {

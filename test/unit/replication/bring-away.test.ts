@@ -19,7 +19,7 @@ function world() {
   const ledger = new Ledger({ store: new MemoryStore(), clock });
   const replication = { onlyHere: () => state.left };
   const begun = clock.now();
-  const leave = () =>
+  const leave = (signal = new AbortController().signal) =>
     bringAway(
       {
         replication,
@@ -30,7 +30,7 @@ function world() {
         clock,
         logger,
       },
-      { waitMs: 5000 },
+      { waitMs: 5000, signal },
     );
   return { clock, holders, ledger, only, state, told, leave, spent: () => clock.now() - begun };
 }
@@ -48,6 +48,11 @@ it('a stop waits until others have what only this node has', async () => {
   state.left = NOTHING;
   await ledger.confirmLog('writer', 'repo', 2, 's');
   expect([await left, told]).toEqual([true, []]);
+});
+
+it('it ends with its signal', async () => {
+  const { clock, leave, spent } = world();
+  expect([await drive(clock, leave(AbortSignal.abort())), spent()]).toEqual([false, 0]);
 });
 
 it('it waits no longer than its time, and says what nobody else has', async () => {
