@@ -211,6 +211,10 @@ export class Uploads implements Part {
     return this.declared.size + this.receiving.size;
   }
 
+  hasUnused(account: string): boolean {
+    return this.declared.idsOf(account).length > 0;
+  }
+
   /** The requests that are sending bytes now, and how many of them still are. */
   underWay(): { readonly left: number } {
     const { current, receiving } = this;

@@ -13,20 +13,23 @@ import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Turns } from '../../protocol/runtime/waiting/turns.js';
 import { issueGuestLease } from '../../protocol/trust/guest-lease.js';
 import type { Signer } from '../../protocol/trust/identity.js';
+import { checkLease } from '../../protocol/trust/lease.js';
 import type { LogCourier } from '../accounts/gathering.js';
 import type { AccountUploads } from '../accounts/hand-over.js';
 import { detourErrors } from './errors.js';
 import type { GuestLeases } from './guest-leases.js';
-import { hasNoGap } from './held-log.js';
+import { hasNoGap, newestLease } from './held-log.js';
 import { lastHome, newest, type Word } from './way.js';
 
 export interface StandInDeps {
   signer: Signer;
   credential: string;
+  /** PeerId. */
+  coordinator: string;
   log: Pick<AccountLog, 'vector' | 'read' | 'adopted' | 'seal' | 'unseal'>;
   guests: GuestLeases;
   courier: LogCourier;
-  uploads: AccountUploads;
+  uploads: AccountUploads & { hasUnused(account: string): boolean };
   /** Jobs and workflows of the account that were submitted here go on, or are left to its home. */
   work: { resume(account: string): Promise<void>; release(account: string): Promise<void> };
   /** The node is being drained, or goes away for a while. */
@@ -44,7 +47,7 @@ export class StandIn {
 
   /** Brings together what the members that answered have of the log, and serves the account. Error: `detour/no-way`. */
   open(account: string, words: readonly Word[], signal: AbortSignal): Promise<void> {
-    const { signer, credential, log, guests, courier, clock } = this.deps;
+    const { signer, log, guests, courier, clock } = this.deps;
     return this.turns.take(account, async () => {
       const lease = newest(words.map((word) => word.lease));
       if (lease === undefined || guests.current(account) !== undefined) return;
@@ -61,10 +64,7 @@ export class StandIn {
       if (this.deps.isLeaving()) throw detourErrors('no-way', { reason: 'the node that would stand in is leaving' });
       if (guests.current(account) !== undefined) return;
       const { home } = lastHome(words) ?? lease;
-      const token = issueGuestLease(signer, { lease: lease.token, credential });
-      log.unseal(account);
-      this.deps.uploads.stay(account);
-      await guests.open({ account, epoch: lease.epoch, token, standIn: signer.peerId }, home);
+      await this.admit(account, lease, home);
       await this.deps.work.resume(account);
       this.deps.logger.info({ account, home, epoch: lease.epoch }, 'standing in for the home of an account');
     });
@@ -99,8 +99,32 @@ export class StandIn {
     this.deps.logger.info({ account, home }, 'a guest was handed back to its home');
   }
 
+  private async admit(
+    account: string,
+    { epoch, token: lease }: { epoch: number; token: string },
+    home: string,
+  ): Promise<void> {
+    const { signer, credential, log, uploads, guests } = this.deps;
+    const token = issueGuestLease(signer, { lease, credential });
+    log.unseal(account);
+    uploads.stay(account);
+    await guests.open({ account, epoch, token, standIn: signer.peerId }, home);
+  }
+
+  /** A restart closes a stay without putting its unused uploads into the log, and that takes a lease. */
+  private async reopenForUploads(account: string): Promise<boolean> {
+    const { guests, uploads, log, coordinator } = this.deps;
+    const home = guests.owed.get(account);
+    if (home === undefined || guests.current(account) !== undefined || !uploads.hasUnused(account)) return false;
+    const token = await newestLease(log, account, coordinator);
+    if (token === undefined) return false;
+    await this.admit(account, { epoch: checkLease(token, { coordinator }).epoch, token }, home);
+    return true;
+  }
+
   private async close(account: string, signal: AbortSignal): Promise<void> {
     const { guests, uploads, log, work } = this.deps;
+    const isReopened = await this.reopenForUploads(account);
     if (guests.isOpen(account)) {
       try {
         await uploads.leave(account, signal);
@@ -108,6 +132,7 @@ export class StandIn {
         await log.seal(account);
         guests.close(account);
       } finally {
+        if (isReopened) guests.close(account);
         log.unseal(account);
         uploads.stay(account);
       }

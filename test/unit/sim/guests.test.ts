@@ -121,6 +121,15 @@ describe('a user whose home dies while the coordinator is away', () => {
       await scene.restart(home);
     }));
 
+  it('gets her unused upload from a stand-in that has restarted', () =>
+    inOutage(async ({ scene, anna, home, standIn }) => {
+      await scene.send(anna);
+      standIn.kill();
+      await scene.restart(home);
+      await scene.restart(standIn);
+      await scene.world.pass(30_000);
+    }));
+
   it('loses nothing when the stand-in is drained and her home never returns', () =>
     inOutage(async ({ scene, home, standIn }) => {
       scene.lose(home);
