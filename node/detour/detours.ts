@@ -10,7 +10,7 @@ import { sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import { Recent } from '../../protocol/runtime/recent.js';
-import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
+import { orAborted, waitAtMost, within } from '../../protocol/runtime/waiting/deadline.js';
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 import type { Whereabouts, Whom } from '../../protocol/wire/calls/detour.js';
@@ -68,6 +68,8 @@ interface Finding {
 }
 
 const WAY_KEPT_MS = 60_000;
+/** A request waits no longer for its way, even in the middle of a search; that goes on for the next request. */
+const WAY_WAIT_MS = ARRIVAL_WAIT_MS + 5000;
 const WAYS_MAX = 10_000;
 const LOOK_MS = 1000;
 /** While a home stays dead, its guests are asked about at every so many looks: the account may have a newer one. */
@@ -134,7 +136,12 @@ export class Detours implements DetourGuide, HomeGate, Part {
     if (!guests.isOpen(account)) throw homeErrors('moved');
   }
 
-  async wayTo(whom: Whom, client: string): Promise<string | undefined> {
+  wayTo(whom: Whom, client: string): Promise<string | undefined> {
+    const late = () => detourErrors('no-way', { reason: 'it is still being looked for, or brought to another node' });
+    return within(this.deps.clock, WAY_WAIT_MS, undefined, (limit) => orAborted(this.seek(whom, client), limit, late));
+  }
+
+  private async seek(whom: Whom, client: string): Promise<string | undefined> {
     const { clock, self } = this.deps;
     const end = clock.monotonic() + ARRIVAL_WAIT_MS;
     for (;;) {

@@ -9,7 +9,7 @@
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { waitAtMost, within } from '../../protocol/runtime/waiting/deadline.js';
 import { Turns } from '../../protocol/runtime/waiting/turns.js';
 import { issueGuestLease } from '../../protocol/trust/guest-lease.js';
 import type { Signer } from '../../protocol/trust/identity.js';
@@ -39,6 +39,8 @@ export interface StandInDeps {
 }
 
 const TRANSFER_MS = 60_000;
+/** After this a log without a gap is served, and what slow members have comes in behind it. */
+const ALL_PULLS_MS = 5000;
 
 export class StandIn {
   private readonly turns = new Turns();
@@ -52,9 +54,11 @@ export class StandIn {
       const lease = newest(words.map((word) => word.lease));
       if (lease === undefined || guests.current(account) !== undefined) return;
       const others = words.filter(({ peer }) => peer !== signer.peerId);
-      await within(clock, TRANSFER_MS, signal, (limit) =>
+      const pulls = within(clock, TRANSFER_MS, signal, (limit) =>
         Promise.allSettled(others.map(({ peer }) => courier.pull(peer, account, limit))),
       );
+      await waitAtMost(clock, ALL_PULLS_MS, pulls);
+      if (!(await hasNoGap(log, account))) await pulls;
       signal.throwIfAborted();
       if (!(await hasNoGap(log, account))) {
         throw detourErrors('no-way', { reason: 'its home is gone, and the nodes that answer have only a part of it' });
