@@ -1,5 +1,5 @@
 /** Builds what serves users while the coordinator is away (detour/). Part of the composition root, beside joined.ts. */
-import type { HomeGate } from './accounts/home-gate.js';
+import type { Homes } from './accounts/homes.js';
 import type { NodeCore } from './core.js';
 import { type DetourLine, Detours } from './detour/detours.js';
 import type { Domain } from './domain.js';
@@ -12,7 +12,7 @@ export interface JoinedDetoursDeps {
   domain: Domain;
   record: NetworkRecord;
   network: Network;
-  homes: HomeGate;
+  homes: Homes;
   /** The PeerId of the member with this number. */
   member: (node: number) => string | undefined;
   logPartners: () => string[];

@@ -542,6 +542,7 @@ export class Joined implements NetworkNeighbours, Part {
     if (repositoryStore !== undefined) await this.deps.ledger.lapse(repository, repositoryStore);
     this.repository = repositoryStore === undefined ? undefined : { peer: repository, storeId: repositoryStore };
     await this.assignments.compare(term);
+    this.detour.guide.ownLeases.confirmed();
     this.deps.domain.jobs.across.backInNetwork();
   }
 

@@ -13,7 +13,8 @@
  *
  * Coming back, it does not know which accounts went elsewhere until the coordinator has said so, which takes a while where
  * there are many: until then an account is `checking`, and nobody is served an old view of it. Each is here as soon as the
- * coordinator has confirmed it. While the coordinator is away, what this node has is what counts.
+ * coordinator has confirmed it. While the coordinator is away, what this node has is what counts, until a member shows a newer
+ * lease (detour/own-leases.ts).
  */
 import type { NamedBlob } from '../../protocol/account/kind.js';
 import { type AccountView, blobsNeededBy } from '../../protocol/account/records.js';

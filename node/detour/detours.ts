@@ -19,9 +19,10 @@ import { Quota } from '../../protocol/wire/quota.js';
 import type { HeldLeases } from '../accounts/held-leases.js';
 import { homeErrors } from '../accounts/home-errors.js';
 import type { HomeGate } from '../accounts/home-gate.js';
-import { ARRIVAL_WAIT_MS, type HomeStatus } from '../accounts/homes.js';
+import { ARRIVAL_WAIT_MS, type HomeStatus, type Homes } from '../accounts/homes.js';
 import { detourErrors } from './errors.js';
 import { newestLease } from './held-log.js';
+import { OwnLeases } from './own-leases.js';
 import { type SearchDeps, search } from './search.js';
 import { StandIn, type StandInDeps } from './stand-in.js';
 import { chooseWay, type Heard, servingHome, type Way, type WayFacts } from './way.js';
@@ -50,8 +51,8 @@ export interface DetourGuide {
 }
 
 export interface DetoursDeps extends SearchDeps, StandInDeps {
-  homes: HomeGate;
-  leases: Pick<HeldLeases, 'current' | 'movedTo'>;
+  homes: HomeGate & Pick<Homes, 'leave'>;
+  leases: Pick<HeldLeases, 'current' | 'movedTo' | 'onChange'>;
   /** Among the logs that are here. */
   accountNamed(login: string): Promise<string | undefined>;
   registration: { readonly registered: boolean; readonly refusal: unknown };
@@ -83,6 +84,7 @@ const AFTERMATH_MS = 10 * 60_000;
 
 export class Detours implements DetourGuide, HomeGate, Part {
   readonly standIn: StandIn;
+  readonly ownLeases: OwnLeases;
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly findings = new Recent<string, Finding>(WAYS_MAX);
@@ -95,6 +97,7 @@ export class Detours implements DetourGuide, HomeGate, Part {
 
   constructor(private readonly deps: DetoursDeps) {
     this.standIn = new StandIn(deps);
+    this.ownLeases = new OwnLeases({ ...deps, search: (account) => this.search({ account }) });
     this.background = new Background({ log: deps.logger });
     this.wakeup = new Wakeup(deps.clock);
   }
@@ -187,6 +190,7 @@ export class Detours implements DetourGuide, HomeGate, Part {
     const { guests, clock } = this.deps;
     const account = await this.accountOf(whom);
     if (account === undefined) return false;
+    await this.ownLeases.check(account);
     if (guests.owed.has(account)) await waitAtMost(clock, ARRIVAL_WAIT_MS, this.standIn.settled(account));
     return this.status(account).at !== 'elsewhere';
   }

@@ -152,3 +152,22 @@ it('a node that is merely cut off from the coordinator does not stand in', () =>
       mend();
     },
   }));
+
+it('a former home that returns while the coordinator is away leads to the newer one', () =>
+  playScript({
+    nodes: 3,
+    async play(scene) {
+      const { world } = scene;
+      const [former, newer] = [scene.node('Uppsala'), scene.node('Freiburg')];
+      const anna = await scene.user('anna', former);
+      const { account = '' } = anna;
+      former.kill();
+      await scene.rehome(anna, newer);
+      world.coordinator.kill();
+      await scene.restart(former);
+      await world.pass(5000);
+      const way = former.ask(async ({ neighbours }) => neighbours.now.detour?.guide.wayTo({ account }, 'anna'));
+      expect(await world.until(way)).toBe(newer.key.peerId);
+      await scene.restart(world.coordinator);
+    },
+  }));
