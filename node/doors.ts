@@ -7,6 +7,7 @@ import { RequestEffects } from './api/effects.js';
 import { enterRoutes } from './api/enter.js';
 import { nodeStatusRoutes } from './api/node-status.js';
 import { reachabilityRoutes } from './api/reachability.js';
+import { type OnRequest, requestsUnderWay } from './api/requests-under-way.js';
 import { type ApiServer, createApiServer } from './api/server.js';
 import type { NodeCore } from './core.js';
 import type { Domain } from './domain.js';
@@ -22,8 +23,7 @@ export interface DoorsDeps {
   siteUrl: () => string;
   /** Requests wait for it. */
   opening: Promise<void>;
-  /** Somebody has asked for something; `isPage`: from an open page, and not a program. */
-  onAsked: (account: string | undefined, isPage: boolean) => void;
+  onRequest: OnRequest;
 }
 
 /** The web door is added to the core's lifecycle; the server that is returned is the caller's to start and stop. */
@@ -54,12 +54,7 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
         enterRoutes({ tickets, homes }),
         reachabilityRoutes({ signer }),
         nodeStatusRoutes({ status: deps.status }),
-        (app) => {
-          app.addHook('onResponse', async (request) => {
-            const { caller } = request;
-            if (caller !== undefined) deps.onAsked(caller.account, caller.via === 'session');
-          });
-        },
+        requestsUnderWay(deps.onRequest),
       ],
     },
   );

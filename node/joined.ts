@@ -257,6 +257,7 @@ export class Joined implements NetworkNeighbours, Part {
       {
         ...{ log, leases, homes: this.homes, uploads, coordinator: handover, clock, logger },
         isLeaving,
+        isAsking: (account) => this.atWork.isAsking(account),
       },
       { quietMs: options['network.quietMinutes'] * 60_000 },
     );
@@ -430,9 +431,12 @@ export class Joined implements NetworkNeighbours, Part {
     return this.blobReplicator.isPaused();
   }
 
-  asked(account: string): void {
-    this.homecoming.asked(account);
-    this.atWork.asked(account);
+  asks(account: string, isWork: boolean): () => void {
+    const end = this.atWork.begin(account);
+    return () => {
+      end();
+      this.homecoming.asked(account, isWork);
+    };
   }
 
   setPaused(paused: boolean): void {

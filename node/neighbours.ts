@@ -57,8 +57,8 @@ export interface Neighbours {
   readonly mayDelete: OtherJudge;
   /** What becomes of entries that other nodes wrote for accounts at home here. */
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
-  /** Somebody has asked this node for something in the name of that account. */
-  asked(account: string): void;
+  /** A request in the name of that account begins; what is returned is called at its end. `isWork`: it is no GET of a page. */
+  asks(account: string, isWork: boolean): () => void;
   isPaused(): boolean;
   setPaused(paused: boolean): void;
   /** What only this node has, before it stops. */
@@ -114,7 +114,7 @@ export const alone: Neighbours = {
   // Nobody objects.
   mayDelete: async () => [],
   logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },
-  asked: () => {},
+  asks: () => () => {},
   isPaused: () => false,
   setPaused: () => {},
   bringAway: async () => {},

@@ -235,9 +235,12 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
   });
   const api = await entries.createDoors({
     ...{ core, domain, identity, status, siteUrl, opening },
-    onAsked: (account, isPage) => {
-      if (isPage) lastPolledAt = clock.monotonic();
-      if (account !== undefined) neighbours.now.asked(account);
+    onRequest: ({ account, isPage, isWork }) => {
+      const end = account === undefined ? undefined : neighbours.now.asks(account, isWork);
+      return () => {
+        if (isPage) lastPolledAt = clock.monotonic();
+        end?.();
+      };
     },
   });
   let url = '';

@@ -21,17 +21,19 @@ export interface HomecomingDeps extends HandOverDeps {
   };
   /** Nobody is moved while the node leaves by itself. */
   isLeaving: () => boolean;
+  /** A request of hers is under way. */
+  isAsking: (account: string) => boolean;
   clock: Clock;
   logger: Logger;
 }
 
-/** An open page asks every few seconds. Its user has gone to bed when nothing has changed for so many times the quiet that is wanted. */
+/** An open page asks every few seconds. Its user has gone to bed when nothing else has happened for so many times the quiet that is wanted. */
 const UNCHANGED_TIMES = 6;
 const LOOKS_PER_QUIET = 4;
 
 interface Lodger {
   askedAt: number;
-  changedAt: number;
+  workedAt: number;
 }
 
 export class Homecoming implements Part {
@@ -51,7 +53,7 @@ export class Homecoming implements Part {
   async start(): Promise<void> {
     this.release = this.deps.log.onApplied(({ account, own }) => {
       const lodger = own ? this.lodgers.get(account) : undefined;
-      if (lodger !== undefined) lodger.changedAt = this.deps.clock.monotonic();
+      if (lodger !== undefined) lodger.workedAt = this.deps.clock.monotonic();
     });
     this.background.run('letting accounts go home', (signal) => this.look(signal));
   }
@@ -65,13 +67,15 @@ export class Homecoming implements Part {
   note(account: string, preferred: string | undefined): void {
     const now = this.deps.clock.monotonic();
     if (preferred === undefined) this.lodgers.delete(account);
-    else if (!this.lodgers.has(account)) this.lodgers.set(account, { askedAt: now, changedAt: now });
+    else if (!this.lodgers.has(account)) this.lodgers.set(account, { askedAt: now, workedAt: now });
   }
 
-  /** Somebody has asked for something in her name. */
-  asked(account: string): void {
+  /** Somebody has asked for something in her name. `isWork`: it is not what an open page asks by itself. */
+  asked(account: string, isWork = false): void {
     const lodger = this.lodgers.get(account);
-    if (lodger !== undefined) lodger.askedAt = this.deps.clock.monotonic();
+    if (lodger === undefined) return;
+    lodger.askedAt = this.deps.clock.monotonic();
+    if (isWork) lodger.workedAt = lodger.askedAt;
   }
 
   private async look(signal: AbortSignal): Promise<void> {
@@ -95,7 +99,7 @@ export class Homecoming implements Part {
     for (const [account, lodger] of this.lodgers) {
       if (idle.length >= GOING_HOME_MAX) break;
       // It may be on its way here still.
-      if (this.deps.leases.current(account) !== undefined && this.isIdle(lodger)) idle.push(account);
+      if (this.deps.leases.current(account) !== undefined && this.isIdle(account, lodger)) idle.push(account);
     }
     // The next ones have their turn, too.
     for (const account of idle) {
@@ -106,16 +110,17 @@ export class Homecoming implements Part {
     return idle;
   }
 
-  private isIdle({ askedAt, changedAt }: Lodger): boolean {
+  private isIdle(account: string, { askedAt, workedAt }: Lodger): boolean {
+    if (this.deps.isAsking(account)) return false;
     const now = this.deps.clock.monotonic();
     const { quietMs } = this.options;
-    return now - askedAt >= quietMs || now - changedAt >= quietMs * UNCHANGED_TIMES;
+    return now - askedAt >= quietMs || now - workedAt >= quietMs * UNCHANGED_TIMES;
   }
 
   private async letGo(account: string, signal: AbortSignal): Promise<void> {
     const lodger = this.lodgers.get(account);
     // She may have come back while the coordinator was asked.
-    if (lodger === undefined || !this.isIdle(lodger)) return;
+    if (lodger === undefined || !this.isIdle(account, lodger)) return;
     const { coordinator, logger } = this.deps;
     try {
       const goHome = (id: string, limit: AbortSignal) => coordinator.goHome(id, limit);

@@ -1,4 +1,4 @@
-/** Whose requests have come in the last minute: an open page asks every few seconds, a program at least while it waits. */
+/** Who has a request under way, or had one in the last minute: an open page asks every few seconds, a program at least while it waits. */
 import type { Clock } from '../../protocol/runtime/clock.js';
 
 const AT_WORK_MS = 60_000;
@@ -6,6 +6,8 @@ const AT_WORK_MS = 60_000;
 export class AtWork {
   /** Account → when it asked last, monotonic; who asked last is the last one. */
   private readonly askedAt = new Map<string, number>();
+  /** Account → its requests under way; the door bounds their number. */
+  private readonly underWay = new Map<string, number>();
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}
 
@@ -15,10 +17,25 @@ export class AtWork {
     this.forgetOld();
   }
 
-  /** Who asked last comes first. */
+  /** A request begins. What is returned is called once, at its end. */
+  begin(account: string): () => void {
+    this.underWay.set(account, (this.underWay.get(account) ?? 0) + 1);
+    return () => {
+      const left = (this.underWay.get(account) ?? 1) - 1;
+      if (left > 0) this.underWay.set(account, left);
+      else this.underWay.delete(account);
+      this.asked(account);
+    };
+  }
+
+  isAsking(account: string): boolean {
+    return this.underWay.has(account);
+  }
+
+  /** Who asks now, or asked last, comes first. */
   accounts(): string[] {
     this.forgetOld();
-    return [...this.askedAt.keys()].reverse();
+    return [...new Set([...this.underWay.keys(), ...[...this.askedAt.keys()].reverse()])];
   }
 
   private forgetOld(): void {

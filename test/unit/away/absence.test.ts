@@ -205,3 +205,14 @@ it('somebody is at work for a minute after her last request', () => {
   clock.advance(31_000);
   expect(atWork.accounts()).toEqual(['ada']);
 });
+
+it('somebody is at work for as long as a request of hers takes', () => {
+  const clock = new ManualClock();
+  const atWork = new AtWork({ clock });
+  const [first, second] = [atWork.begin('ada'), atWork.begin('ada')];
+  first();
+  clock.advance(600_000);
+  expect(atWork.accounts()).toEqual(['ada']);
+  second();
+  expect([atWork.isAsking('ada'), atWork.accounts()]).toEqual([false, ['ada']]);
+});

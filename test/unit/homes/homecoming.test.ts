@@ -13,6 +13,7 @@ describe('who was taken in while her own node was away', () => {
   let did: string[];
   let refusal: Error | undefined;
   let isLeaving: boolean;
+  let isAsking: boolean;
   let changed: (account: string) => void;
   let homecoming: Homecoming;
 
@@ -30,6 +31,7 @@ describe('who was taken in while her own node was away', () => {
     did = [];
     refusal = undefined;
     isLeaving = false;
+    isAsking = false;
     homecoming = new Homecoming(
       {
         log: {
@@ -58,6 +60,7 @@ describe('who was taken in while her own node was away', () => {
           reachable: () => true,
         },
         isLeaving: () => isLeaving,
+        isAsking: () => isAsking,
         clock,
         logger: silentLogger,
       },
@@ -88,6 +91,19 @@ describe('who was taken in while her own node was away', () => {
     }
     expect(did).toEqual([]);
     await pass(QUIET / 2);
+    expect(did).toContain('leave ada to uppsala');
+  });
+
+  it('stays while she works without changing anything, and during one long request', async () => {
+    for (let turn = 0; turn < 16; turn++) {
+      await pass(QUIET / 2);
+      homecoming.asked('ada', true);
+    }
+    isAsking = true;
+    await pass(QUIET * 2);
+    expect(did).toEqual([]);
+    isAsking = false;
+    await pass(QUIET / 4);
     expect(did).toContain('leave ada to uppsala');
   });
 
