@@ -241,7 +241,8 @@ export class Joined implements NetworkNeighbours, Part {
           },
         },
       ],
-      flushLog: (signal) => this.logReplicator.flushed(signal),
+      // Nothing goes to log partners in a pause; a new home is given the tail directly.
+      flushLog: async (signal) => (this.isPaused() ? undefined : this.logReplicator.flushed(signal)),
       clock,
       logger,
     });
@@ -318,7 +319,15 @@ export class Joined implements NetworkNeighbours, Part {
         lane: lanes,
         offerAccount: (peer, account, signal) => lanes.offerAccount(peer, account, signal),
         holders: this.holders,
-        copies: this.blobReplicator,
+        copies: {
+          setCopies: (...wanted) => this.blobReplicator.setCopies(...wanted),
+          // Hand-overs wait for the log, so a drain lifts its pause too.
+          setPaused: (paused) => this.setPaused(paused),
+          isPaused: () => this.isPaused(),
+          recount: () => this.blobReplicator.recount(),
+          refusals: () => this.blobReplicator.refusals(),
+          bytesPerSecond: () => this.blobReplicator.bytesPerSecond(),
+        },
         staying: (signal) => filesThatStay(log, core.key.peerId, signal),
         clock,
         logger,
@@ -336,6 +345,7 @@ export class Joined implements NetworkNeighbours, Part {
     this.absence = new Absence({
       ...{ leases, homes, uploads, coordinator: handover, gate: deps.gate, jobs, clock, logger },
       guests: core.guests,
+      endPause: () => this.setPaused(false),
       atWork: () => this.atWork.accounts(),
       onlyHere: () => replication.onlyHere(),
       bringAway: (waitMs, onLeft, signal) => this.bring({ waitMs, onLeft, signal }),

@@ -59,6 +59,8 @@ export interface AbsenceDeps extends HandOverDeps {
     running(): { account: string; job: string; isUpload: boolean }[];
   };
   onlyHere: () => OnlyHere;
+  /** Lifts `replication.paused` until the next start. */
+  endPause: () => void;
   /** Waits until others have everything, or cannot take it. */
   bringAway: (waitMs: number, onLeft: (left: OnlyHere) => void, signal: AbortSignal) => Promise<unknown>;
   clock: Clock;
@@ -135,6 +137,7 @@ export class Absence {
     const endMs = clock.monotonic() + LEAVING_MS;
     report({ step: 'tell', say: 'telling the coordinator that this node goes away for a while' });
     gate.close();
+    this.deps.endPause();
     jobs.stopTaking({ keepUploads: true });
     const told = await this.tell(forMs, signal);
     // Who is left after this gets another home when she asks for one.

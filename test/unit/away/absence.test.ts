@@ -79,6 +79,7 @@ describe('a node that goes away for a while', () => {
         },
       },
       onlyHere: () => left,
+      endPause: () => void did.push('end pause'),
       bringAway: async (waitMs, onLeft, signal) => {
         if (left.objects === 0) return;
         onLeft(left);
@@ -101,7 +102,7 @@ describe('a node that goes away for a while', () => {
     const end = await go();
     expect(end).toMatchObject({ moved: 1, stayed: 0, problem: undefined, waiting: NOTHING });
     expect(end.until).toBeGreaterThanOrEqual(began + FOR_MS);
-    expect(did).toEqual(['close', 'tell', 'seal ada']);
+    expect(did).toEqual(['close', 'end pause', 'tell', 'seal ada']);
     expect([...here.keys()]).toEqual(['bob', 'local']);
     // Whoever asks again is told the same, and nothing is done twice.
     expect(await absence.go(1, () => {})).toBe(end);
