@@ -578,6 +578,8 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
           const reason = target.routable ? `it is ${state}` : target.presenceReason;
           throw coordinatorErrors('takes-nobody', { name, reason });
         }
+        if (target.awayUntil !== undefined)
+          throw coordinatorErrors('takes-nobody', { name, reason: 'it goes away for a while' });
         const accounts = 'from' in who ? directory.homedAt(registry.find(who.from).record.peerId) : [who.login];
         let moved = 0;
         for await (const login of accounts) {

@@ -8,6 +8,9 @@ import { isOverloaded, routingNodeOf } from './routing.js';
 
 export type Homecoming = { go: true; to: string; reason: string } | { go: false; reason: string };
 
+/** With less room than this a node would refuse her next upload. */
+const ROOM_MIN_BYTES = 2 ** 20;
+
 export function decideHomecoming(
   { home, preferred, nowMs }: { home: string; preferred: Peer | undefined; nowMs: number },
   { wellMs }: { wellMs: number },
@@ -20,5 +23,7 @@ export function decideHomecoming(
   const forMs = nowMs - preferred.wellSinceMs;
   if (forMs < wellMs) return { go: false, reason: `${name} has served for ${Math.floor(forMs / 1000)} s only` };
   if (isOverloaded(routingNodeOf(preferred))) return { go: false, reason: `${name} is overloaded` };
+  if (preferred.load !== undefined && preferred.load.freeBytes < ROOM_MIN_BYTES)
+    return { go: false, reason: `${name} has no room` };
   return { go: true, to: peerId, reason: `${name} is the node that its user prefers, and serves again` };
 }

@@ -291,6 +291,13 @@ describe('the way back to the preferred node', () => {
     ['drains', uppsala({}, 'draining'), /does not serve/],
     ['does not answer', uppsala({ wellSinceMs: undefined }), /does not serve/],
     ['has just come back', uppsala({ wellSinceMs: NOW - 59_000 }), /served for 59 s only/],
+    [
+      'is full',
+      uppsala({
+        load: { state: 'serving', slots: 1, queued: 0, running: 0, freeBytes: 0, atRiskBytes: 0, sequence: 1 },
+      }),
+      /no room/,
+    ],
     ['is overloaded', uppsala({ assigned: 1000 }), /overloaded/],
   ])('is shut while that %s', (_name, preferred, reason) => {
     const decision = decideHomecoming({ home: 'f', preferred, nowMs: NOW }, { wellMs: 60_000 });

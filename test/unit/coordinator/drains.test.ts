@@ -116,6 +116,16 @@ describe('a drain, as the coordinator judges it', () => {
     expect(accepted).toEqual({ copies: 1, domains: 1, accounts: 0 });
   });
 
+  it('leaves accounts with a node that has just said that it goes away, and gives it no others', async () => {
+    const [leaver] = [await addNode('Uppsala'), await addNode('Freiburg')];
+    const claim = { account: ACCOUNT, email: 'a@example.org', username: 'a', passwordHash: HASH };
+    await call(...ask(leaver), directoryCalls.claim, claim);
+    await call(...ask(leaver), handoverCalls.away, { forMs: 60_000 });
+    const located = await call(...ask(leaver), directoryCalls.locate, { account: ACCOUNT });
+    expect(located).toMatchObject({ home: leaver.peer.key.peerId, serves: true });
+    await expect(coordinator.rehome({ login: 'a' }, 'Uppsala')).rejects.toThrow(/goes away for a while/);
+  });
+
   it('ends with a receipt only when every object has its copies, and the receipt says so verifiably', async () => {
     const [leaver, other] = [await addNode('Uppsala'), await addNode('Freiburg')];
     await call(...ask(leaver), directoryCalls.claim, {
