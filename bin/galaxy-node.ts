@@ -87,7 +87,8 @@ dataFlags(program.command('start'))
     'after',
     `
 Ctrl+C stops the node; its data stays and it goes on where it was at the next start. SIGTERM does what \`galaxy-node away\`
-does when it is in a network: people at work go on at other nodes, and the node is expected back.
+does when it is in a network: people at work go on at other nodes, and the node is expected back. It drains instead where
+network.onTerminate says so, or is not set in a data folder that was made before there was this choice.
 
 Example:
   $ galaxy-node start --data /srv/galaxy --listen 0.0.0.0:8080

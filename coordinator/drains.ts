@@ -34,7 +34,7 @@ import { type Holder, type HolderQueries, HolderQuestions } from './holder-quest
 import { type DrainRecord, Inventories } from './inventories.js';
 import { mayLeave } from './may-leave.js';
 import { NAMESPACES } from './namespaces.js';
-import type { PeerRecord } from './peer.js';
+import type { Peer, PeerRecord } from './peer.js';
 import { orderProblem, RECEIPT_HOLDERS_MAX, signReceipt, verifyReceipt } from './receipts.js';
 import type { Registry } from './registry.js';
 
@@ -148,10 +148,9 @@ export class Drains implements Part {
 
   /** How many serve besides the leaver. Errors: `handover/too-few-domains`, `handover/others-away`. */
   private assertMayLeave(leaver: string, copies: number): number {
-    const { registry, clock } = this.deps;
+    const { clock } = this.deps;
     const present = this.domains(leaver);
-    const own = registry.get(leaver)?.record.name;
-    const others = registry.list().filter(({ record }) => record.name !== own);
+    const others = this.others(leaver);
     const answer = mayLeave({ present, others, copies, nowMs: clock.monotonic() });
     const domains = present.size;
     if (answer.may === 'wait') throw handoverErrors('others-away', { domains, copies, names: answer.for.join(', ') });
@@ -348,23 +347,26 @@ export class Drains implements Part {
     if (waitMs > 0) await sleep(clock, Math.min(waitMs, this.options.startGraceMs), signal);
   }
 
+  /** Members of other institutions: another machine of the leaver's own goes down with it. */
+  private others(leaver: string): Peer[] {
+    const { registry } = this.deps;
+    const own = registry.get(leaver)?.record.name;
+    return registry.list().filter(({ record }) => record.name !== own);
+  }
+
   /** Who may be asked now: nodes that serve and answer, and the repository. */
   private holders(leaver: string): Holder[] {
-    const { registry, signer } = this.deps;
-    const nodes = registry
-      .list()
+    const { signer } = this.deps;
+    const nodes = this.others(leaver)
       .filter((peer) => peer.record.state === 'serving' && peer.routable && peer.awayUntil === undefined)
-      .filter((peer) => peer.record.peerId !== leaver)
       .map(({ record: { peerId, name, last } }) => ({ peerId, name, domain: name, storeId: last?.storeId ?? '' }));
-    const domain = registry.get(leaver)?.record.name;
     const repository = {
       peerId: signer.peerId,
       name: REPOSITORY_DOMAIN,
       domain: REPOSITORY_DOMAIN,
       storeId: OWN_STORE,
     };
-    // Another machine of the same institution goes down with it.
-    return [repository, ...nodes.filter((node) => node.domain !== domain)];
+    return [repository, ...nodes];
   }
 
   /** Out of reach for a moment is not gone; a receipt waits for it all the same. Who went away for a while counts in none. */

@@ -48,7 +48,9 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
     if (cancel) {
       await drain.cancel();
       return {
-        text: ['The drain was called off and the node serves. Accounts that have left stay at their new homes.'],
+        text: [
+          'The drain was called off and the node serves. Accounts that have left and prefer it come back when their users are idle.',
+        ],
         safe: true,
       };
     }
