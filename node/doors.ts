@@ -6,6 +6,7 @@
 import { RequestEffects } from './api/effects.js';
 import { enterRoutes } from './api/enter.js';
 import { nodeStatusRoutes } from './api/node-status.js';
+import { preferredNodeRoutes } from './api/preferred-node.js';
 import { reachabilityRoutes } from './api/reachability.js';
 import { type OnRequest, requestsUnderWay } from './api/requests-under-way.js';
 import { type ApiServer, createApiServer } from './api/server.js';
@@ -54,6 +55,7 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
         enterRoutes({ tickets, homes }),
         reachabilityRoutes({ signer }),
         nodeStatusRoutes({ status: deps.status }),
+        preferredNodeRoutes({ prefer: (account, node) => core.neighbours.now.prefer(account, node) }),
         requestsUnderWay(deps.onRequest),
       ],
     },

@@ -32,7 +32,7 @@ import { filesThatStay } from './drain/staying.js';
 import { lastExecutor } from './jobs/across-homes.js';
 import { Elsewhere, type RunsElsewhere } from './jobs/elsewhere.js';
 import { createDetours, type JoinedDetours } from './joined-detours.js';
-import type { NetworkNeighbours } from './neighbours.js';
+import type { NetworkNeighbours, Preference } from './neighbours.js';
 import type { NetworkRecord } from './network-record.js';
 import { writeNetworkRecord } from './network-record.js';
 import type { NetworkFacts } from './node-status.js';
@@ -447,6 +447,16 @@ export class Joined implements NetworkNeighbours, Part {
       end();
       this.homecoming.asked(account, isWork);
     };
+  }
+
+  async prefer(account: string, node?: string): Promise<Preference> {
+    const { directory, peers } = this.network;
+    const self = this.deps.core.key.peerId;
+    const preferred = await directory.prefer(account, node);
+    this.homecoming.note(account, preferred === self ? undefined : preferred);
+    const others = peers.statuses().filter(({ peerId, state }) => state === 'serving' && peerId !== self);
+    const nodes = others.map(({ peerId }) => ({ id: peerId, name: peers.nameOf(peerId) }));
+    return { preferred, nodes: [{ id: self, name: this.deps.record.name }, ...nodes] };
   }
 
   setPaused(paused: boolean): void {

@@ -6,6 +6,7 @@
 import type { OnComing } from '../protocol/blobs/blob.js';
 import type { LeaseSource } from '../protocol/log/account-log.js';
 import { defineErrors } from '../protocol/runtime/errors.js';
+import { directoryErrors } from '../protocol/wire/calls/directory-errors.js';
 import type { Reachability } from '../protocol/wire/calls/join.js';
 import { CurrentDirectory } from './accounts/current-directory.js';
 import type { Directory } from './accounts/directory.js';
@@ -34,6 +35,14 @@ const nodeErrors = defineErrors('node', {
   },
 });
 
+/** Nodes are named by their PeerId. */
+export interface Preference {
+  /** Null where there is no network. */
+  preferred: string | null;
+  /** Those that can be chosen. */
+  nodes: { id: string; name: string }[];
+}
+
 export interface Neighbours {
   /** What the home of an account does for its owner, or a visitor, who is here. */
   readonly accountCalls: PasswordsElsewhere & EntranceElsewhere & VisitorsElsewhere & LandingsElsewhere;
@@ -59,6 +68,8 @@ export interface Neighbours {
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
   /** A request in the name of that account begins; what is returned is called at its end. `isWork`: it is no GET of a page. */
   asks(account: string, isWork: boolean): () => void;
+  /** The node that an account at home here prefers; with `node` its user chooses it. Errors: `directory/…`. */
+  prefer(account: string, node?: string): Promise<Preference>;
   isPaused(): boolean;
   setPaused(paused: boolean): void;
   /** What only this node has, before it stops. */
@@ -115,6 +126,10 @@ export const alone: Neighbours = {
   mayDelete: async () => [],
   logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },
   asks: () => () => {},
+  prefer: async (_account, node) => {
+    if (node !== undefined) throw directoryErrors('no-such-node');
+    return { preferred: null, nodes: [] };
+  },
   isPaused: () => false,
   setPaused: () => {},
   bringAway: async () => {},

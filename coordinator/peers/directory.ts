@@ -14,7 +14,7 @@ import {
 } from '../../protocol/wire/calls/directory.js';
 import { directoryErrors } from '../../protocol/wire/calls/directory-errors.js';
 import { answer, serveCalls } from '../../protocol/wire/rpc.js';
-import { type Account, type Directory, preferredElsewhere } from '../directory.js';
+import { type Account, type Directory, preferredElsewhere, preferredHome } from '../directory.js';
 import type { Missing } from '../heads.js';
 import type { Homes } from '../homes.js';
 import type { Registry } from '../registry.js';
@@ -105,6 +105,13 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       await homed(account, peer);
       if (change.passwordHash !== undefined) assertHash(change.passwordHash);
       return { account: message(await directory.update(account, change), peer) };
+    }),
+    answer(directoryCalls.prefer, async ({ account, node }, { peer }) => {
+      const before = await homed(account, peer);
+      if (node === undefined) return { preferred: preferredHome(before) ?? peer };
+      if (deps.registry.get(node)?.record.state !== 'serving') throw directoryErrors('no-such-node');
+      await directory.prefer(account, node);
+      return { preferred: node };
     }),
     answer(directoryCalls.restore, async ({ lease, ...claim }, { peer }) => {
       assertHash(claim.passwordHash);

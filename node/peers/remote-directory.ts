@@ -69,6 +69,11 @@ export class RemoteDirectory implements Directory {
     return (await this.ask(directoryCalls.handOff, { account })).handOff;
   }
 
+  /** The node that her account prefers; with `node` she chooses it. */
+  async prefer(account: string, node?: string): Promise<string> {
+    return (await this.ask(directoryCalls.prefer, { account, node })).preferred;
+  }
+
   locate(account: string): Promise<Located> {
     return this.ask(directoryCalls.locate, { account });
   }

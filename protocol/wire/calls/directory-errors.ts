@@ -30,6 +30,11 @@ export const directoryErrors = defineErrors('directory', {
     say: 'This node is not the home of the account {account}.',
     mend: 'Send the user to the home that the directory names.',
   },
+  'no-such-node': {
+    kind: 'bad-request',
+    say: 'No such node serves in this network.',
+    mend: 'Choose one of those that `GET /api/node/preferred` lists.',
+  },
   'wrong-password': {
     kind: 'unauthenticated',
     say: 'No account matches this name and password.',

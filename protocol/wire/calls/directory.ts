@@ -88,6 +88,16 @@ export const directoryCalls = {
     }),
     response: z.object({ account: directoryAccount }),
   }),
+  /**
+   * The node that the user of an account at home on the caller prefers; with `node` she chooses it.
+   * Errors: `directory/not-home`, `directory/no-such-node`.
+   */
+  prefer: defineCall({
+    protocol,
+    name: 'prefer',
+    request: z.object({ account: entityId, node: peerId.optional() }),
+    response: z.object({ preferred: peerId }),
+  }),
   /** What was taken back that the log of an account at home on the caller may not say: it died with the former home. */
   revocations: defineCall({
     protocol,
