@@ -23,7 +23,7 @@ export function decideHomecoming(
   const forMs = nowMs - preferred.wellSinceMs;
   if (forMs < wellMs) return { go: false, reason: `${name} has served for ${Math.floor(forMs / 1000)} s only` };
   if (isOverloaded(routingNodeOf(preferred))) return { go: false, reason: `${name} is overloaded` };
-  if (preferred.load !== undefined && preferred.load.freeBytes < ROOM_MIN_BYTES)
+  if ((preferred.load?.roomBytes ?? ROOM_MIN_BYTES) < ROOM_MIN_BYTES)
     return { go: false, reason: `${name} has no room` };
   return { go: true, to: peerId, reason: `${name} is the node that its user prefers, and serves again` };
 }

@@ -35,6 +35,8 @@ export interface PeerLoad {
   queued: number;
   running: number;
   freeBytes: number;
+  /** For its own users; older nodes do not say it. */
+  roomBytes?: number | undefined;
   /** Bytes accepted there that are not safe yet. */
   atRiskBytes: number;
   sequence: number;

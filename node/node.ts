@@ -263,6 +263,7 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
           queued,
           running,
           freeBytes: blobs.usage().freeBytes,
+          roomBytes: blobs.room(),
           atRiskBytes: atRisk.bytes,
           atRiskAgeMs: atRisk.oldestAgeMs,
           publicUrl: options.publicUrl,

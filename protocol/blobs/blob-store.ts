@@ -159,6 +159,10 @@ class FileBlobStore implements BlobStore {
     return { blobs, bytes, freeBytes: this.space.roomForCopies() };
   }
 
+  room(): number {
+    return this.space.room();
+  }
+
   onAdded(listener: (ref: BlobRef) => void): () => void {
     return this.deps.shelf.onAdded(listener);
   }

@@ -119,5 +119,7 @@ export interface BlobStore extends Part {
   remove(id: BlobId, mayGo: (kept: KeptBlob) => Promise<boolean>): Promise<boolean>;
   /** `freeBytes`: how much more it would take of other nodes' data. */
   usage(): { blobs: number; bytes: number; freeBytes: number };
+  /** What may still be written for users of this node, bytes. */
+  room(): number;
   onAdded(listener: (ref: BlobRef) => void): () => void;
 }

@@ -24,6 +24,8 @@ export const peerLoad = z.object({
   queued: z.number().int().nonnegative(),
   running: z.number().int().nonnegative(),
   freeBytes: z.number().int().nonnegative(),
+  /** What its own users may still write; `freeBytes` is for copies of others. Older nodes do not say it. */
+  roomBytes: z.number().int().nonnegative().optional(),
   /** Accepted here and not yet safe. */
   atRiskBytes: z.number().int().nonnegative(),
   /** Rises by one with each digest of a process. */

@@ -294,7 +294,16 @@ describe('the way back to the preferred node', () => {
     [
       'is full',
       uppsala({
-        load: { state: 'serving', slots: 1, queued: 0, running: 0, freeBytes: 0, atRiskBytes: 0, sequence: 1 },
+        load: {
+          state: 'serving',
+          slots: 1,
+          queued: 0,
+          running: 0,
+          freeBytes: 0,
+          roomBytes: 0,
+          atRiskBytes: 0,
+          sequence: 1,
+        },
       }),
       /no room/,
     ],

@@ -18,7 +18,6 @@ it('a user chooses her node, and her account goes there when she is idle', async
         server = doors.httpServer;
         return doors;
       });
-    Object.assign(origin.options, { 'network.quietMinutes': 1 });
     await world.found();
     const anna = await scene.user('anna', origin);
     const key = await world.until(anna.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
