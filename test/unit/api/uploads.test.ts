@@ -337,6 +337,21 @@ describe('when an account goes to another home, its uploads go with it', () => {
     expect((await send(ana, 'HEAD', half, {})).headers.get('upload-offset')).toBe('10');
   });
 
+  it('one that is being packed when the time is up stays a file, and can be used', async () => {
+    const { uploads, account, sent, core, left } = await moving();
+    const session = sessionOf(await sent(whole));
+    const time = new AbortController();
+    const adopt = core.blobs.adopt.bind(core.blobs);
+    core.blobs.adopt = (...given) => {
+      time.abort(new Error('the time is up'));
+      return adopt(...given);
+    };
+    await expect(uploads.leave(account, time.signal)).rejects.toThrow('the time is up');
+    uploads.stay(account);
+    expect([uploads.unused, (await left()).sort()]).toEqual([1, [session, `${session}.json`]]);
+    expect(await readFile((await uploads.claim(account, session)).path)).toEqual(whole);
+  });
+
   it('one whose entry could not be written is still there, also after a crash, and goes along the next time', async () => {
     const { uploads, account, sent, core, folder, left, ana, fetchTargets, send, patch } = await moving();
     const [half, used] = [await sent(whole.subarray(0, 10), whole.length), await sent(whole)];

@@ -43,6 +43,21 @@ describe('an account that moves', () => {
       },
     }));
 
+  it('is not held up in a drain by a pause of replication', () =>
+    playScript({
+      nodes: 2,
+      async play(scene) {
+        const { world } = scene;
+        const home = scene.node('Uppsala');
+        const anna = await scene.user('anna', home);
+        await world.until(home.command('option', { name: 'replication.paused', value: true }));
+        await world.until(anna.newHistory());
+        const began = world.time.now;
+        await scene.drain(home);
+        expect(world.time.now - began).toBeLessThan(30_000);
+      },
+    }));
+
   it('prefers the node that an operator chose, also for a coordinator that is made anew from its key', () =>
     playScript({
       nodes: 2,
