@@ -75,6 +75,12 @@ export class LogReplicator implements Part {
       }),
       this.deps.leases.onChange((account) => this.cameIn(account)),
       this.deps.holders.onChange(() => this.assign()),
+      this.deps.ledger.onChange(({ holder }) => {
+        // Its confirmations have lapsed, whoever found out: all accounts are offered to it again.
+        if (holder === undefined) return;
+        this.foreign.forget(holder);
+        this.workers.get(holder)?.wakeup.wake();
+      }),
     );
     this.background.run('count entries of others', (signal) => this.count(signal));
     this.assign();
@@ -234,7 +240,7 @@ export class LogReplicator implements Part {
   }
 
   private async confirm(writer: string, peer: string, position: number, storeId: string): Promise<void> {
-    if ((await this.deps.ledger.lapse(peer, storeId)) > 0) this.foreign.forget(peer);
+    await this.deps.ledger.lapse(peer, storeId);
     await this.deps.ledger.confirmLog(writer, peer, position, storeId);
   }
 

@@ -267,6 +267,17 @@ describe('what others wrote for an account at home here', () => {
     await third.stop();
   });
 
+  it('goes again to a partner that was restored, whoever lets its confirmations lapse', async () => {
+    const { clock, replicator, holders, ledger } = await withForeign();
+    await replicator.start();
+    await driveUntil(clock, () => ['b', 'c', 'repo'].every((peer) => ledger.foreignConfirmation(ACCOUNT, peer)));
+    holders.of('repo').storeId = 'restored';
+    await ledger.lapse('repo', 'restored');
+    expect(ledger.foreignConfirmation(ACCOUNT, 'repo')).toBeUndefined();
+    await driveUntil(clock, () => ledger.foreignConfirmation(ACCOUNT, 'repo') !== undefined);
+    await replicator.stop();
+  });
+
   it('waits for a partner that fails, and is not sent for accounts at home elsewhere', async () => {
     const { clock, mine, lanes, replicator, holders, ledger, came } = await withForeign();
     mine.leases.epoch = undefined;
