@@ -48,6 +48,8 @@ export interface NodeRuntime {
   openBlobs?: typeof openBlobStore;
   /** False: the node has only the tools of `tools.folders`, and installed ones. */
   bundledTools?: boolean;
+  /** False: it neither offers nor fetches visualisations. */
+  visualizations?: boolean;
   /** Of passwords. */
   hasher?: Hasher | undefined;
   /** Runs the jobs. */
@@ -59,6 +61,7 @@ const MACHINE = {
   stores: levelStores,
   openBlobs: openBlobStore,
   bundledTools: true,
+  visualizations: true,
   createExecutor: (...given) => new HandlerPool(...given),
 } satisfies Partial<NodeRuntime>;
 

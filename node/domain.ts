@@ -260,7 +260,10 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   );
   const visualizations = lifecycle.add(
     'visualisations',
-    new Visualizations({ clock, log: logger }, { folders: ownVisualizationFolders(options.dataFolder) }),
+    new Visualizations(
+      { clock, log: logger },
+      { folders: ownVisualizationFolders(options.dataFolder), ...(core.runtime.visualizations ? {} : { pins: [] }) },
+    ),
   );
   const tours = new Tours({ log: logger }, { folder: options['tours.folder'] });
   await tours.load();

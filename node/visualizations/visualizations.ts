@@ -30,7 +30,7 @@ export interface VisualizationsDeps {
 export interface VisualizationsOptions {
   /** Where copies may be, best first; the first that can be written takes what is fetched. */
   folders: readonly string[];
-  /** For tests. */
+  /** By default all that are known to work. */
   pins?: readonly VisualizationPin[];
 }
 
