@@ -1,6 +1,6 @@
 /**
- * What must hold. `seen` is looked at while everything goes on; the rest when all machines run, all lines work and the network
- * has had time to settle. A broken promise names what, where, and what the nodes concerned said last.
+ * What must hold when all machines run, all lines work and the network has had time to settle; what must hold at any time is
+ * in watch.ts. A broken promise names what, where, and what the nodes concerned said last.
  */
 import { KINDS, type RecordKind } from '../../protocol/account/kinds.js';
 import { isUnable } from '../../protocol/account/outcome-rank.js';
@@ -8,7 +8,7 @@ import { type AccountView, contentOf, hidOf } from '../../protocol/account/recor
 import { canonicalJson } from '../../protocol/log/canonical.js';
 import type { JsonValue } from '../../protocol/log/entry.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
-import { digestOf } from './executor.js';
+import { blobOf, digestOf } from './executor.js';
 import type { NodeMachine } from './node-machine.js';
 import type { User } from './user.js';
 import type { World } from './world.js';
@@ -23,6 +23,25 @@ export class Broken extends Error {
   }
 }
 
+export const USER_CHECKS = [nothingIsLost, jobsEndOnce, numbersAreUnique, viewsAreEqual];
+
+/** The network has healed itself: every node says that nothing of it is at risk. */
+export function everythingIsSafe(world: World): void {
+  for (const node of world.nodes.filter(({ isAllSafe }) => !isAllSafe)) {
+    const { atRisk, logAtRisk } = node.parts.replication.status();
+    const what = `${atRisk.blobs} files and ${logAtRisk} changes stay at risk at ${node.name}`;
+    throw new Broken('everything becomes safe', what, [node.name]);
+  }
+}
+
+/** Every file was due to be read again at `scrubbedAt`. */
+export function damageIsHealed({ watch }: World, scrubbedAt: number): void {
+  for (const [blob, { machine, since }] of watch.damaged) {
+    if (since >= scrubbedAt || machine.restoredAt >= since || !watch.isWrongAt(machine, blob)) continue;
+    throw new Broken('damage is found', `${machine.name} still serves wrong bytes as ${blob}`, [machine.name]);
+  }
+}
+
 /** Everything that she was told is there, at her one home, with its bytes. */
 export async function nothingIsLost(world: World, user: User): Promise<void> {
   const { account, memory, name } = user;
@@ -33,12 +52,17 @@ export async function nothingIsLost(world: World, user: User): Promise<void> {
   for (const [id, { name: called }] of memory.histories) {
     if (view.get('history', id)?.name !== called) throw lost(`the history ${called}`);
   }
+  for (const [id, called] of memory.purged) {
+    if (!view.get('dataset', id)?.purged) throw lost(`that ${called} is purged`);
+  }
   for (const [id, { name: called, text }] of memory.uploads) {
     const record = view.get('dataset', id);
     if (record === undefined) throw lost(`the dataset ${called}`);
     const content = contentOf(view, record);
     if (content === undefined) throw lost(`the content of ${called}: its job has no outcome`);
     if (content.state !== 'ok') throw lost(`the content of ${called}: it is ${content.state} (${content.info})`);
+    // Until the next scrub its home takes a damaged file for whole. The watch knows that a whole one exists.
+    if (world.watch.isWrongAt(home, blobOf(text))) continue;
     const found = await textAt(home, view, id);
     if (found !== text) throw lost(`the bytes of ${called}`);
   }
@@ -49,7 +73,7 @@ export async function nothingIsLost(world: World, user: User): Promise<void> {
     const outcome = view.get('job', job)?.outcome;
     if (outcome === undefined) throw lost(`the end of job ${job}`);
     if (outcome.state !== 'ok') throw lost(`what job ${job} was to make: it is ${outcome.state} (${outcome.message})`);
-    const made = digestOf(inputs.map((input) => memory.uploads.get(input)?.text ?? ''));
+    const made = digestOf(inputs);
     if ((await textAt(home, view, id)) !== made) throw lost(`what job ${job} made`);
   }
 }
@@ -69,11 +93,16 @@ export async function jobsEndOnce(world: World, user: User): Promise<void> {
   const view = await home.ask(({ log }) => log.view(account));
   for (const [job, state] of memory.ends) {
     const outcome = view.get('job', job)?.outcome;
-    if (outcome?.state === state || (state === 'error' && outcome !== undefined && !isUnable(outcome))) continue;
+    if (outcome !== undefined && (state === 'unable' || state === endOf(outcome))) continue;
     throw new Broken('a job ends once', `${name} saw job ${job} end as ${state}, and it is ${outcome?.state}`, [
       home.name,
     ]);
   }
+}
+
+/** `unable`: the bytes were not to be had. */
+export function endOf(outcome: Parameters<typeof isUnable>[0]): string {
+  return isUnable(outcome) ? 'unable' : outcome.state;
 }
 
 export async function numbersAreUnique(world: World, user: User): Promise<void> {

@@ -68,6 +68,11 @@ export class CoordinatorMachine extends Machine {
     this.coordinator = coordinator;
   }
 
+  /** `galaxy-coordinator init` with the key that was kept in a safe. */
+  makeFromKey(): void {
+    initialise(this.folder, 'coordinator', this.key, this.chance, { fromKey: true });
+  }
+
   ask<T>(work: (parts: CoordinatorParts) => Promise<T>): Promise<T> {
     const { process } = this;
     if (process === undefined) return Promise.reject(new Gone(`${this.name} does not run`));

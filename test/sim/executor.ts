@@ -7,6 +7,8 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createDatatypes } from '../../node/datasets/datatype-registry.js';
 import { runFetch } from '../../node/jobs/fetch-run.js';
 import { type Executor, type RunEvents, type RunResult, type RunSpec, runPaths } from '../../node/jobs/run-spec.js';
+import { encodeManifest, manifestId } from '../../protocol/blobs/manifest.js';
+import { blake3 } from '../../protocol/runtime/blake3.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Chance } from './chance.js';
 
@@ -82,6 +84,12 @@ export class SimExecutor implements Executor {
       }),
     };
   }
+}
+
+/** The id that a text of one chunk has as a blob. */
+export function blobOf(text: string): string {
+  const bytes = Buffer.from(text);
+  return manifestId(encodeManifest(bytes.length, blake3(bytes)));
 }
 
 /** What a simulated tool makes of its inputs. */

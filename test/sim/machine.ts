@@ -3,7 +3,7 @@
  * A process that is killed reaches nothing any more: its timers are gone, its connections closed, its disk does not answer.
  * What is on the disk gets another path at that moment, because a few of its promises may still run.
  */
-import { cpSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { hashSync, verifySync } from '@node-rs/argon2';
 import type { Hasher } from '../../node/accounts/passwords.js';
@@ -74,6 +74,8 @@ export abstract class Machine {
   /** Set: the process dies at its next write, which is then on the disk or not. */
   diesAtWrite = false;
   onDeath: () => void = () => {};
+  /** When its folder was last put back from a backup. */
+  restoredAt = -1;
   protected process: Process | undefined;
   private rows = new Rows();
   private generation = 0;
@@ -90,7 +92,39 @@ export abstract class Machine {
   }
 
   get folder(): string {
-    return join(this.world.folder, `${this.name}.${this.generation}`);
+    return `${this.world.folder}/${this.name}.${this.generation}`;
+  }
+
+  get timers(): number {
+    return this.process?.clock.timers ?? 0;
+  }
+
+  abstract start(): Promise<void>;
+
+  hasRow(ns: string, key: string): boolean {
+    return this.rows.get(ns, key) !== undefined;
+  }
+
+  hasBlob(blob: string): boolean {
+    return existsSync(this.pathOf(blob));
+  }
+
+  readBlob(blob: string): Buffer | undefined {
+    return this.hasBlob(blob) ? readFileSync(this.pathOf(blob)) : undefined;
+  }
+
+  /** Returns what the file held before. */
+  flipBit(blob: string, chance: Chance): Buffer {
+    const path = this.pathOf(blob);
+    const whole = readFileSync(path);
+    const bytes = Buffer.from(whole);
+    const at = chance.int(0, bytes.length);
+    bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << chance.int(0, 8)), at);
+    chmodSync(path, 0o644);
+    writeFileSync(path, bytes);
+    chmodSync(path, 0o444);
+    this.disk?.synced(path);
+    return whole;
   }
 
   /** SIGKILL: its machine closes its connections for it. */
@@ -111,8 +145,9 @@ export abstract class Machine {
     rmSync(this.folder, { recursive: true, force: true });
   }
 
-  backUp(): Backup {
-    const folder = join(this.world.folder, `backup of ${this.name}`);
+  /** It replaces the last one of that name. */
+  backUp(name = 'backup'): Backup {
+    const folder = join(this.world.folder, `${name} of ${this.name}`);
     rmSync(folder, { recursive: true, force: true });
     cpSync(this.folder, folder, { recursive: true, preserveTimestamps: true });
     return { rows: this.rows.copy(), folder };
@@ -121,6 +156,7 @@ export abstract class Machine {
   /** In place of what was there. */
   restore({ rows, folder }: Backup): void {
     this.rows = rows.copy();
+    this.restoredAt = this.world.time.now;
     rmSync(this.folder, { recursive: true, force: true });
     cpSync(folder, this.folder, { recursive: true, preserveTimestamps: true });
   }
@@ -139,6 +175,10 @@ export abstract class Machine {
 
   private deathIsTold = true;
   private disk: ForgetfulDisk | undefined;
+
+  private pathOf(blob: string): string {
+    return `${this.folder}/blobs/${blob.slice(-2)}/${blob}`;
+  }
 
   /** What is left of the process knows only the old path. */
   private moveFolder(): void {

@@ -39,6 +39,8 @@ export class SimNetwork {
   private readonly links = new Set<Link>();
   /** DHT: who said to have what. */
   readonly providers = new Map<string, Map<string, string[]>>();
+  /** The first time that somebody opened more streams than its protocol allows. */
+  excess: string | undefined;
   private readonly ports = new Map<string, number>();
   private streams = 0;
 
@@ -196,6 +198,8 @@ class Link {
 
 class End {
   readonly streams = new Map<number, SimStream>();
+  /** How many streams of each protocol this end has opened and still has. */
+  readonly opened = new Map<string, number>();
   readonly held: (() => void)[] = [];
   lastArrival = 0;
   isClosed = false;
@@ -424,7 +428,15 @@ export class SimHost implements Host {
         answering.link.send(answering, () => resolve(said));
       });
     });
-    const stream = end.stream(id, protocol, () => lost());
+    const open = (end.opened.get(protocol) ?? 0) + 1;
+    end.opened.set(protocol, open);
+    if (open > (this.served.get(protocol)?.limits.outboundStreamsMax ?? open)) {
+      this.network.excess ??= `${this.machine} has ${open} streams of ${protocol} to ${end.remote.machine}`;
+    }
+    const stream = end.stream(id, protocol, () => {
+      end.opened.set(protocol, (end.opened.get(protocol) ?? 1) - 1);
+      lost();
+    });
     try {
       const said = await orAborted(answer, signal, () => signal.reason);
       lost = () => {};

@@ -41,9 +41,7 @@ export class NodeMachine extends Machine {
   private node: GalaxyNode | undefined;
   private commands: Record<string, ControlHandler> = {};
   /** The program ends by itself: drained, or with a problem that an operator has to see. */
-  onEnd: (problem: Error | undefined) => void = (problem) => {
-    this.world.trace.step(`${this.name} ends by itself${problem ? `: ${problem.message}` : ''}`);
-  };
+  onEnd: (problem: Error | undefined) => void = () => {};
   /** The last start has got so far that users are served. */
   isServing = false;
 
@@ -63,6 +61,12 @@ export class NodeMachine extends Machine {
   get parts(): NodeParts {
     if (this.node === undefined) throw new Gone(`${this.name} does not run`);
     return this.node.parts;
+  }
+
+  /** By its own word. */
+  get isAllSafe(): boolean {
+    const { atRisk, logAtRisk } = this.parts.replication.status();
+    return atRisk.blobs + logAtRisk === 0;
   }
 
   /**
@@ -94,13 +98,16 @@ export class NodeMachine extends Machine {
       'storage.minFreeBytes': 0,
       'storage.capacityBytes': 2 ** 40,
       'tools.folders': [join(BUNDLED_TOOLS, 'text', 'cat1.xml')],
+      'network.onTerminate': 'away',
       passwordHashing: CHEAP_HASHING,
       ...this.options,
     };
     const entries: Entries = {
       createDoors: async () => ({
         start: async () => ({ url: `http://${options.listen}`, host: this.address, port: 8080 }),
-        stop: async () => {},
+        stop: async () => {
+          if (!process.isGone) this.isServing = false;
+        },
         httpServer: { listening: true } as never,
       }),
       createControl: (_core, commands) => {
@@ -112,6 +119,7 @@ export class NodeMachine extends Machine {
     const runtime = {
       ...this.surroundings(process),
       bundledTools: false,
+      visualizations: false,
       createExecutor: () =>
         new SimExecutor({ clock: process.clock, chance: this.chance }, { slots: 4, runMs: () => this.runMs }),
     };
@@ -144,16 +152,28 @@ export class NodeMachine extends Machine {
   ask<T>(work: (parts: NodeParts) => Promise<T>): Promise<T> {
     const { process } = this;
     if (process === undefined || !this.isServing) return Promise.reject(new Gone(`${this.name} does not serve`));
-    return process.answer(work(this.parts));
+    return process.answer(work(this.parts)).catch((error: unknown) => {
+      // Its doors have closed the connection by then.
+      throw this.isServing ? error : new Gone(`${this.name} has stopped serving`);
+    });
   }
 
   /** SIGINT: an orderly stop that hands nothing over for good. */
-  async stop(): Promise<void> {
+  stop(): Promise<void> {
+    this.isServing = false;
+    return this.endBy((node) => node.stop());
+  }
+
+  /** SIGTERM: it goes away for a while, and serves as long as its doors are open. */
+  terminate(): Promise<void> {
+    return this.endBy((node) => node.terminate());
+  }
+
+  private async endBy(signal: (node: GalaxyNode) => Promise<void>): Promise<void> {
     const { node, process } = this;
     if (node === undefined || process === undefined) return;
-    this.isServing = false;
     // In the middle of a drain it says so by an error, and has ended all the same.
-    await process.answer(node.stop()).finally(() => this.end(true));
+    await process.answer(signal(node)).finally(() => process.isGone || this.end(true));
   }
 
   protected override end(isTold: boolean): void {

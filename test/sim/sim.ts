@@ -39,8 +39,16 @@ interface Ended {
 /** One seed gets so long, whatever the machine does besides. */
 const SEED_MS = 10 * 60_000;
 
+/** Killed nodes leave garbage that cannot be collected, so a worker is replaced before that slows it down. */
+const SEEDS_PER_WORKER = 8;
+
 /** Workers have a core each and none for helper threads. A failure gets its stack when its seed is played alone. */
-const WORKER_FLAGS = ['--stack-trace-limit=0', '--single-threaded-gc', '--no-flush-bytecode'];
+const WORKER_FLAGS = [
+  '--stack-trace-limit=0',
+  '--single-threaded-gc',
+  '--no-flush-bytecode',
+  '--min-semi-space-size=64',
+];
 
 const print = (line: string) => void process.stdout.write(`${line}\n`);
 
@@ -131,6 +139,7 @@ async function playMany({ from, to }: { from: number; to: number }, options: Opt
   const failed: number[] = [];
   const work = async () => {
     let worker: ChildProcess | undefined;
+    let played = 0;
     while (next <= to && performance.now() < endsAt) {
       const seed = next++;
       worker ??= fork(fileURLToPath(import.meta.url), [...process.argv.slice(2), '--worker'], {
@@ -141,7 +150,9 @@ async function playMany({ from, to }: { from: number; to: number }, options: Opt
       count += 1;
       tell(ended, options);
       if (ended.error !== undefined || ended.report?.broken !== undefined) failed.push(seed);
-      if (!worker.connected) worker = undefined;
+      played += 1;
+      if (played % SEEDS_PER_WORKER === 0) worker.kill('SIGKILL');
+      if (worker.killed || !worker.connected) worker = undefined;
     }
     worker?.kill('SIGKILL');
   };

@@ -211,6 +211,8 @@ function every(time: Pick<VirtualTime, 'after'>, intervalMs: number, run: () => 
  * of it stands still while the machine does.
  */
 export class MachineClock implements Clock {
+  /** How many of its timers wait. */
+  timers = 0;
   private stopped = false;
 
   constructor(
@@ -228,9 +230,20 @@ export class MachineClock implements Clock {
 
   after(delayMs: number, run: () => void): Cancel {
     if (this.stopped) return () => {};
-    return this.time.after(delayMs, () => {
+    let isWaiting = true;
+    const end = () => {
+      if (isWaiting) this.timers -= 1;
+      isWaiting = false;
+    };
+    this.timers += 1;
+    const cancel = this.time.after(delayMs, () => {
+      end();
       if (!this.stopped) run();
     });
+    return () => {
+      end();
+      cancel();
+    };
   }
 
   every(intervalMs: number, run: () => void): Cancel {

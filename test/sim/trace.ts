@@ -5,12 +5,13 @@
 import { createHash, type Hash } from 'node:crypto';
 import type { Logger } from '../../protocol/runtime/logger.js';
 
-/** Of each machine. */
+/** So many are kept for each machine. */
 const WORDS_MAX = 40;
 
 export class Trace {
   readonly lines: string[] = [];
   steps = 0;
+  onStep: () => void = () => {};
   private readonly words = new Map<string, string[]>();
   private readonly hash: Hash = createHash('sha256');
 
@@ -22,9 +23,10 @@ export class Trace {
   step(what: string): void {
     this.steps += 1;
     this.add(`${timeOf(this.now())} ${String(this.steps).padStart(5)}  ${what}`, true);
+    this.onStep();
   }
 
-  /** Of everything so far. */
+  /** A hash over everything so far. */
   digest(): string {
     return this.hash.copy().digest('hex').slice(0, 16);
   }

@@ -7,9 +7,13 @@
 import { toolContext } from '../../node/datasets/tool-context.js';
 import { planToolRun } from '../../node/datasets/tool-run.js';
 import type { NodeParts } from '../../node/node.js';
+import { contentOf } from '../../protocol/account/records.js';
+import { entryKey } from '../../protocol/log/namespaces.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Chance } from './chance.js';
+import { Broken, endOf } from './checks.js';
+import { blobOf } from './executor.js';
 import { Gone } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
 import type { World } from './world.js';
@@ -18,13 +22,17 @@ export interface Upload {
   history: string;
   name: string;
   text: string;
+  /** The row of the last entry that was written when it was accepted. */
+  row?: string | undefined;
 }
 
 /** What she was told. */
 export interface Memory {
   histories: Map<string, { name: string }>;
   uploads: Map<string, Upload>;
-  /** Outputs of tools, by their dataset. */
+  /** Names by dataset. */
+  purged: Map<string, string>;
+  /** Outputs of tools by their dataset, with the texts that went in. */
   made: Map<string, { history: string; job: string; inputs: string[] }>;
   /** One each: of two lists of tags that are written at the same time, the later counts. */
   tags: Map<string, string>;
@@ -36,12 +44,17 @@ export interface Memory {
 const PATIENCE_MS = 120_000;
 const HISTORIES_MAX = 3;
 const WINDOWS_MAX = 2;
+/** Files that everybody uploads and purges again and again, so that the same bytes are needed, deleted and needed anew. */
+const COMMON_FILES = 6;
+/** So many of her newest datasets she asks whether they are safe. */
+const ASKED_SAFE = 3;
 
 export class User {
   account: string | undefined;
   readonly memory: Memory = {
     histories: new Map(),
     uploads: new Map(),
+    purged: new Map(),
     made: new Map(),
     tags: new Map(),
     ends: new Map(),
@@ -54,6 +67,12 @@ export class User {
   private isBusy = false;
   private count = 0;
   private readonly tried = new Set<string>();
+  /** Datasets that she has seen with their content. */
+  private readonly known = new Set<string>();
+  /** Datasets that a tool was to read. */
+  private readonly inputs = new Set<string>();
+  /** The row of the last entry that was written for her when she was last answered. */
+  private row: string | undefined;
   private readonly clock: Pick<Clock, 'after' | 'monotonic'>;
 
   constructor(
@@ -92,9 +111,11 @@ export class User {
     const history = chance.pick([...memory.histories.keys()]);
     const what = chance.float();
     if (history === undefined || (what < 0.1 && memory.histories.size < HISTORIES_MAX)) await this.newHistory();
-    else if (what < 0.45) await this.upload(history);
-    else if (what < 0.65) await this.tag();
-    else if (what < 0.85) await this.runTool(history);
+    else if (what < 0.32) await this.upload(history);
+    else if (what < 0.4) await this.upload(history, `common file ${chance.int(0, COMMON_FILES)}\n`);
+    else if (what < 0.5) await this.purge();
+    else if (what < 0.62) await this.tag();
+    else if (what < 0.8) await this.runTool(history);
     else await this.look();
   }
 
@@ -123,9 +144,9 @@ export class User {
     this.memory.histories.set(id, { name });
   }
 
-  async upload(history: string): Promise<void> {
+  async upload(history: string, common?: string): Promise<void> {
     const name = this.called('file');
-    const text = `${name}\n${Buffer.from(this.chance.bytes(this.chance.int(1, 400))).toString('base64')}\n`;
+    const text = common ?? `${name}\n${Buffer.from(this.chance.bytes(this.chance.int(1, 400))).toString('base64')}\n`;
     const { outputs } = await this.ask(`uploads ${name}`, ({ jobs }, account) =>
       jobs.submitFetch(account, {
         history,
@@ -145,7 +166,23 @@ export class User {
         ],
       }),
     );
-    for (const dataset of Object.values(outputs)) this.memory.uploads.set(dataset, { history, name, text });
+    for (const dataset of Object.values(outputs))
+      this.memory.uploads.set(dataset, { history, name, text, row: this.row });
+  }
+
+  /** From her first try on she does not count on it, whatever the answer is. */
+  private async purge(): Promise<void> {
+    const { chance, memory, world } = this;
+    const [dataset, upload] =
+      chance.pick([...memory.uploads].filter(([id]) => this.known.has(id) && !this.inputs.has(id))) ?? [];
+    if (dataset === undefined || upload === undefined) return;
+    memory.uploads.delete(dataset);
+    memory.tags.delete(dataset);
+    world.watch.purged(dataset, blobOf(upload.text));
+    await this.ask(`purges ${upload.name}`, ({ datasets }, account) =>
+      datasets.delete(account, dataset, { purge: true }),
+    );
+    memory.purged.set(dataset, upload.name);
   }
 
   private async tag(): Promise<void> {
@@ -162,9 +199,9 @@ export class User {
 
   async runTool(history: string): Promise<void> {
     const { chance, memory } = this;
-    const inputs = [...memory.uploads].filter(([, { history: its }]) => its === history).map(([id]) => id);
-    const input = chance.pick(inputs);
-    if (input === undefined) return;
+    const [input, upload] = chance.pick([...memory.uploads].filter(([, { history: its }]) => its === history)) ?? [];
+    if (input === undefined || upload === undefined || !this.world.watch.takeAsInput(blobOf(upload.text))) return;
+    this.inputs.add(input);
     const job = await this.ask('runs a tool', async ({ log, toolbox, jobs, blobs, tables }, account) => {
       const view = await log.view(account);
       const tool = toolbox.tool('cat1');
@@ -176,17 +213,48 @@ export class User {
       return submitted;
     });
     for (const dataset of Object.values(job?.outputs ?? {})) {
-      memory.made.set(dataset, { history, job: job?.job ?? '', inputs: [input] });
+      memory.made.set(dataset, { history, job: job?.job ?? '', inputs: [upload.text] });
     }
   }
 
-  /** Opens a history, and notices how its jobs ended. */
-  private async look(): Promise<void> {
-    const ends = await this.ask('looks at her jobs', async ({ log }, account) => {
+  /** Opens her histories, and notices how jobs ended, which datasets have their content, and which are called safe. */
+  async look(): Promise<void> {
+    const { memory, name, world } = this;
+    const ends = await this.ask('looks at her jobs', async ({ log, replication }, account, node) => {
       const view = await log.view(account);
-      return [...view.list('job')].flatMap(({ id, outcome }) => (outcome ? [[id, outcome.state] as const] : []));
+      const newest = [...memory.uploads.keys()].slice(-ASKED_SAFE);
+      for (const [id, upload] of memory.uploads) {
+        const record = view.get('dataset', id);
+        if (record === undefined || contentOf(view, record)?.state !== 'ok') continue;
+        if (!this.known.has(id) && node.hasBlob(blobOf(upload.text))) {
+          this.known.add(id);
+          world.watch.seen(upload.name, id, blobOf(upload.text));
+        }
+        if (!newest.includes(id) || (await replication.durability(view, record)).state !== 'safe') continue;
+        world.watch.calledSafe(node, upload.name, blobOf(upload.text), upload.row ? [upload.row] : []);
+      }
+      return [...view.list('job')].flatMap(({ id, outcome }) => (outcome ? [[id, endOf(outcome)] as const] : []));
     });
-    for (const [job, state] of ends) if (!this.memory.ends.has(job)) this.memory.ends.set(job, state);
+    for (const [job, end] of ends) {
+      const before = memory.ends.get(job) ?? 'unable';
+      if (before === 'unable') memory.ends.set(job, end);
+      // A page that is open at a node which is cut off may still say that the bytes are not there.
+      else if (end !== before && end !== 'unable') {
+        throw new Broken('a job ends once', `${name} saw job ${job} end as ${before}, and then as ${end}`);
+      }
+    }
+  }
+
+  /** The watch is told how far the node has written her log. */
+  private async noteWritten({ log }: NodeParts, account: string): Promise<void> {
+    const { writer } = log.writtenBy(Number.POSITIVE_INFINITY);
+    const [segment, position] =
+      Object.entries(await log.vector(account))
+        .filter(([name]) => name.endsWith(writer))
+        .sort()
+        .at(-1) ?? [];
+    this.row = segment && position && entryKey(segment, position.seq);
+    if (segment !== undefined && this.row !== undefined) this.world.watch.acknowledged(this.name, segment, this.row);
   }
 
   private called(what: string): string {
@@ -195,15 +263,22 @@ export class User {
   }
 
   /** At her home, wherever that is by then. Told as done when it is answered. */
-  async ask<T>(what: string, work: (parts: NodeParts, account: string) => Promise<T>): Promise<T> {
+  async ask<T>(what: string, work: (parts: NodeParts, account: string, node: NodeMachine) => Promise<T>): Promise<T> {
     const account = this.account as string;
     const end = this.clock.monotonic() + PATIENCE_MS;
     for (;;) {
       const node = await this.home(account, end);
       try {
         const result = await node.ask(async (parts) => {
-          await parts.homes.whenHere(account);
-          return work(parts, account);
+          const end = parts.neighbours.now.asks(account, true);
+          try {
+            await parts.homes.whenHere(account);
+            const done = await work(parts, account, node);
+            await this.noteWritten(parts, account);
+            return done;
+          } finally {
+            end();
+          }
         });
         this.windows = [node, ...this.windows.filter((one) => one !== node)].slice(0, WINDOWS_MAX);
         this.world.trace.step(`${this.name} ${what} at ${node.name}`);

@@ -4,15 +4,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import '../../node/joined.js';
 import '../../node/peers/join.js';
+import type { CoordinatorOptions } from '../../coordinator/options.js';
+import type { NodeOptions } from '../../node/options.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { Chance } from './chance.js';
 import { CoordinatorMachine } from './coordinator-machine.js';
 import { answerFilesAtOnce } from './immediate-files.js';
+import type { Machine } from './machine.js';
 import { SimNetwork } from './network.js';
 import { NodeMachine } from './node-machine.js';
 import { signCheaply } from './signatures.js';
 import { VirtualTime } from './time.js';
 import { Trace } from './trace.js';
+import { Watch } from './watch.js';
 
 const MEMORY = '/dev/shm';
 /** Institutions, and where they are. */
@@ -36,6 +40,8 @@ export interface WorldOptions {
   nodes: number;
   write?: (line: string) => void;
   withLogs?: boolean;
+  nodeOptions?: Partial<NodeOptions>;
+  coordinatorOptions?: Partial<CoordinatorOptions>;
 }
 
 export class World {
@@ -45,6 +51,11 @@ export class World {
   readonly folder = mkdtempSync(join(existsSync(MEMORY) ? MEMORY : tmpdir(), 'galaxy-sim-'));
   readonly nodes: NodeMachine[] = [];
   readonly coordinator: CoordinatorMachine;
+  readonly watch = new Watch(this);
+  /** A node's program has ended by itself. */
+  onEnd = ({ name }: NodeMachine, problem: Error | undefined): void =>
+    this.trace.step(`${name} ends by itself${problem ? `: ${problem.message}` : ''}`);
+  private readonly copies: NodeMachine[] = [];
   private readonly release: () => void;
   private made = 0;
 
@@ -55,6 +66,7 @@ export class World {
   ) {
     const { seed, write, withLogs = false } = options;
     this.trace = new Trace(() => this.time.now, { write, withLogs, folder: this.folder });
+    this.trace.onStep = () => this.watch.afterStep();
     this.network = new SimNetwork(
       { monotonic: () => this.time.now, after: (...given) => this.time.after(...given) },
       new Chance(`${seed} network`),
@@ -64,7 +76,14 @@ export class World {
       for (const give of giveBack.reverse()) give();
     };
     const chance = new Chance(`${seed} coordinator`);
-    this.coordinator = new CoordinatorMachine('coordinator', '10.0.0.1', coordinatorKey, this, chance);
+    this.coordinator = new CoordinatorMachine(
+      'coordinator',
+      '10.0.0.1',
+      coordinatorKey,
+      this,
+      chance,
+      options.coordinatorOptions,
+    );
     for (let count = 0; count < options.nodes; count++) this.addNode();
   }
 
@@ -80,10 +99,33 @@ export class World {
     const index = this.made++;
     const [name, lat, lon] = PLACES[index] as (typeof PLACES)[number];
     const chance = new Chance(`${this.options.seed} ${name}`);
-    const node = new NodeMachine(name, `10.0.0.${index + 2}`, this.keys[index] as NodeKey, this, chance);
+    const node = new NodeMachine(
+      name,
+      `10.0.0.${index + 2}`,
+      this.keys[index] as NodeKey,
+      this,
+      chance,
+      this.options.nodeOptions,
+    );
+    node.onEnd = (problem) => this.onEnd(node, problem);
     node.place = { lat, lon };
     this.nodes.push(node);
     return node;
+  }
+
+  get machines(): Machine[] {
+    return [...this.nodes, this.coordinator];
+  }
+
+  /** Another machine, with a copy of the node's folder. It is none of `machines`. */
+  copyOf(node: NodeMachine): NodeMachine {
+    const count = this.copies.length + 1;
+    const name = `copy ${count} of ${node.name}`;
+    const chance = new Chance(`${this.options.seed} ${name}`);
+    const copy = new NodeMachine(name, `10.0.1.${count}`, node.key, this, chance, this.options.nodeOptions);
+    copy.restore(node.backUp('snapshot'));
+    this.copies.push(copy);
+    return copy;
   }
 
   /** The coordinator starts, and all nodes join. */
@@ -121,17 +163,20 @@ export class World {
       isDone = true;
     });
     done.catch(() => {});
-    await this.time.runUntil(this.time.now + limitMs, () => isDone);
+    await this.pass(limitMs, () => isDone);
     if (!isDone) throw new Error(`something did not end within ${limitMs} ms`);
     return done;
   }
 
-  pass(ms: number): Promise<void> {
-    return this.time.runUntil(this.time.now + ms);
+  /** Rejects as soon as the watch finds a promise broken. */
+  async pass(ms: number, isDone: () => boolean = () => false): Promise<void> {
+    const { time, watch } = this;
+    await time.runUntil(time.now + ms, () => watch.broken !== undefined || isDone());
+    if (watch.broken !== undefined) throw watch.broken;
   }
 
   async end(): Promise<void> {
-    for (const machine of [...this.nodes, this.coordinator]) machine.kill();
+    for (const machine of [...this.machines, ...this.copies]) machine.kill();
     await this.time.settle();
     this.release();
     rmSync(this.folder, { recursive: true, force: true });

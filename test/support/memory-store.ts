@@ -29,7 +29,7 @@ export class Rows {
         if (ns.rows.delete(op.key)) ns.keys?.splice(position(ns.keys, op.key, false), 1);
       } else {
         if (!ns.rows.has(op.key)) ns.keys?.splice(position(ns.keys, op.key, false), 0, op.key);
-        ns.rows.set(op.key, typeof op.value === 'string' ? Buffer.from(op.value) : new Uint8Array(op.value));
+        ns.rows.set(op.key, Buffer.from(op.value));
       }
     }
   }

@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Chance } from '../chance.js';
-import { Broken, endsAreWrittenOnce, jobsEndOnce, nothingIsLost, numbersAreUnique, viewsAreEqual } from '../checks.js';
+import { Broken, endsAreWrittenOnce, USER_CHECKS } from '../checks.js';
 import { type Backup, Gone, type Machine } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
 import { sendFile } from '../tus.js';
@@ -13,7 +13,7 @@ import { User } from '../user.js';
 import { Web } from '../web.js';
 import { World, type WorldOptions } from '../world.js';
 
-const CHECKS = [nothingIsLost, jobsEndOnce, endsAreWrittenOnce, numbersAreUnique, viewsAreEqual];
+const CHECKS = [...USER_CHECKS, endsAreWrittenOnce];
 const SETTLE_MS = 45_000;
 const WAIT_MAX_MS = 15 * 60_000;
 
