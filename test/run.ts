@@ -7,12 +7,21 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
-import { createWriteStream, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import {
+  createWriteStream,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { inTime } from '../protocol/runtime/amounts.js';
 import { NOT_ALLOWED, type StageCount } from './support/stages/stage-count.js';
-import { type Stage, stagesOf, TOTAL_MINUTES } from './support/stages/stages.js';
+import { phasesOf, type Stage, TOTAL_MINUTES } from './support/stages/stages.js';
 
 const LAST_LINES = 80;
 /** Between being asked to end and being ended. */
@@ -24,7 +33,8 @@ const ci = process.env.CI === 'true';
 const keptLogs = process.env.GALAXY_TEST_LOGS;
 const logs = keptLogs ?? mkdtempSync(join(tmpdir(), 'galaxy-test-logs-'));
 mkdirSync(logs, { recursive: true });
-const mark = `GALAXY_TEST_RUN=${randomUUID()}`;
+const MARK = 'GALAXY_TEST_RUN';
+const LOWEST_PRIORITY = 19;
 /** For a machine that is slower than two cores: all deadlines times this. */
 const patience = Math.max(1, Number(process.env.GALAXY_TEST_PATIENCE ?? 1) || 1);
 /** `.ci/run` says what is left of its own time. */
@@ -36,30 +46,13 @@ const total: StageCount = { passed: 0, failed: 0, skipped: [] };
 const summary: string[] = [];
 const failedStages: Stage[] = [];
 let interrupted = false;
-for (const stage of stagesOf(scratch)) {
-  const isNamed = only.some((word) => stage.name.includes(word));
-  if (interrupted || (only.length > 0 && !isNamed)) continue;
-  if (stage.ciOnly && !ci && !isNamed) {
-    total.skipped.push(`${stage.name} (runs with CI=true, or by \`npm test -- '${stage.name}'\`)`);
-    continue;
-  }
-  process.stdout.write(`\n== ${stage.name}\n`);
-  const started = performance.now();
-  const exitCode = await run(stage);
-  const count = stage.count?.(exitCode) ?? {
-    passed: exitCode === 0 ? 1 : 0,
-    failed: exitCode === 0 ? 0 : 1,
-    skipped: [],
-  };
-  if (exitCode !== 0 && count.failed === 0) count.failed = 1;
-  total.passed += count.passed;
-  total.failed += count.failed;
-  total.skipped.push(...count.skipped);
-  if (count.failed > 0) failedStages.push(stage);
-  const seconds = ((performance.now() - started) / 1000).toFixed(1);
-  summary.push(
-    `${stage.name}: ${count.passed} passed, ${count.failed} failed, ${count.skipped.length} skipped, ${seconds} s`,
-  );
+for (const { stages, beside } of phasesOf(scratch)) {
+  const isBeside = beside !== undefined && isWanted(beside) && stages.some(isWanted);
+  const besides = beside && take(beside, { isBeside });
+  for (const stage of stages) await take(stage, { isBeside: false });
+  await besides;
+  if (isBeside && existsSync(logOf(beside)))
+    process.stdout.write(`\n== ${beside.name}\n${readFileSync(logOf(beside))}`);
 }
 rmSync(scratch, { recursive: true, force: true });
 for (const stage of failedStages) {
@@ -77,32 +70,68 @@ const failed = total.failed + lacking + (interrupted ? 1 : 0);
 process.stdout.write(`${total.passed} passed, ${failed} failed, ${total.skipped.length - lacking} skipped\n`);
 process.exitCode = failed === 0 && total.passed > 0 ? 0 : 1;
 
+function isNamed({ name }: Stage): boolean {
+  return only.some((word) => name.includes(word));
+}
+
+function isWanted(stage: Stage): boolean {
+  return only.length > 0 ? isNamed(stage) : ci || !stage.ciOnly;
+}
+
+/** What runs beside others says everything at its end, so that no lines are mixed. */
+async function take(stage: Stage, { isBeside }: { isBeside: boolean }): Promise<void> {
+  if (interrupted) return;
+  if (!isWanted(stage)) {
+    if (only.length > 0) return;
+    total.skipped.push(`${stage.name} (runs with CI=true, or by \`npm test -- '${stage.name}'\`)`);
+    return;
+  }
+  process.stdout.write(`\n== ${stage.name}${isBeside ? ', beside what follows' : ''}\n`);
+  const started = performance.now();
+  const exitCode = await run(stage, isBeside);
+  const count = stage.count?.(exitCode) ?? {
+    passed: exitCode === 0 ? 1 : 0,
+    failed: exitCode === 0 ? 0 : 1,
+    skipped: [],
+  };
+  if (exitCode !== 0 && count.failed === 0) count.failed = 1;
+  total.passed += count.passed;
+  total.failed += count.failed;
+  total.skipped.push(...count.skipped);
+  if (count.failed > 0) failedStages.push(stage);
+  const seconds = ((performance.now() - started) / 1000).toFixed(1);
+  summary.push(
+    `${stage.name}: ${count.passed} passed, ${count.failed} failed, ${count.skipped.length} skipped, ${seconds} s`,
+  );
+}
+
 function logOf(stage: Stage): string {
   return join(logs, `${stage.name.toLowerCase().replace(/[^a-z0-9]+/g, '-')}.log`);
 }
 
 /** Runs a stage in a process group of its own, which is ended as a whole when the deadline passes. */
-function run(stage: Stage): Promise<number> {
+function run(stage: Stage, isBeside: boolean): Promise<number> {
   const left = endsAt - performance.now();
   const limitMs = Math.max(1000, Math.min(stage.deadlineMinutes * patience * 60_000, left));
   return new Promise((resolve) => {
     const [program, ...args] = stage.command as [string, ...string[]];
-    const [name, value] = mark.split('=') as [string, string];
+    const mark = randomUUID();
     const child: ChildProcess = spawn(program, args, {
       cwd: root,
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, [name]: value, ...(process.stdout.isTTY ? { FORCE_COLOR: '1' } : {}) },
+      env: { ...process.env, [MARK]: mark, ...(process.stdout.isTTY ? { FORCE_COLOR: '1' } : {}) },
       detached: true,
     });
+    if (isBeside) stepBack(child);
     const file = createWriteStream(logOf(stage));
     for (const stream of [child.stdout, child.stderr]) {
       stream?.on('data', (chunk: Buffer) => {
-        process.stdout.write(chunk);
+        if (!isBeside) process.stdout.write(chunk);
         file.write(chunk);
       });
     }
     const say = (text: string) => {
-      process.stdout.write(`${text}\n`);
+      if (!isBeside) process.stdout.write(`${text}\n`);
       file.write(`${text}\n`);
     };
     let hard: NodeJS.Timeout | undefined;
@@ -111,7 +140,7 @@ function run(stage: Stage): Promise<number> {
       hard ??= setTimeout(() => {
         signal(child, 'SIGKILL');
         // Whoever left the group keeps the pipes open.
-        endLeftovers();
+        endLeftovers(mark);
       }, GRACE_MS);
     };
     const timer = setTimeout(() => {
@@ -132,11 +161,23 @@ function run(stage: Stage): Promise<number> {
       clearTimeout(hard);
       process.off('SIGINT', onInterrupt);
       process.off('SIGTERM', onInterrupt);
-      const ended = endLeftovers();
+      const ended = endLeftovers(mark);
       if (ended > 0) say(`${stage.name}: left ${ended} processes behind, which were ended`);
       file.end(() => resolve(code ?? 1));
     });
   });
+}
+
+/** It gets the processor time that the others leave. */
+function stepBack({ pid }: ChildProcess): void {
+  if (pid === undefined) return;
+  try {
+    setPriority(pid, LOWEST_PRIORITY);
+    // Linux may share time out among sessions first, and each stage is a session.
+    writeFileSync(`/proc/${pid}/autogroup`, String(LOWEST_PRIORITY));
+  } catch {
+    // This system does not, or the stage has ended already.
+  }
 }
 
 function signal(child: ChildProcess, name: NodeJS.Signals): void {
@@ -147,12 +188,12 @@ function signal(child: ChildProcess, name: NodeJS.Signals): void {
   }
 }
 
-/** Processes with this run's mark, wherever they went; found on Linux only. How many there were. */
-function endLeftovers(): number {
+/** Processes with a stage's mark, wherever they went; found on Linux only. How many there were. */
+function endLeftovers(mark: string): number {
   let ended = 0;
   for (const pid of pids()) {
     try {
-      if (!readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0').includes(mark)) continue;
+      if (!readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0').includes(`${MARK}=${mark}`)) continue;
       process.kill(pid, 'SIGKILL');
       ended += 1;
     } catch {

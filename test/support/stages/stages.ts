@@ -19,52 +19,66 @@ export interface Stage {
 /** `npm test` ends within this, whatever hangs; with CI=true there is more to run. */
 export const TOTAL_MINUTES = { usual: 20, ci: 36 };
 
-export function stagesOf(scratch: string): Stage[] {
+/** Stages that run one after the other. Where they leave a core idle, another one runs beside them on what is left. */
+export interface Phase {
+  stages: Stage[];
+  beside?: Stage;
+}
+
+export function phasesOf(scratch: string): Phase[] {
   const node = process.execPath;
   const conformance = join(scratch, 'bioblend-count.json');
   const tools = join(scratch, 'bundled-tools-count.json');
+  const majors = MAJORS.filter((major) => !process.version.startsWith(`v${major}.`)).map((major): Stage => {
+    const count = join(scratch, `node-${major}.json`);
+    return {
+      name: `Node ${major}`,
+      command: [node, 'dist/test/support/stages/majors.js', String(major), `--count=${count}`],
+      deadlineMinutes: 3,
+      ciOnly: true,
+      count: () => countIn(count),
+    };
+  });
   return [
     {
-      name: 'types',
-      command: [node, 'node_modules/typescript/bin/tsc', '-p', 'tsconfig.json', '--noEmit'],
-      deadlineMinutes: 1.5,
+      stages: [
+        {
+          name: 'format and lint',
+          command: [node, 'node_modules/@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.'],
+          deadlineMinutes: 0.5,
+        },
+        {
+          name: 'bundled tools',
+          command: [node, 'dist/test/support/stages/bundled-tools.js', `--count=${tools}`],
+          deadlineMinutes: 2,
+          count: () => countIn(tools),
+        },
+        {
+          name: 'BioBlend conformance',
+          command: [node, 'dist/test/conformance/bioblend.js', `--count=${conformance}`],
+          deadlineMinutes: 4,
+          count: () => countIn(conformance),
+        },
+      ],
+      beside: {
+        name: 'types',
+        command: [node, 'node_modules/typescript/bin/tsc', '-p', 'tsconfig.json', '--noEmit'],
+        deadlineMinutes: 5,
+      },
     },
+    { stages: [vitest(scratch, 'unit', 10), vitest(scratch, 'e2e', 16)] },
     {
-      name: 'format and lint',
-      command: [node, 'node_modules/@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.'],
-      deadlineMinutes: 0.5,
-    },
-    vitest(scratch, 'unit', 8),
-    vitest(scratch, 'e2e', 12),
-    {
-      name: 'bundled tools',
-      command: [node, 'dist/test/support/stages/bundled-tools.js', `--count=${tools}`],
-      deadlineMinutes: 2,
-      count: () => countIn(tools),
-    },
-    {
-      name: 'BioBlend conformance',
-      command: [node, 'dist/test/conformance/bioblend.js', `--count=${conformance}`],
-      deadlineMinutes: 4,
-      count: () => countIn(conformance),
-    },
-    {
-      name: 'simulator',
-      command: [node, 'dist/test/sim/sim.js', '--seeds', '1-20', '--for', '8m'],
-      deadlineMinutes: 10,
-      ciOnly: true,
-    },
-    { name: 'the story', command: [node, 'dist/bin/demo.js', '--story'], deadlineMinutes: 5, ciOnly: true },
-    ...MAJORS.filter((major) => !process.version.startsWith(`v${major}.`)).map((major): Stage => {
-      const count = join(scratch, `node-${major}.json`);
-      return {
-        name: `Node ${major}`,
-        command: [node, 'dist/test/support/stages/majors.js', String(major), `--count=${count}`],
-        deadlineMinutes: 3,
+      stages: [
+        { name: 'the story', command: [node, 'dist/bin/demo.js', '--story'], deadlineMinutes: 5, ciOnly: true },
+        ...majors,
+      ],
+      beside: {
+        name: 'simulator',
+        command: [node, 'dist/test/sim/sim.js', '--for', '8m'],
+        deadlineMinutes: 10,
         ciOnly: true,
-        count: () => countIn(count),
-      };
-    }),
+      },
+    },
   ];
 }
 
