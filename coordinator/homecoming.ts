@@ -8,9 +8,6 @@ import { isOverloaded, routingNodeOf } from './routing.js';
 
 export type Homecoming = { go: true; to: string; reason: string } | { go: false; reason: string };
 
-/** With less room than this a node would refuse her next upload. */
-const ROOM_MIN_BYTES = 2 ** 20;
-
 export function decideHomecoming(
   { home, preferred, nowMs }: { home: string; preferred: Peer | undefined; nowMs: number },
   { wellMs }: { wellMs: number },
@@ -22,8 +19,8 @@ export function decideHomecoming(
     return { go: false, reason: `${name} does not serve now` };
   const forMs = nowMs - preferred.wellSinceMs;
   if (forMs < wellMs) return { go: false, reason: `${name} has served for ${Math.floor(forMs / 1000)} s only` };
-  if (isOverloaded(routingNodeOf(preferred))) return { go: false, reason: `${name} is overloaded` };
-  if ((preferred.load?.roomBytes ?? ROOM_MIN_BYTES) < ROOM_MIN_BYTES)
-    return { go: false, reason: `${name} has no room` };
+  const node = routingNodeOf(preferred);
+  if (isOverloaded(node)) return { go: false, reason: `${name} is overloaded` };
+  if (node.isFull) return { go: false, reason: `${name} has no room` };
   return { go: true, to: peerId, reason: `${name} is the node that its user prefers, and serves again` };
 }

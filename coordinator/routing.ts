@@ -18,6 +18,8 @@ export interface RoutingNode {
   routable: boolean;
   /** It goes away for a while. */
   isAway?: boolean;
+  /** It would refuse her next upload. */
+  isFull?: boolean;
   location?: LatLon;
   slots: number;
   queued: number;
@@ -39,6 +41,7 @@ export function routingNodeOf(peer: Peer, partners?: readonly string[]): Routing
     state,
     routable: peer.routable,
     isAway: peer.awayUntil !== undefined,
+    ...((peer.load?.roomBytes ?? ROOM_MIN_BYTES) < ROOM_MIN_BYTES ? { isFull: true } : {}),
     ...(peer.location ? { location: peer.location } : {}),
     slots: peer.load?.slots ?? 1,
     queued: peer.load?.queued ?? 0,
@@ -87,6 +90,8 @@ const PENALTY_WAITING_MS = 60;
  */
 const PENALTY_NO_LOG_MS = 40;
 const ENTRIES_PER_PENALTY_MS = 100;
+/** Older nodes do not say how much room they have, and count as having it. */
+const ROOM_MIN_BYTES = 2 ** 20;
 /** Jobs waiting per slot at which a node takes nobody new. */
 export const OVERLOAD_WAITING_PER_SLOT = 50;
 
@@ -122,7 +127,11 @@ export function nearest(question: RoutingQuestion, nodes: readonly RoutingNode[]
     else reasons.push(`${node.name}: ${refusal}`);
   }
   const home = usable.find((node) => node.peerId === question.home);
-  const free = usable.filter((node) => !isOverloaded(node));
+  const withRoom = usable.filter((node) => !node.isFull);
+  // A long queue is better than a full disk, and that is better than no Galaxy at all.
+  const able = withRoom.length > 0 ? withRoom : usable;
+  for (const node of usable) if (node.isFull) reasons.push(`${node.name}: its disk is full`);
+  const free = able.filter((node) => !isOverloaded(node));
   if (question.home !== undefined && home !== undefined && !isOverloaded(home)) {
     return {
       node: home.peerId,
@@ -132,7 +141,7 @@ export function nearest(question: RoutingQuestion, nodes: readonly RoutingNode[]
   }
   if (home !== undefined) reasons.push(`${home.name}: the home, and overloaded`);
   // Nobody has room: the least bad one is still better than no Galaxy at all.
-  const ranked = rank(question, free.length > 0 ? free : usable);
+  const ranked = rank(question, free.length > 0 ? free : able);
   const best = ranked[0];
   if (best === undefined) return { node: undefined, reasons: ['no node serves', ...reasons], ranked };
   if (free.length === 0) reasons.push('every node is overloaded');

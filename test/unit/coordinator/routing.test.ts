@@ -114,6 +114,17 @@ describe('the nearest node', () => {
     expect(nearest({}, [])).toMatchObject({ node: undefined, reasons: ['no node serves'] });
   });
 
+  it('is one with a full disk only when all are full, or when it is the home', () => {
+    const [near, ...others] = three();
+    const nodes = [{ ...(near as RoutingNode), isFull: true }, ...others.map((one) => ({ ...one, queued: 1000 }))];
+    const route = nearest({ client: UPPSALA }, nodes);
+    expect(route.node).toBe('freiburg');
+    expect(route.reasons).toContain('uppsala: its disk is full');
+    expect(nearest({ home: 'uppsala' }, nodes).node).toBe('uppsala');
+    const allFull = three().map((one) => ({ ...one, isFull: true }));
+    expect(nearest({ client: UPPSALA }, allFull).node).toBe('uppsala');
+  });
+
   it('never is a draining, unroutable or excluded node, and is the same in any order', () => {
     fc.assert(
       fc.property(anyNodes, fc.nat(11), fc.integer(), (nodes, which, seed) => {
