@@ -285,7 +285,21 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
     const repository = lifecycle.add(
       'repository',
       new Repository(
-        { store, clock, random, log, signer: key, host, members, directory, registry, forwarding, openBlobs, bucket },
+        {
+          store,
+          clock,
+          random,
+          log,
+          signer: key,
+          host,
+          members,
+          directory,
+          registry,
+          forwarding,
+          heads,
+          openBlobs,
+          bucket,
+        },
         {
           folder: folder.file('blobs'),
           cacheBytes: options['repository.s3.cacheBytes'],

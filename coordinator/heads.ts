@@ -5,7 +5,7 @@
  */
 import { countThings, type Thing, type ThingCounts } from '../protocol/account/things.js';
 import type { Vector } from '../protocol/log/account-log.js';
-import { segmentKeyText } from '../protocol/log/entry.js';
+import { type SegmentKey, segmentKeyText } from '../protocol/log/entry.js';
 import type { AccountHead } from '../protocol/wire/calls/register.js';
 
 const ACCOUNTS_MAX = 100_000;
@@ -46,6 +46,11 @@ export class Heads {
       if (segments.size > SEGMENTS_PER_ACCOUNT_MAX && oldest !== undefined) segments.delete(oldest);
     }
     while (this.accounts.size > ACCOUNTS_MAX) this.accounts.delete(this.accounts.keys().next().value as string);
+  }
+
+  /** Whether the process that is registered as that peer has said that it writes the segment. */
+  isToldBy(peer: string, key: SegmentKey): boolean {
+    return this.accounts.get(key.account)?.get(segmentKeyText(key))?.peer === peer;
   }
 
   /** PeerId → what `vector` lacks of it, where that is anything a person would miss. */

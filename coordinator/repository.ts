@@ -26,6 +26,7 @@ import type { Lease } from '../protocol/trust/lease.js';
 import type { MemberList } from '../protocol/trust/members.js';
 import type { Directory } from './directory.js';
 import type { Forwarding } from './forwarding.js';
+import type { Heads } from './heads.js';
 import type { Registry } from './registry.js';
 
 export interface RepositoryDeps {
@@ -41,6 +42,7 @@ export interface RepositoryDeps {
   members: Pick<MemberList, 'admits'>;
   directory: Pick<Directory, 'homeOf' | 'byId' | 'holds'>;
   forwarding?: Pick<Forwarding, 'mark'>;
+  heads?: Pick<Heads, 'isToldBy'>;
   registry: Pick<Registry, 'get'>;
 }
 
@@ -73,7 +75,7 @@ export class Repository implements Part {
   }
 
   async start(): Promise<void> {
-    const { store, clock, random, log, signer, host, openBlobs, bucket, directory, forwarding } = this.deps;
+    const { store, clock, random, log, signer, host, openBlobs, bucket, directory, forwarding, heads } = this.deps;
     const { folder, storeFolder, capacityBytes, minFreeBytes, cacheBytes } = this.options;
     const blobs = await openBlobs(
       { store, clock, random, log, bucket },
@@ -88,8 +90,11 @@ export class Repository implements Part {
         // Home of nobody: it writes no entry of its own.
         leases: { current: () => undefined },
         trust: createSegmentTrust({ signer, coordinator: () => signer.peerId }),
-        withReceived: (key, node) =>
-          directory.holds(node, key) ? [] : (forwarding?.mark(key.account, 'entries') ?? []),
+        withReceived: (key, node) => {
+          // A copy of the home's folder writes under the home's lease as well, and the home has none of that.
+          const isAtHome = directory.holds(node, key) && (heads?.isToldBy(node, key) ?? true);
+          return isAtHome ? [] : (forwarding?.mark(key.account, 'entries') ?? []);
+        },
       },
       { folder: storeFolder },
     );

@@ -25,6 +25,29 @@ describe('entries that the repository has', () => {
       },
     }));
 
+  it("reach the home when a copy of its folder wrote them under the home's own lease", () =>
+    playScript({
+      nodes: 3,
+      async play(scene) {
+        const { world } = scene;
+        const home = scene.node('Uppsala');
+        const anna = await scene.user('anna', home);
+        world.coordinator.kill();
+        const copy = world.copyOf(home);
+        await world.until(copy.start());
+        await world.until(
+          copy.ask(({ histories }) => histories.create(anna.account as string, { name: 'at the copy' })),
+        );
+        // The original registers first. The copy's entries arrive while it is still being found out.
+        const mend = scene.cutOff(copy, world.machines);
+        await scene.restart(world.coordinator);
+        await world.pass(40_000);
+        mend();
+        copy.onEnd = () => copy.kill();
+        await scene.until('the copy is refused', () => !copy.isRunning);
+      },
+    }));
+
   it('are merged by a home that dies as soon as it has stored them', () =>
     playScript({
       nodes: 3,
