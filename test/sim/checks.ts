@@ -23,7 +23,7 @@ export class Broken extends Error {
   }
 }
 
-export const USER_CHECKS = [nothingIsLost, jobsEndOnce, numbersAreUnique, viewsAreEqual];
+export const USER_CHECKS = [nothingIsLost, jobsEndOnce, endsAreWrittenOnce, numbersAreUnique, viewsAreEqual];
 
 /** The network has healed itself: every node says that nothing of it is at risk. */
 export function everythingIsSafe(world: World): void {

@@ -32,10 +32,11 @@ export class Faults {
     this.operator = new Operator(world, chance);
     this.losses = new Losses(world, this.operator, chance);
     const { losses } = this;
+    const any = () => chance.pick(world.machines) as Machine;
     const kinds: Kind[] = [
       [3, (node) => this.kill(node)],
-      [2, (node) => this.cutPower(node)],
-      [2, (node) => this.killAtWrite(node)],
+      [2, () => this.cutPower(any())],
+      [2, () => this.killAtWrite(any())],
       [1, (node) => this.stop(node)],
       [2, (node) => this.goAway(node)],
       [2, () => this.kill(world.coordinator)],
@@ -43,9 +44,9 @@ export class Faults {
       [3, (node) => this.cut(node, this.other(node), true)],
       [2, (node) => this.cut(node, this.other(node), false)],
       [5, (node) => this.isolate(node)],
-      [1, (node) => this.setClock(node)],
-      [1, (node) => this.slowDisk(node)],
-      [1, (node) => this.fillDisk(node)],
+      [1, () => this.setClock(any())],
+      [1, () => this.slowDisk(any())],
+      [1, () => this.fillDisk(any())],
       [2, (node) => losses.drain(node)],
       [2, (node) => losses.burn(node)],
       [2, (node) => losses.backUp(node)],

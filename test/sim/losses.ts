@@ -3,6 +3,8 @@
  * more is taken than copies are meant for: a machine burns when it says that all is safe, and at most two between two looks
  * at everything.
  */
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Chance } from './chance.js';
 import { Broken } from './checks.js';
@@ -52,7 +54,7 @@ export class Losses {
     this.whenSafe(node, [node], () => {
       world.trace.step(`${node.name} burns down, and says that all is safe`);
       const backup = this.backups.get(node);
-      if (backup === undefined || this.chance.is(0.3)) {
+      if (backup === undefined || this.chance.is(0.3) || !wasMember(backup)) {
         this.burnt.push(node);
         operator.replace(node);
         return;
@@ -85,15 +87,16 @@ export class Losses {
   /** A copy of its folder is started on another machine, and thrown away when it has ended or after a while. */
   clone(node: NodeMachine): void {
     const { world, operator } = this;
-    if (!node.isServing || this.isBusy || world.watch.losses >= LOSSES_MAX) return;
+    if (!node.isServing || this.isBusy || world.watch.lost.length >= LOSSES_MAX) return;
     const copy = world.copyOf(node);
     world.trace.step(`${copy.name} starts`);
     // Others may confirm copies to it, or take it for the original.
-    world.watch.losses += 1;
+    const at = world.watch.lost.push(copy) - 1;
     this.doubted.add(node);
     const throwAway = (why: string) => {
       if (!copy.isRunning) return;
       copy.kill();
+      world.watch.lost[at] = copy.inventory();
       copy.burn();
       world.trace.step(`${copy.name} ${why}`);
     };
@@ -149,13 +152,13 @@ export class Losses {
 
   private whenSafe(machine: Machine, asked: readonly NodeMachine[], burn: () => void): void {
     const { time, watch } = this.world;
-    if (this.isBusy || watch.losses >= LOSSES_MAX) return;
+    if (this.isBusy || watch.lost.length >= LOSSES_MAX) return;
     this.cancelFire = time.every(LOOK_MS, () => {
       if (!machine.isRunning || !asked.every((node) => node.isServing && node.isAllSafe)) return;
       this.spare();
       // Nobody can know of a flipped bit before the file is read again.
       if (watch.hasLastWholeCopy(machine)) return;
-      watch.losses += 1;
+      watch.lost.push(machine.inventory());
       burn();
     });
   }
@@ -179,4 +182,9 @@ export class Losses {
       operator.failures.push(new Broken(promise, `${node.name} ends: ${problem?.message}`, [node.name]));
     }
   }
+}
+
+/** A backup from before a node joined makes one that stands alone. */
+function wasMember({ folder }: Backup): boolean {
+  return existsSync(join(folder, 'peers.json'));
 }

@@ -3,10 +3,22 @@
  * A process that is killed reaches nothing any more: its timers are gone, its connections closed, its disk does not answer.
  * What is on the disk gets another path at that moment, because a few of its promises may still run.
  */
-import { chmodSync, cpSync, existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { basename, join } from 'node:path';
 import { hashSync, verifySync } from '@node-rs/argon2';
 import type { Hasher } from '../../node/accounts/passwords.js';
+import { openBlobStore } from '../../protocol/blobs/blob-store.js';
+import { type Disk, systemDisk } from '../../protocol/blobs/disk.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { CreateHost } from '../../protocol/runtime/create-host.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
@@ -109,6 +121,15 @@ export abstract class Machine {
     return existsSync(this.pathOf(blob));
   }
 
+  /** What is on the disk at this moment, whatever becomes of it. */
+  inventory(): Pick<Machine, 'hasRow' | 'hasBlob'> {
+    const rows = this.rows.copy();
+    const folder = `${this.folder}/blobs`;
+    const paths = existsSync(folder) ? readdirSync(folder, { recursive: true, encoding: 'utf8' }) : [];
+    const names = new Set(paths.map((path) => basename(path)));
+    return { hasRow: (ns, key) => rows.get(ns, key) !== undefined, hasBlob: (blob) => names.has(blob) };
+  }
+
   readBlob(blob: string): Buffer | undefined {
     return this.hasBlob(blob) ? readFileSync(this.pathOf(blob)) : undefined;
   }
@@ -203,6 +224,7 @@ export abstract class Machine {
     logger: Logger;
     createHost: CreateHost;
     stores: Stores;
+    openBlobs: typeof openBlobStore;
     hasher: Hasher;
   } {
     const { network, trace } = this.world;
@@ -212,11 +234,41 @@ export abstract class Machine {
       logger: trace.logger(this.name, process.signal),
       createHost: network.hosts(this.name, process.signal, () => this.deathIsTold),
       stores: this.stores(process),
+      openBlobs: (deps, options) => openBlobStore({ ...deps, disk: this.blobDisk(process) }, options),
       hasher: {
         hash: async (password, cost) => hashSync(password, { ...cost, salt: this.chance.bytes(16) }),
         verify: async (passwordHash, password) => verifySync(passwordHash, password),
       },
     };
+  }
+
+  private blobDisk(process: Process): Disk {
+    const orDie = async (work: () => Promise<void>) => {
+      if (process.isGone) return new Promise<void>(() => {});
+      if (!this.diesAtWrite) return work();
+      const isDone = this.chance.is(0.5);
+      if (isDone) await work();
+      return this.die(process, `a write of a file that is ${isDone ? '' : 'not '}done`);
+    };
+    return {
+      freeBytes: (folder) => (this.isFull ? 0 : systemDisk.freeBytes(folder)),
+      write: async (...given) => {
+        if (this.isFull) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+        await orDie(() => systemDisk.write(...given));
+      },
+      syncFolder: (folder) => orDie(() => systemDisk.syncFolder(folder)),
+    };
+  }
+
+  /** Never settles: whoever waited for the write is gone. */
+  private die(process: Process, at: string): Promise<void> {
+    if (!process.isGone) {
+      this.diesAtWrite = false;
+      this.world.trace.step(`${this.name} dies at ${at}`);
+      this.kill();
+      this.onDeath();
+    }
+    return new Promise(() => {});
   }
 
   private stores(process: Process): Stores {
@@ -239,13 +291,9 @@ export abstract class Machine {
     );
     if (this.isFull) throw storeErrors('full', { folder });
     if (this.diesAtWrite) {
-      this.diesAtWrite = false;
       const isSaved = chance.is(0.5);
       if (isSaved) save();
-      this.world.trace.step(`${this.name} dies at a write that is ${isSaved ? '' : 'not '}on its disk`);
-      this.kill();
-      this.onDeath();
-      return new Promise(() => {});
+      return this.die(process, `a write that is ${isSaved ? '' : 'not '}on its disk`);
     }
     save();
   }

@@ -150,7 +150,9 @@ class Link {
     const { time, options } = this.network;
     const to = this.other(from);
     const deliver = () => {
-      const at = Math.max(time.monotonic() + this.network.delay() + bytes / options.bytesPerMs, from.lastArrival);
+      // In whole milliseconds, or the length of this checkout's path, which commands name, would make another world.
+      const sendingMs = Math.floor(bytes / options.bytesPerMs);
+      const at = Math.max(time.monotonic() + this.network.delay() + sendingMs, from.lastArrival);
       from.lastArrival = at;
       time.after(at - time.monotonic(), () => {
         if (!to.isClosed) arrive();

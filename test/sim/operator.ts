@@ -74,6 +74,8 @@ export class Operator {
     for (const node of this.joining) {
       await this.world.join(node).catch((error: unknown) => {
         if (!isDomainError(error)) throw error;
+        // Only the answer to its first try was lost.
+        if (error.code === 'join/already-member') return;
         throw new Broken('a new node joins', `${node.name} is told: ${error.message}`, [node.name, 'coordinator']);
       });
     }

@@ -4,7 +4,7 @@
  */
 import '../../protocol/runtime/polyfill.js';
 import { type ChildProcess, fork } from 'node:child_process';
-import { createWriteStream, writeFileSync } from 'node:fs';
+import { createWriteStream, readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -36,8 +36,10 @@ interface Ended {
   cpuMs: number;
 }
 
-/** One seed gets so long, whatever the machine does besides. */
-const SEED_MS = 10 * 60_000;
+/** A seed hangs when it has used so much processor time for each simulated minute of each node: some five times the usual. */
+const HANG_MS_PER_NODE_MINUTE = 750;
+const HANG_MIN_MS = 60_000;
+const LOOK_MS = 1000;
 
 /** Killed nodes leave garbage that cannot be collected, so a worker is replaced before that slows it down. */
 const SEEDS_PER_WORKER = 8;
@@ -145,8 +147,11 @@ async function playMany({ from, to }: { from: number; to: number }, options: Opt
       worker ??= fork(fileURLToPath(import.meta.url), [...process.argv.slice(2), '--worker'], {
         execArgv: WORKER_FLAGS,
       });
-      const ended = await playAt(worker, seed, endsAt);
-      if (ended === undefined) break;
+      const ended = await playAt(worker, seed, endsAt, options);
+      if (ended === undefined) {
+        if (!options.json) print(`seed ${seed}: the time was over before its end`);
+        break;
+      }
       count += 1;
       tell(ended, options);
       if (ended.error !== undefined || ended.report?.broken !== undefined) failed.push(seed);
@@ -163,27 +168,39 @@ async function playMany({ from, to }: { from: number; to: number }, options: Opt
 }
 
 /** Undefined: the time for all was over before it had ended. */
-function playAt(worker: ChildProcess, seed: number, endsAt: number): Promise<Ended | undefined> {
+function playAt(
+  worker: ChildProcess,
+  seed: number,
+  endsAt: number,
+  { minutes, nodes }: Options,
+): Promise<Ended | undefined> {
   return new Promise((resolve) => {
     const end = (ended: Ended | undefined) => {
-      clearTimeout(late);
+      clearInterval(looking);
       worker.removeAllListeners();
       resolve(ended);
     };
-    const leftMs = endsAt - performance.now();
-    const late = setTimeout(
-      () => {
-        worker.kill('SIGKILL');
-        end(
-          leftMs < SEED_MS ? undefined : { seed, error: `it did not end within ${SEED_MS / 60_000} minutes`, cpuMs: 0 },
-        );
-      },
-      Math.min(SEED_MS, leftMs),
-    );
+    const before = usedMs(worker);
+    const looking = setInterval(() => {
+      const cpuMs = usedMs(worker) - before;
+      const hangs = cpuMs > Math.max(HANG_MIN_MS, HANG_MS_PER_NODE_MINUTE * minutes * nodes);
+      if (!hangs && performance.now() < endsAt) return;
+      worker.kill('SIGKILL');
+      end(hangs ? { seed, error: 'it does not end', cpuMs } : undefined);
+    }, LOOK_MS);
     worker.once('message', (ended) => end(ended as Ended));
     worker.once('exit', (code, signal) => end({ seed, error: `its process ended (${signal ?? code})`, cpuMs: 0 }));
     worker.send(seed);
   });
+}
+
+/** Processor time, which does not pass while others have the machine. Where it cannot be read, time itself. */
+function usedMs({ pid }: ChildProcess): number {
+  try {
+    return Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8'), 10) / 1e6;
+  } catch {
+    return performance.now();
+  }
 }
 
 const SEEDED = ['seed', 'seeds', 'for'] as const;

@@ -82,7 +82,7 @@ export async function simulate(options: SimulationOptions): Promise<Report> {
       for (const user of users) for (const check of USER_CHECKS) await world.until(check(world, user));
       everythingIsSafe(world);
       damageIsHealed(world, offUntil);
-      watch.losses = 0;
+      watch.lost = [];
       trace.step(`everything holds for ${users.length} users`);
     }
     return report();

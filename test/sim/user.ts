@@ -8,7 +8,7 @@ import { toolContext } from '../../node/datasets/tool-context.js';
 import { planToolRun } from '../../node/datasets/tool-run.js';
 import type { NodeParts } from '../../node/node.js';
 import { contentOf } from '../../protocol/account/records.js';
-import { entryKey } from '../../protocol/log/namespaces.js';
+import { entryKey, parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Chance } from './chance.js';
@@ -22,8 +22,13 @@ export interface Upload {
   history: string;
   name: string;
   text: string;
-  /** The row of the last entry that was written when it was accepted. */
-  row?: string | undefined;
+  /** Its job, and how far her log was written when that was accepted. */
+  accepted?: { job: string; at: Written } | undefined;
+}
+
+interface Written {
+  segment: string;
+  seq: number;
 }
 
 /** What she was told. */
@@ -71,8 +76,8 @@ export class User {
   private readonly known = new Set<string>();
   /** Datasets that a tool was to read. */
   private readonly inputs = new Set<string>();
-  /** The row of the last entry that was written for her when she was last answered. */
-  private row: string | undefined;
+  /** How far her log was written when she was last answered. */
+  private written: Written | undefined;
   private readonly clock: Pick<Clock, 'after' | 'monotonic'>;
 
   constructor(
@@ -147,7 +152,7 @@ export class User {
   async upload(history: string, common?: string): Promise<void> {
     const name = this.called('file');
     const text = common ?? `${name}\n${Buffer.from(this.chance.bytes(this.chance.int(1, 400))).toString('base64')}\n`;
-    const { outputs } = await this.ask(`uploads ${name}`, ({ jobs }, account) =>
+    const { outputs, job } = await this.ask(`uploads ${name}`, ({ jobs }, account) =>
       jobs.submitFetch(account, {
         history,
         tool: 'upload1',
@@ -166,8 +171,8 @@ export class User {
         ],
       }),
     );
-    for (const dataset of Object.values(outputs))
-      this.memory.uploads.set(dataset, { history, name, text, row: this.row });
+    const accepted = this.written && { job, at: this.written };
+    for (const dataset of Object.values(outputs)) this.memory.uploads.set(dataset, { history, name, text, accepted });
   }
 
   /** From her first try on she does not count on it, whatever the answer is. */
@@ -230,8 +235,10 @@ export class User {
           this.known.add(id);
           world.watch.seen(upload.name, id, blobOf(upload.text));
         }
-        if (!newest.includes(id) || (await replication.durability(view, record)).state !== 'safe') continue;
-        world.watch.calledSafe(node, upload.name, blobOf(upload.text), upload.row ? [upload.row] : []);
+        if (!newest.includes(id)) continue;
+        const rows = await rowsOf(log, upload);
+        if ((await replication.durability(view, record)).state !== 'safe') continue;
+        world.watch.calledSafe(node, upload.name, blobOf(upload.text), rows);
       }
       return [...view.list('job')].flatMap(({ id, outcome }) => (outcome ? [[id, endOf(outcome)] as const] : []));
     });
@@ -253,8 +260,9 @@ export class User {
         .filter(([name]) => name.endsWith(writer))
         .sort()
         .at(-1) ?? [];
-    this.row = segment && position && entryKey(segment, position.seq);
-    if (segment !== undefined && this.row !== undefined) this.world.watch.acknowledged(this.name, segment, this.row);
+    this.written = segment === undefined || position === undefined ? undefined : { segment, seq: position.seq };
+    if (this.written)
+      this.world.watch.acknowledged(this.name, this.written.segment, entryKey(this.written.segment, this.written.seq));
   }
 
   private called(what: string): string {
@@ -335,5 +343,17 @@ export class User {
       if (this.clock.monotonic() > end) throw new Gone('her home cannot be reached');
       await sleep(this.clock as Clock, Math.min(5000, Math.max(500, resolved?.retryAfterMs ?? 2000)));
     }
+  }
+}
+
+/** The entry with which an upload was accepted, and its outcome where the same process wrote that. */
+async function rowsOf(log: NodeParts['log'], { accepted }: Upload): Promise<string[]> {
+  const key = accepted && parseSegmentKey(accepted.at.segment);
+  if (accepted === undefined || key === undefined) return [];
+  const { segment, seq: first } = accepted.at;
+  for (let seq = first; ; seq++) {
+    const entry = await log.entry(key, seq);
+    if (entry === undefined) return seq === first ? [] : [entryKey(segment, first)];
+    if (entry.type === 'job.outcome' && entry.payload.id === accepted.job) return [entryKey(segment, seq)];
   }
 }

@@ -26,8 +26,8 @@ interface Damage {
 export class Watch {
   /** The first promise that was found broken. */
   broken: Broken | undefined;
-  /** Disks that were lost since everything was last safe. Nodes may still count on them. */
-  losses = 0;
+  /** What was on the disks that were lost since everything was last safe. Nodes may still count on them. */
+  lost: Pick<Machine, 'hasRow' | 'hasBlob'>[] = [];
   /** Each blob is damaged once at most. */
   readonly damaged = new Map<string, Damage>();
   /** For each segment the row of its last entry that a user was told of. */
@@ -63,13 +63,13 @@ export class Watch {
   }
 
   calledSafe(node: Machine, what: string, blob: string, rows: readonly string[]): void {
-    const others = this.world.machines.filter((one) => one !== node);
+    const others = [...this.world.machines.filter((one) => one !== node), ...this.lost];
     const having = [
       others.filter((one) => one.hasBlob(blob) || this.damaged.get(blob)?.machine === one),
       ...rows.map((row) => others.filter((one) => one.hasRow(LOG_NAMESPACE.entry, row))),
     ];
     const least = Math.min(...having.map(({ length }) => length));
-    if (least + this.losses >= COPIES) return;
+    if (least >= COPIES) return;
     const said = `${node.name} calls ${what} safe, and ${least} others have all of it`;
     this.broken ??= new Broken('nothing called safe is lost with a machine', said, [node.name]);
   }

@@ -19,6 +19,8 @@ import { Trace } from './trace.js';
 import { Watch } from './watch.js';
 
 const MEMORY = '/dev/shm';
+/** So many nodes can take the place of others. */
+const SPARES = 8;
 /** Institutions, and where they are. */
 const PLACES = [
   ['Uppsala', 59.86, 17.64],
@@ -91,13 +93,14 @@ export class World {
   static async create(options: WorldOptions): Promise<World> {
     const chance = new Chance(`${options.seed} keys`);
     const keys: NodeKey[] = [];
-    for (let count = 0; count <= PLACES.length; count++) keys.push(await NodeKey.fromSeed(chance.bytes(32)));
+    for (let count = 0; count <= options.nodes + SPARES; count++) keys.push(await NodeKey.fromSeed(chance.bytes(32)));
     return new World(options, keys.shift() as NodeKey, keys);
   }
 
   addNode(): NodeMachine {
     const index = this.made++;
-    const [name, lat, lon] = PLACES[index] as (typeof PLACES)[number];
+    const [place, lat, lon] = PLACES[index % PLACES.length] as (typeof PLACES)[number];
+    const name = index < PLACES.length ? place : `${place}-${1 + Math.floor(index / PLACES.length)}`;
     const chance = new Chance(`${this.options.seed} ${name}`);
     const node = new NodeMachine(
       name,
@@ -120,7 +123,7 @@ export class World {
   /** Another machine, with a copy of the node's folder. It is none of `machines`. */
   copyOf(node: NodeMachine): NodeMachine {
     const count = this.copies.length + 1;
-    const name = `copy ${count} of ${node.name}`;
+    const name = `${node.name}-copy-${count}`;
     const chance = new Chance(`${this.options.seed} ${name}`);
     const copy = new NodeMachine(name, `10.0.1.${count}`, node.key, this, chance, this.options.nodeOptions);
     copy.restore(node.backUp('snapshot'));
@@ -148,7 +151,7 @@ export class World {
 
   /** Whether another node can be added. */
   get hasRoom(): boolean {
-    return this.made < PLACES.length;
+    return this.made < this.keys.length;
   }
 
   /** It is gone for good. */

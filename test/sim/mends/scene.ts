@@ -5,7 +5,7 @@
 import { z } from 'zod';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Chance } from '../chance.js';
-import { Broken, endsAreWrittenOnce, USER_CHECKS } from '../checks.js';
+import { Broken, USER_CHECKS } from '../checks.js';
 import { type Backup, Gone, type Machine } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
 import { sendFile } from '../tus.js';
@@ -13,7 +13,6 @@ import { User } from '../user.js';
 import { Web } from '../web.js';
 import { World, type WorldOptions } from '../world.js';
 
-const CHECKS = [...USER_CHECKS, endsAreWrittenOnce];
 const SETTLE_MS = 45_000;
 const WAIT_MAX_MS = 15 * 60_000;
 
@@ -212,7 +211,7 @@ export class Scene {
       if (state !== 'revoked') throw new Broken('a revoked node stays out', `${name} is ${state}`, ['coordinator']);
     }
     for (const user of users) {
-      for (const check of CHECKS) await this.promised('everybody is served', user, check(world, user));
+      for (const check of USER_CHECKS) await this.promised('everybody is served', user, check(world, user));
     }
   }
 
