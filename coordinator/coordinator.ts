@@ -384,7 +384,10 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
 
     lifecycle.add(
       'lost homes',
-      new LostHomes({ directory, registry, homes, clock, log }, { graceMs: options['liveness.graceMinutes'] * 60_000 }),
+      new LostHomes(
+        { directory, registry, homes, witnesses, clock, log },
+        { graceMs: options['liveness.graceMinutes'] * 60_000 },
+      ),
     );
 
     // Doors.

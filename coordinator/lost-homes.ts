@@ -11,11 +11,13 @@ import type { Directory } from './directory.js';
 import type { Homes } from './homes.js';
 import type { Peer, PeerRecord } from './peer.js';
 import type { Registry } from './registry.js';
+import type { Witnesses } from './witnesses.js';
 
 export interface LostHomesDeps {
   directory: Pick<Directory, 'homes' | 'homedAt' | 'byId'>;
   registry: Pick<Registry, 'list' | 'get'>;
   homes: Pick<Homes, 'resolve'>;
+  witnesses: Pick<Witnesses, 'about'>;
   clock: Clock;
   log: Logger;
 }
@@ -24,6 +26,8 @@ export interface LostQuestion {
   home: Pick<Peer, 'lostAtMs'> & { record: Pick<PeerRecord, 'state' | 'awayUntil'> };
   /** Since when the coordinator has heard some node without a break; undefined: it hears none. Monotonic, like `nowMs`. */
   hearsSinceMs: number | undefined;
+  /** Another node reaches it: it goes on serving and repairing, and only its line to the coordinator is cut. */
+  isReached?: boolean;
   nowMs: number;
   /** By the wall clock, as an absence is announced. */
   now: number;
@@ -35,10 +39,11 @@ const LOOK_MS = 10_000;
 const PAUSE_MS = 500;
 
 /** Whether a home is waited for no longer. Time in which the coordinator heard nobody says nothing about any node. */
-export function isGivenUp({ home, hearsSinceMs, nowMs, now, graceMs }: LostQuestion): boolean {
+export function isGivenUp({ home, hearsSinceMs, isReached, nowMs, now, graceMs }: LostQuestion): boolean {
   const { state, awayUntil } = home.record;
   if (hearsSinceMs === undefined || nowMs - hearsSinceMs < graceMs) return false;
   if (state === 'revoked') return true;
+  if (isReached) return false;
   if (awayUntil !== undefined && now - awayUntil < graceMs) return false;
   return home.lostAtMs !== undefined && nowMs - home.lostAtMs >= graceMs;
 }
@@ -94,9 +99,11 @@ export class LostHomes implements Part {
   }
 
   private isGivenUp(peer: string): boolean {
-    const { registry, clock } = this.deps;
+    const { registry, witnesses, clock } = this.deps;
+    // Asking at each look keeps their words fresh.
+    const isReached = witnesses.about(peer).reach.length > 0;
     const home = registry.get(peer);
     const times = { hearsSinceMs: this.hearsSinceMs, nowMs: clock.monotonic(), now: clock.now() };
-    return home !== undefined && isGivenUp({ home, ...times, ...this.options });
+    return home !== undefined && isGivenUp({ home, isReached, ...times, ...this.options });
   }
 }

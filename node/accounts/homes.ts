@@ -56,6 +56,9 @@ export type HomeStatus =
 export const ARRIVAL_WAIT_MS = 10_000;
 const TAKE_OVERS_AT_ONCE = 32;
 const RETRY_MS = 2000;
+/** An account that nobody has for minutes may have been lost with its home. Each try asks all holders. */
+const QUICK_TRIES = 150;
+const SLOW_RETRY_MS = 30_000;
 /** So long a seal before a hand-over may take, while a user waits; the coordinator compares everything at the end. */
 const SEAL_FLUSH_MS = 10_000;
 const LEAVE_FLUSH_MS = 60_000;
@@ -362,7 +365,7 @@ export class Homes implements Part {
     const isOver = () => this.arrivals.get(account) !== arrival || this.deps.leases.knownEpoch(account) > lease.epoch;
     const work = async (signal: AbortSignal) => {
       try {
-        while (!signal.aborted && !isOver()) {
+        for (let tries = 1; !signal.aborted && !isOver(); tries++) {
           try {
             await this.takeOvers.run(() => this.takeOver(account, from, lease, signal));
             first.succeed();
@@ -371,7 +374,7 @@ export class Homes implements Part {
             first.fail(error);
             if (signal.aborted || isOver()) return;
             this.deps.logger.warn({ account, reason: describeError(error) }, 'a take-over failed and is tried again');
-            await sleep(this.deps.clock, RETRY_MS, signal).catch(() => {});
+            await sleep(this.deps.clock, tries < QUICK_TRIES ? RETRY_MS : SLOW_RETRY_MS, signal).catch(() => {});
           }
         }
       } finally {

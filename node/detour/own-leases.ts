@@ -1,6 +1,6 @@
 /**
  * While the coordinator is away nobody confirms the leases of this node, and an account may have got another home while the
- * node was off or cut off. So the members are asked about an account when it is first used, and it is given up when one of them
+ * node was off or cut off. So the members are asked about an account when it is first used and then every few minutes, and it is given up when one of them
  * shows a newer lease that the coordinator has signed.
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -31,6 +31,8 @@ const CHECKS_MAX = 10_000;
 const WAIT_MS = 5000;
 /** Members may not be connected yet, so a search that nobody answered is repeated after this. */
 const AGAIN_MS = 5000;
+/** The coordinator may be away for this node alone, and move the account later. */
+const ANSWER_HOLDS_MS = 5 * 60_000;
 
 export class OwnLeases {
   private checks = new Recent<string, Check>(CHECKS_MAX);
@@ -57,7 +59,7 @@ export class OwnLeases {
             logger.debug({ account, reason: describeError(error) }, 'a lease was not compared'),
           )
           .then((isAnswered) => {
-            if (!isAnswered) begun.until = clock.monotonic() + AGAIN_MS;
+            begun.until = clock.monotonic() + (isAnswered ? ANSWER_HOLDS_MS : AGAIN_MS);
           }),
       };
       this.checks.set(account, begun);

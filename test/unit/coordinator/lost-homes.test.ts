@@ -8,6 +8,8 @@ import { peerOf } from './peer-of.js';
 it.each<[string, Partial<LostQuestion>, boolean]>([
   ['dead for the grace period', {}, true],
   ['dead for less', { home: peerOf('a', {}, 71) }, false],
+  ['lost to the coordinator, and reached by another node', { isReached: true }, false],
+  ['revoked, and reached by another node', { home: peerOf('a', { state: 'revoked' }, 0), isReached: true }, true],
   ['there', { home: peerOf('a') }, false],
   ['revoked a moment ago', { home: peerOf('a', { state: 'revoked' }, 99) }, true],
   ['a little late from an announced absence', { home: peerOf('a', { awayUntil: 971 }, 0) }, false],
