@@ -14,7 +14,7 @@ import type { Drainable, StepContext, StepResult } from './part.js';
 export type { LeavingHomes } from '../accounts/hand-over.js';
 
 export interface AccountsDeps {
-  log: Pick<AccountLog, 'accounts'>;
+  log: Pick<AccountLog, 'accounts' | 'vector'>;
   leases: LeaseSource & { accounts(): string[] };
   homes: LeavingHomes;
   uploads: AccountUploads;
@@ -88,8 +88,14 @@ export class AccountsStep implements Drainable {
     return [...accounts].filter((account) => !this.locals.has(account)).sort();
   }
 
+  /** A sign-up that was cut off leaves a lease and no entry, so a directory that forgot it cannot be reminded of it. */
+  private async isLocal(account: string): Promise<boolean> {
+    const { leases, log } = this.deps;
+    return leases.current(account)?.epoch === 0 || Object.keys(await log.vector(account)).length === 0;
+  }
+
   private async handOverOne(account: string, signal: AbortSignal): Promise<void> {
-    const { handover, leases, logger } = this.deps;
+    const { handover, logger } = this.deps;
     // Asked before the seal: an account is not closed to its user for a call that cannot be made.
     if (!handover.reachable()) throw drainErrors('away');
     try {
@@ -97,7 +103,7 @@ export class AccountsStep implements Drainable {
       const { home, epoch, reasons } = await handOver(this.deps, account, rehome, signal);
       logger.info({ account, home, epoch, reasons }, 'an account was handed over');
     } catch (error) {
-      if (isDomainError(error, 'directory/not-found') && leases.current(account)?.epoch === 0) {
+      if (isDomainError(error, 'directory/not-found') && (await this.isLocal(account))) {
         this.locals.add(account);
         logger.warn({ account }, 'an account of this node alone stays: the directory does not know it');
         return;

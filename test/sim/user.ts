@@ -133,10 +133,17 @@ export class User {
     const { account } = await node
       .ask(({ accounts }) => accounts.signUp(wish))
       .catch(async (error: unknown) => {
-        // The answer to her first try may have been lost.
-        const known = await world.coordinator.ask(({ directory }) => directory.find(name));
-        if (known === undefined) throw error;
-        return known;
+        // The answer to a try may have been lost. Then she signs in, which makes what is missing of her account.
+        const home = await world.coordinator.ask(async ({ directory, homes }) => {
+          const known = await directory.find(name);
+          return known && (await homes.resolve(known, this.place)).home?.record.peerId;
+        });
+        const attempt = { login: name, password: wish.password, from: name };
+        const signedIn = await world.nodes
+          .find(({ key }) => key.peerId === home)
+          ?.ask(({ accounts }) => accounts.signIn(attempt));
+        if (!signedIn?.here) throw error;
+        return signedIn;
       });
     this.account = account;
     this.windows = [node];

@@ -85,3 +85,24 @@ describe('an account that moves', () => {
       },
     }));
 });
+
+it('a drain ends though the node has the lease of a sign-up that was cut off, and the coordinator has forgotten it', () =>
+  playScript({
+    nodes: 3,
+    async play(scene) {
+      const { world } = scene;
+      const { coordinator } = world;
+      const node = scene.node('Uppsala');
+      await world.pass(2000);
+      const wish = { email: 'anna@example.org', username: 'anna', password: 'correct horse' };
+      node.ask(({ accounts }) => accounts.signUp(wish)).catch(() => {});
+      await scene.until('the name is claimed', () => coordinator.parts.directory.homes(node.key.peerId) > 0);
+      await scene.restart(node);
+      await world.pass(10_000);
+      coordinator.burn();
+      coordinator.makeFromKey();
+      await scene.restart(coordinator);
+      await world.pass(30_000);
+      await scene.drain(node);
+    },
+  }));
