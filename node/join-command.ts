@@ -43,10 +43,13 @@ export function joinCommand(deps: {
     const record = await readNetworkRecord(core.store);
     if (neighbours.isAlone && record !== undefined) await takePart(record);
     progress({ step: STEPS, steps: STEPS, doing: 'registering; the coordinator fetches the public URL' });
+    const { inWords, joinErrors } = await import('./peers/join.js');
     const tried = await within(core.runtime.clock, REGISTER_WAIT_MS, signal, (limit) =>
-      neighbours.now.whenRegistered(limit),
+      neighbours.now.whenRegistered(limit).catch((cause: unknown) => {
+        if (!limit.aborted || signal.aborted) throw cause;
+        throw joinErrors('not-registered', { network: result.network }, { cause });
+      }),
     );
-    const { inWords } = await import('./peers/join.js');
     const reachable = tried ? { ...result.reachable, web: inWords(tried) } : result.reachable;
     return { ...result, reachable, running: true };
   };

@@ -34,6 +34,11 @@ export const joinErrors = defineErrors('join', {
     say: 'The coordinator of "{network}" cannot be reached: {reason}',
     mend: 'Check that it runs and that a firewall lets this machine out, then run the same command again.',
   },
+  'not-registered': {
+    kind: 'unavailable',
+    say: 'This node is a member of "{network}", but its coordinator has not answered since.',
+    mend: 'Do not join again: the node keeps trying, and `galaxy-node status` says when it is registered.',
+  },
   'wrong-answer': {
     kind: 'untrusted',
     say: "The coordinator's answer does not fit this node: {reason}.",
@@ -93,7 +98,10 @@ export async function joinNetwork(
         addresses: lobby.addresses().slice(0, ADDRESSES_MAX),
         publicUrl: about.publicUrl,
       };
-      return call(lobby, invitation.coordinator, joinCall, request, limit);
+      return call(lobby, invitation.coordinator, joinCall, request, limit).catch((cause: unknown) => {
+        if (!limit.aborted || signal?.aborted) throw cause;
+        throw joinErrors('unreachable', { network: invitation.network, reason: 'it stopped answering' }, { cause });
+      });
     });
     const skew = Math.abs(answer.time - clock.now());
     if (skew > CLOCK_SKEW_MAX_MS) throw joinErrors('clock-off', { seconds: Math.round(skew / 1000) });
