@@ -101,7 +101,7 @@ export async function jobsEndOnce(world: World, user: User): Promise<void> {
 }
 
 /** `unable`: the bytes were not to be had. */
-export function endOf(outcome: Parameters<typeof isUnable>[0]): string {
+export function endOf(outcome: Parameters<typeof isUnable>[0] & { state: string }): string {
   return isUnable(outcome) ? 'unable' : outcome.state;
 }
 

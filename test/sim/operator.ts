@@ -32,7 +32,9 @@ export class Operator {
 
   /** `mendAll` waits for it. */
   watch(work: Promise<unknown>): void {
-    const watched = work.catch((error: unknown) => this.failures.push(error)).then(() => this.underWay.delete(watched));
+    const watched: Promise<unknown> = work
+      .catch((error: unknown) => this.failures.push(error))
+      .then(() => this.underWay.delete(watched));
     this.underWay.add(watched);
   }
 
