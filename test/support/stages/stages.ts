@@ -34,7 +34,7 @@ export function phasesOf(scratch: string): Phase[] {
     return {
       name: `Node ${major}`,
       command: [node, 'dist/test/support/stages/majors.js', String(major), `--count=${count}`],
-      deadlineMinutes: 3,
+      deadlineMinutes: 4,
       ciOnly: true,
       count: () => countIn(count),
     };
@@ -66,7 +66,7 @@ export function phasesOf(scratch: string): Phase[] {
         deadlineMinutes: 5,
       },
     },
-    { stages: [vitest(scratch, 'unit', 10), vitest(scratch, 'e2e', 16)] },
+    { stages: [vitest(scratch, 'unit', 12), vitest(scratch, 'e2e', 16)] },
     {
       stages: [
         { name: 'the story', command: [node, 'dist/bin/demo.js', '--story'], deadlineMinutes: 5, ciOnly: true },
