@@ -183,13 +183,15 @@ export class Joined implements NetworkNeighbours, Part {
     const graceMs = options['replication.graceMinutes'] * 60_000;
     this.holders = new HolderWatch({ peers: network.peers, clock, log: logger }, { graceMs });
     const limits = { hours: options['replication.hours'], maxBytesPerSecond: options['replication.maxBytesPerSecond'] };
+    const isAsked = () => this.atWork.isAskedNow();
     this.blobReplicator = new BlobReplicator(
-      { blobs, ledger, lane: network.lanes, holders: this.holders, clock, random, logger },
+      { blobs, ledger, lane: network.lanes, holders: this.holders, isAsked, clock, random, logger },
       {
         maySendTo,
         copies: options['replication.copies'],
         ...limits,
         repairBytesPerSecond: options['replication.repairBytesPerSecond'],
+        busyBytesPerSecond: options['replication.busyBytesPerSecond'],
         pushDeadlineMs: BLOB_PUSH_MS,
         paused: options['replication.paused'],
       },

@@ -2,12 +2,16 @@
 import type { Clock } from '../../protocol/runtime/clock.js';
 
 const AT_WORK_MS = 60_000;
+/** The requests that one click makes follow each other within this time. */
+const NOW_MS = 1000;
 
 export class AtWork {
   /** Account → when it asked last, monotonic; who asked last is the last one. */
   private readonly askedAt = new Map<string, number>();
   /** Account → its requests under way; the door bounds their number. */
   private readonly underWay = new Map<string, number>();
+
+  private begunAt = Number.NEGATIVE_INFINITY;
 
   constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}
 
@@ -19,6 +23,7 @@ export class AtWork {
 
   /** A request begins. What is returned is called once, at its end. */
   begin(account: string): () => void {
+    this.begunAt = this.deps.clock.monotonic();
     this.underWay.set(account, (this.underWay.get(account) ?? 0) + 1);
     return () => {
       const left = (this.underWay.get(account) ?? 1) - 1;
@@ -26,6 +31,11 @@ export class AtWork {
       else this.underWay.delete(account);
       this.asked(account);
     };
+  }
+
+  /** Only beginnings count: a download or a stream of events is under way for hours. */
+  isAskedNow(): boolean {
+    return this.deps.clock.monotonic() - this.begunAt < NOW_MS;
   }
 
   isAsking(account: string): boolean {

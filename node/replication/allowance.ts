@@ -11,6 +11,8 @@ export interface CopyLimits {
   maxBytesPerSecond?: number | null;
   /** For copies that replace lost ones, within `maxBytesPerSecond`. */
   repairBytesPerSecond?: number | null;
+  /** While users ask: encrypting and verifying at full speed takes the processors, here and at the gateway, that answer them. */
+  busyBytesPerSecond?: number | null;
 }
 
 export class Allowance {
@@ -18,16 +20,19 @@ export class Allowance {
   isUrgent = false;
   private readonly all: Throttle | undefined;
   private readonly repairsOut: Throttle | undefined;
+  private readonly busy: Throttle | undefined;
   /** When the next fetch for a repair may begin. */
   private fetchAtMs = 0;
 
   constructor(
     private readonly clock: Clock,
     private readonly limits: CopyLimits,
+    private readonly isBusy: () => boolean = () => false,
   ) {
     const throttle = (perSecond: number | null | undefined) => (perSecond ? new Throttle(clock, perSecond) : undefined);
     this.all = throttle(limits.maxBytesPerSecond);
     this.repairsOut = throttle(limits.repairBytesPerSecond);
+    this.busy = throttle(limits.busyBytesPerSecond);
   }
 
   isOpen(): boolean {
@@ -42,11 +47,15 @@ export class Allowance {
 
   /** Decides anew for each part, so that a push under way speeds up when it becomes urgent. Undefined: no cap holds. */
   pacer(isRepair: boolean): Pacer | undefined {
-    if (this.all === undefined && (this.repairsOut === undefined || !isRepair)) return undefined;
-    return async (bytes, signal) => {
-      if (this.isUrgent) return;
-      if (isRepair) await this.repairsOut?.take(bytes, signal);
-      await this.all?.take(bytes, signal);
+    const always = [isRepair ? this.repairsOut : undefined, this.all].filter((one) => one !== undefined);
+    const { busy } = this;
+    if (always.length === 0 && busy === undefined) return undefined;
+    const take = async (throttles: readonly Throttle[], bytes: number, signal?: AbortSignal) => {
+      for (const throttle of throttles) await throttle.take(bytes, signal);
+    };
+    return (bytes, signal) => {
+      const throttles = busy !== undefined && this.isBusy() ? [busy, ...always] : always;
+      return this.isUrgent || throttles.length === 0 ? undefined : take(throttles, bytes, signal);
     };
   }
 

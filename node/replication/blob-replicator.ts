@@ -95,6 +95,8 @@ export class BlobReplicator implements Part {
       ledger: Ledger;
       lane: BlobLane;
       holders: Holders;
+      /** Whether users are asking this node at the moment. */
+      isAsked?: () => boolean;
       clock: Clock;
       random: Random;
       logger: Logger;
@@ -105,7 +107,7 @@ export class BlobReplicator implements Part {
     this.copies = options.copies;
     this.background = new Background({ log: deps.logger });
     this.wakeup = new Wakeup(deps.clock);
-    this.allowance = new Allowance(deps.clock, options);
+    this.allowance = new Allowance(deps.clock, options, () => !this.isLeaving && (deps.isAsked?.() ?? false));
     this.finder = new BlobFinder(
       {
         ...deps,

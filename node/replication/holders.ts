@@ -123,8 +123,8 @@ export interface BlobPushResult {
   refused: { blob: BlobId; code: string; reason: string }[];
 }
 
-/** Resolves when so many bytes may go. */
-export type Pacer = (bytes: number, signal?: AbortSignal) => Promise<void>;
+/** Resolves when so many bytes may go. It returns nothing while no cap holds. */
+export type Pacer = (bytes: number, signal?: AbortSignal) => Promise<void> | undefined;
 
 export interface BlobLane {
   /** Resolves after the holder's fsync. */

@@ -21,8 +21,8 @@ import { readFully } from './recover.js';
 import type { Shelf } from './shelf.js';
 import type { Reservation } from './space.js';
 
-/** A crash costs at most this much fetched again; a sync of it takes well under a second. */
-const CHECKPOINT_BYTES = 64 * 1024 * 1024;
+/** A crash costs at most this much fetched again. Users' changes on the same disk wait for a sync of it, so it is small. */
+const CHECKPOINT_BYTES = 16 * 1024 * 1024;
 
 export interface PartialDeps {
   disk: Disk;

@@ -44,8 +44,8 @@ export interface PushDeps {
   blobs: Pick<BlobStore, 'size' | 'path' | 'manifest' | 'quarantine'>;
   clock: Clock;
   log: Logger;
-  /** Resolves when so many bytes may go; undefined: at once. */
-  pace?: ((bytes: number, signal?: AbortSignal) => Promise<void>) | undefined;
+  /** Resolves when so many bytes may go. It returns nothing while no cap holds. */
+  pace?: ((bytes: number, signal?: AbortSignal) => Promise<void> | undefined) | undefined;
 }
 
 /** What is paced goes in small parts, so that many who share a slow line all see it move. */
@@ -180,7 +180,12 @@ class Push {
     for await (const packet of packets) {
       for (let start = 0; start < packet.length; start += PACED_BYTES) {
         const part = packet.subarray(start, start + PACED_BYTES);
-        await pace(part.length, this.signal);
+        const turn = pace(part.length, this.signal);
+        if (turn === undefined) {
+          yield packet.subarray(start);
+          break;
+        }
+        await turn;
         yield part;
       }
     }

@@ -1,6 +1,6 @@
 /**
  * What a user waits for the API, through the network's address, while her node copies a large dataset to the repository
- * and to another node without a cap; and how fast these copies go, with her requests and without.
+ * and to another node as fast as its defaults allow; and how fast these copies go, with her requests and without.
  */
 import type { RunningNode } from '../../bin/demo/network.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';

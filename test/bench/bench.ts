@@ -134,7 +134,7 @@ program
 
 program
   .command('interfere')
-  .description('What a user waits for the API while her node sends copies without a cap, and at rest.')
+  .description('What a user waits for the API while her node sends copies, and at rest.')
   .option('--json', 'print one JSON object')
   .option('--runs <count>', 'each figure is the median of so many runs', whole, 1)
   .option('--large-mib <size>', 'size of the dataset that is copied', whole, 1024)

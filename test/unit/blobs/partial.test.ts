@@ -58,18 +58,18 @@ describe('a partial blob', () => {
   });
 
   it('counts only synced chunks after a crash', async () => {
-    const large = someBytes(66 * MiB, 9);
+    const large = someBytes(18 * MiB, 9);
     const { blob } = await put(origin.blobs, large, MiB);
     const first = await fixture.blobs.partial(blob, await manifestOf(origin.blobs, blob));
-    for (let index = 0; index < 65; index++) await first.write(index, chunk(index, large));
-    // Waits for the checkpoint at 64 MiB without making one of its own.
+    for (let index = 0; index < 17; index++) await first.write(index, chunk(index, large));
+    // Waits for the checkpoint at 16 MiB without making one of its own.
     await expect(first.finish()).rejects.toMatchObject({ code: 'blobs/incomplete' });
     const bitmap = join(fixture.folder, 'partial', `${blob}.chunks`);
-    await expect.poll(async () => (await readFile(bitmap)).subarray(0, 8).every((byte) => byte === 255)).toBe(true);
+    await expect.poll(async () => (await readFile(bitmap)).subarray(0, 2).every((byte) => byte === 255)).toBe(true);
     await fixture.crash();
     await fixture.open();
     const second = await fixture.blobs.partial(blob, await manifestOf(origin.blobs, blob));
-    expect(second.missing()).toEqual([64, 65]);
+    expect(second.missing()).toEqual([16, 17]);
   });
 
   it('starts anew when its files do not fit together', async () => {

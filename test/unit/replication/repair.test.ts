@@ -37,8 +37,9 @@ async function world(held: Record<string, string>, options: Partial<BlobReplicat
   const holders = new HolderWatch({ peers, clock, log: logger }, { graceMs: GRACE_MS });
   const lane = Object.assign(new FakeLanes(all), { blobBytes: BYTES });
   const blobs = { has: (blob: string) => !blob.startsWith('far') || lane.fetched.includes(blob) };
+  const users = { areAsking: true };
   const replicator = new BlobReplicator(
-    { blobs, ledger, lane, holders, clock, random, logger },
+    { blobs, ledger, lane, holders, clock, random, logger, isAsked: () => users.areAsking },
     { copies: 2, maySendTo: null, pushDeadlineMs: 1e8, paused: false, repairBytesPerSecond: 1000, ...options },
   );
   for (const part of [holders, replicator]) await part.start();
@@ -55,7 +56,7 @@ async function world(held: Record<string, string>, options: Partial<BlobReplicat
   };
   const pass = (ms: number, end = clock.monotonic() + ms) => until(() => clock.monotonic() >= end);
   const atRisk = (copies = options.copies ?? 2) => ledger.count(copies, servingDomains(holders)).atRisk.blobs;
-  return { clock, ledger, all, said, lane, replicator, connect, until, pass, atRisk };
+  return { clock, ledger, all, said, lane, replicator, users, connect, until, pass, atRisk };
 }
 
 describe('a holder that does not answer', () => {
@@ -149,6 +150,15 @@ describe('caps and hours', () => {
     await pass(MINUTE_MS);
     expect(atRisk(1)).toBe(1);
     replicator.setCopies(2, true);
+    expect(await until(() => atRisk() === 0)).toBeLessThan(5000);
+  });
+
+  it.each(['nobody asks any more', 'the node leaves'])('give way to users, until %s', async (end) => {
+    const { replicator, users, until, pass, atRisk } = await world({ x: '' }, { busyBytesPerSecond: 1000 });
+    await pass(MINUTE_MS);
+    expect(atRisk(1)).toBe(1);
+    if (end === 'the node leaves') replicator.setCopies(2, false, true);
+    else users.areAsking = false;
     expect(await until(() => atRisk() === 0)).toBeLessThan(5000);
   });
 
