@@ -22,6 +22,7 @@ import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import { HeldJobs } from './held-jobs.js';
 import { Intake } from './intake.js';
+import { NO_ROOM, next, type StartRecord, type Step } from './next.js';
 import type { Outbox } from './outbox.js';
 import type { EndWithout } from './outcome.js';
 import { isLacking, prepareRun } from './prepared-run.js';
@@ -30,7 +31,7 @@ import { freeBytesAt, isNoRoom, RoomClaims, takingOnce } from './room.js';
 import { type ReadyRun, RunEnd } from './run-end.js';
 import type { Programs } from './run-place.js';
 import type { Executor, RunLimits, RunResult, RunSpec } from './run-spec.js';
-import { CRASHES_MAX, crashedTooOften, type TrackedJob } from './tracked.js';
+import { type TrackedJob, UNWANTED, type Unwanted } from './tracked.js';
 
 export { crashedTooOften } from './tracked.js';
 
@@ -83,14 +84,8 @@ export interface DispatcherEvents {
   gaveUp(item: TrackedJob, reason: string): void;
 }
 
-/** `failed`: it cannot be written now. `refused`: the job must not start here. */
-type StartRecord = 'recorded' | 'refused' | 'failed';
-
-const NOT_RECORDED = 'its start could not be recorded yet';
-const NO_ROOM = 'the disk of this node is full; it goes on when there is room';
 /** Somebody may cancel it meanwhile. */
 const ROOM_PAUSE_DOUBLED_MAX = 3;
-const GIVEN_UP = 'the node that ran it gave it up because it is leaving';
 /** The pause between tries has long reached its longest then. */
 const START_FAILURES_COUNTED_MAX = 30;
 
@@ -155,19 +150,21 @@ export class Dispatcher {
   }
 
   cancel(item: TrackedJob): void {
-    item.cancelled = true;
-    this.deps.executor.cancel(item.job, item.attempt);
+    this.unwant(item, 'cancelled');
   }
 
   abandon(item: TrackedJob): void {
-    item.abandoned = true;
-    this.deps.executor.cancel(item.job, item.attempt);
+    this.unwant(item, 'abandoned');
   }
 
   /** Another node's outcome is in the log: what runs here is for nothing. */
   overtake(item: TrackedJob): void {
-    item.overtaken = true;
-    this.abandon(item);
+    this.unwant(item, 'overtaken');
+  }
+
+  private unwant(item: TrackedJob, why: Unwanted): void {
+    if (item.unwanted === undefined || UNWANTED.indexOf(why) > UNWANTED.indexOf(item.unwanted)) item.unwanted = why;
+    this.deps.executor.cancel(item.job, item.attempt);
   }
 
   /** Ends a job that does not run, or runs no more. */
@@ -188,21 +185,10 @@ export class Dispatcher {
       const view = await this.deps.log.view(item.account);
       const job = view.get('job', item.job);
       if (this.stopped) return;
-      if (item.abandoned || job === undefined) {
+      const first = next(item, { is: 'taken', isKnown: job !== undefined, mayRun: this.events.mayRun(item, view) });
+      if (first.do !== 'prepare' || job === undefined) {
         prepared();
-        if (item.abandoned) await this.giveUp(item, GIVEN_UP);
-        else this.letGo(item);
-        return;
-      }
-      if (!item.cancelled && !this.events.mayRun(item, view)) {
-        prepared();
-        this.held.release(item);
-        this.events.refused(item, view);
-        return;
-      }
-      if (item.cancelled) {
-        prepared();
-        await this.endWithout(item, 'deleted', 'The job was cancelled before it started.');
+        await this.leave(item, first);
         return;
       }
       item.attempt += 1;
@@ -215,7 +201,7 @@ export class Dispatcher {
         ready = { ...(await prepareRun(this.deps, asked)), epoch: this.runEnd.epochOf(item) };
       } catch (error) {
         prepared();
-        if (isNoRoom(error)) await this.notStarted(item, 'failed');
+        if (isNoRoom(error)) await this.leave(item, next(item, { is: 'noted', start: 'failed' }));
         else await this.endWithout(item, isLacking(error) ? 'unable' : 'error', describeError(error));
         return;
       }
@@ -224,17 +210,18 @@ export class Dispatcher {
       const start = await this.recordStart(item, ready);
       prepared();
       if (this.stopped) return;
-      if (start === 'recorded' && !item.abandoned && !item.cancelled) this.give(item, ready);
-      else await this.notStarted(item, start);
+      const step = next(item, { is: 'noted', start });
+      if (step.do === 'give') this.give(item, ready, step.why);
+      else await this.leave(item, step);
     } finally {
       prepared();
       this.pump();
     }
   }
 
-  private give(item: TrackedJob, ready: ReadyRun): void {
+  private give(item: TrackedJob, ready: ReadyRun, why: string): void {
     const { spec } = ready;
-    this.events.moved(item, 'starting', 'given to a handler');
+    this.events.moved(item, 'starting', why);
     const isCurrent = () => !this.stopped && item.attempt === spec.attempt && this.held.holds(item);
     const taken = this.deps.executor.run(spec, {
       started: () => {
@@ -289,18 +276,20 @@ export class Dispatcher {
     }
   }
 
-  /** It goes where it belongs now; after a failure not at once: a sealed account may leave, or go on here. */
-  private async notStarted(
-    item: TrackedJob,
-    start: StartRecord,
-    reason = NOT_RECORDED,
-    mayTry: () => Promise<boolean> = async () => true,
-  ): Promise<void> {
-    if (item.abandoned) return this.giveUp(item, GIVEN_UP);
-    if (item.cancelled) return this.endWithout(item, 'deleted', 'The job was cancelled before it started.');
-    this.events.moved(item, 'queued', reason, reason !== NOT_RECORDED);
+  /** Does a step that leads off the way to an outcome of its run. */
+  private async leave(item: TrackedJob, step: Step): Promise<void> {
+    if (step.do === 'give up') await this.giveUp(item, step.why);
+    else if (step.do === 'end') await this.endWithout(item, step.as, step.why);
+    else if (step.do === 'again') this.again(item, step.why);
+    else if (step.do === 'put back') await this.putBack(item, step.why, step.pause ? async () => true : undefined);
+    else this.letGo(item);
+  }
+
+  /** It goes where it belongs now; with `mayTry` after a pause, and when that agrees: a sealed account may leave, or go on here. */
+  private async putBack(item: TrackedJob, reason: string, mayTry?: () => Promise<boolean>): Promise<void> {
+    this.events.moved(item, 'queued', reason, reason.startsWith(NO_ROOM));
     this.held.release(item);
-    if (start === 'failed') {
+    if (mayTry !== undefined) {
       const failures = item.startFailures;
       item.startFailures = Math.min(failures + 1, START_FAILURES_COUNTED_MAX);
       do await this.pause(failures);
@@ -310,7 +299,8 @@ export class Dispatcher {
     const view = await this.deps.log.view(item.account);
     if (this.stopped || this.held.has(item.job)) return;
     // Whether a write that failed is there after all is known only now.
-    item.attempt = Math.max(item.attempt - 1, ...Object.keys(view.get('job', item.job)?.attempts ?? {}).map(Number));
+    const inLog = Object.keys(view.get('job', item.job)?.attempts ?? {}).map(Number);
+    item.attempt = Math.max(0, item.attempt - 1, ...inLog);
     this.events.refused(item, view);
   }
 
@@ -318,12 +308,9 @@ export class Dispatcher {
     const blobs = takingOnce(this.deps.blobs);
     let outcome: JobOutcome | undefined;
     for (let tries = 0; outcome === undefined; tries++) {
-      if (result.state === 'stopped' || item.cancelled || item.abandoned) {
-        if (item.abandoned) await this.giveUp(item, GIVEN_UP);
-        else await this.endWithout(item, 'deleted', 'The job was cancelled while it ran.');
-        return;
-      }
-      if (result.noRoom) return this.waitForRoom(item, result.neededBytes);
+      const step = next(item, { is: 'finished', result });
+      if (step.do === 'wait for room') return this.waitForRoom(item, result);
+      if (step.do !== 'take in') return this.leave(item, step);
       try {
         outcome = await this.runEnd.outcomeOf(item, ready, result, blobs);
       } catch (error) {
@@ -342,7 +329,8 @@ export class Dispatcher {
   }
 
   /** Its run failed for want of room alone, and nothing of it stays. It starts again when there is what it needs. */
-  private async waitForRoom(item: TrackedJob, neededBytes = 0): Promise<void> {
+  private async waitForRoom(item: TrackedJob, result: RunResult): Promise<void> {
+    const { neededBytes = 0 } = result;
     await this.forgive(item);
     await rm(this.runEnd.folderOf(item), { recursive: true, force: true });
     const isMoreRoom = await this.room.lackedBy(item, neededBytes);
@@ -352,7 +340,10 @@ export class Dispatcher {
     };
     const mayTry = async () => (await isOver()) || isMoreRoom();
     const needed = neededBytes > 0 ? ` (${Math.ceil(neededBytes / 1e6)} MB have to be free)` : '';
-    await this.notStarted(item, 'failed', `${NO_ROOM}${needed}`, mayTry);
+    // Somebody may have cancelled it meanwhile.
+    const step = next(item, { is: 'finished', result });
+    if (step.do === 'wait for room') await this.putBack(item, `${step.why}${needed}`, mayTry);
+    else await this.leave(item, step);
   }
 
   /** Twice as long after each failure. */
@@ -367,11 +358,7 @@ export class Dispatcher {
     item.crashes += 1;
     this.deps.logger.warn({ job: item.job, attempt: item.attempt, reason }, 'a run was lost');
     const isHome = this.deps.leases.current(item.account) !== undefined;
-    if (item.abandoned) await this.giveUp(item, GIVEN_UP);
-    else if (item.cancelled) await this.endWithout(item, 'deleted', 'The job was cancelled while it ran.');
-    else if (item.crashes >= CRASHES_MAX) await this.endWithout(item, 'error', crashedTooOften(item.crashes, reason));
-    else if (!isHome && !isUpload(item)) await this.giveUp(item, `attempt ${item.attempt} was lost: ${reason}`);
-    else this.again(item, `attempt ${item.attempt} was lost: ${reason}`);
+    await this.leave(item, next(item, { is: 'lost', reason, isHome }));
   }
 
   /** Its note goes with it; the account's home runs it again. */
@@ -380,7 +367,7 @@ export class Dispatcher {
       this.deps.logger.warn({ job: item.job, err: error }, 'the note of a job that was given up could not be removed');
     });
     await this.runEnd.clean(item);
-    if (!item.overtaken) this.events.gaveUp(item, reason);
+    if (item.unwanted !== 'overtaken') this.events.gaveUp(item, reason);
     this.letGo(item);
   }
 

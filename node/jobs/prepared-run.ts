@@ -113,6 +113,7 @@ export async function prepareRun(
       return linked.get(dataset) ?? blobs.path(blob);
     },
     outputPath: outputFile,
+    plan,
     workFolder: runPaths(run.folder).working,
     // An index is a path for templates: `$input.metadata.bam_index`.
     metadataPath: (dataset, name) => {

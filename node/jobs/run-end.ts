@@ -81,7 +81,7 @@ export class RunEnd {
 
   /** The run's folder and an upload's source: needed no more once the outcome is durable. */
   async clean(item: TrackedJob): Promise<void> {
-    const sources = item.abandoned && !item.overtaken ? [] : uploadedPaths(item.note.fetch);
+    const sources = item.unwanted === 'abandoned' ? [] : uploadedPaths(item.note.fetch);
     const paths = item.attempt > 0 ? [this.folderOf(item), ...sources] : sources;
     for (const path of paths) {
       await rm(path, { recursive: true, force: true }).catch((error: unknown) => {

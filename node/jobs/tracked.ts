@@ -10,6 +10,13 @@ import { describePosition, type JobNote, type JobQueue, type Queued } from './qu
 
 export type Phase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' | 'ending' | 'elsewhere';
 
+/**
+ * `cancelled`: by its owner. `abandoned`: it ends without an outcome, and another node runs it again. `overtaken`: another
+ * node's outcome is there. Each stands above those before it.
+ */
+export const UNWANTED = ['cancelled', 'abandoned', 'overtaken'] as const;
+export type Unwanted = (typeof UNWANTED)[number];
+
 export interface TrackedJob extends Queued {
   phase: Phase;
   reason: string;
@@ -21,11 +28,8 @@ export interface TrackedJob extends Queued {
   crashes: number;
   /** Starts in a row that could not be recorded. */
   startFailures: number;
-  cancelled: boolean;
-  /** Killed without an outcome: another node runs it again. */
-  abandoned: boolean;
-  /** Abandoned because another node's outcome is there: nobody runs it again. */
-  overtaken: boolean;
+  /** Why its run is to end before its time. */
+  unwanted?: Unwanted;
   note: JobNote;
   /** When the dispatcher took it up last, ms since 1970. */
   takenAt?: number;
@@ -40,11 +44,9 @@ export function crashedTooOften(crashes: number, reason: string): string {
 
 export function newTracked(note: JobNote, history: { attempt: number; crashes: number }): TrackedJob {
   const { account, job, order } = note;
-  const fresh = { phase: 'waiting', reason: 'new', isHindered: false, ...NOT_STOPPED } as const;
+  const fresh = { phase: 'waiting', reason: 'new', isHindered: false } as const;
   return { account, job, order, note, startFailures: 0, ...fresh, ...history };
 }
-
-const NOT_STOPPED = { cancelled: false, abandoned: false, overtaken: false } as const;
 
 const STATES: Record<Phase, LocalJobState['state']> = {
   waiting: 'waiting',

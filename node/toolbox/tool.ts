@@ -387,6 +387,8 @@ export interface Toolbox {
       workFolder: string;
       /** Where metadata is that is a file, a BAM's index for one; undefined when there is none. */
       metadataPath?(dataset: string, name: string): string | undefined;
+      /** What `outputPlan` said of this job; without it the outputs are planned here. */
+      plan?: OutputPlan;
     },
   ): PreparedCommand;
   /**

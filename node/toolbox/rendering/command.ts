@@ -19,6 +19,7 @@ export interface CommandFiles {
   outputPath(output: string): string;
   workFolder: string;
   metadataPath?(dataset: string, name: string): string | undefined;
+  plan?: OutputPlan;
 }
 
 /**
@@ -48,7 +49,8 @@ export function prepareCommand(
   for (const { name, filterExpressions } of tool.outputs) {
     if (filterExpressions.length > 0) names.set(name, new NoDataset());
   }
-  for (const [name, value] of outputNames(planOutputs(tool, job, deps), files, deps)) names.set(name, value);
+  const { plan = planOutputs(tool, job, deps) } = files;
+  for (const [name, value] of outputNames(plan, files, deps)) names.set(name, value);
   for (const [name, value] of serverNames(safePath(files.workFolder))) names.set(name, value);
   // `<template>` macros: a template includes them by these names.
   for (const [name, text] of Object.entries(tool.templates)) names.set(name, text);

@@ -1,0 +1,54 @@
+import { describe, expect, it } from 'vitest';
+import { type Held, type JobEvent, next } from '../../../node/jobs/next.js';
+
+const note = { account: 'a', job: 'j', order: 1, epoch: 1, forgiven: 0 };
+const job = (more: Partial<Held> = {}): Held => ({ attempt: 1, crashes: 0, note, ...more });
+
+const TAKEN: JobEvent = { is: 'taken', isKnown: true, mayRun: true };
+const NOTED: JobEvent = { is: 'noted', start: 'recorded' };
+const FINISHED: JobEvent = { is: 'finished', result: { state: 'ok' } };
+const LOST: JobEvent = { is: 'lost', reason: 'its process is gone', isHome: true };
+
+describe('what follows for a job', () => {
+  it.each<[JobEvent, object]>([
+    [TAKEN, { do: 'prepare' }],
+    [{ ...TAKEN, isKnown: false }, { do: 'forget' }],
+    [
+      { ...TAKEN, mayRun: false },
+      { do: 'put back', pause: false },
+    ],
+    [NOTED, { do: 'give' }],
+    [
+      { is: 'noted', start: 'refused' },
+      { do: 'put back', pause: false },
+    ],
+    [
+      { is: 'noted', start: 'failed' },
+      { do: 'put back', pause: true },
+    ],
+    [FINISHED, { do: 'take in' }],
+    [{ is: 'finished', result: { state: 'error', noRoom: true } }, { do: 'wait for room' }],
+    [
+      { is: 'finished', result: { state: 'stopped' } },
+      { do: 'end', as: 'deleted' },
+    ],
+    [LOST, { do: 'again', why: 'attempt 1 was lost: its process is gone' }],
+    [{ ...LOST, isHome: false }, { do: 'give up' }],
+  ])('that is wanted, after %j', (event, step) => {
+    expect(next(job(), event)).toMatchObject(step);
+  });
+
+  it.each([TAKEN, NOTED, FINISHED, LOST])('that nobody wants is its end, after %j', (event) => {
+    expect(next(job({ unwanted: 'cancelled', crashes: 3 }), event)).toMatchObject({ do: 'end', as: 'deleted' });
+    expect(next(job({ unwanted: 'abandoned' }), event).do).toBe('give up');
+    expect(next(job({ unwanted: 'overtaken' }), event).do).toBe('give up');
+  });
+
+  it('that was lost too often is an error', () => {
+    expect(next(job({ crashes: 3 }), LOST)).toMatchObject({ do: 'end', as: 'error' });
+  });
+
+  it('that is an upload is another run here, whoever is home', () => {
+    expect(next(job({ note: { ...note, fetch: [] } }), { ...LOST, isHome: false }).do).toBe('again');
+  });
+});
