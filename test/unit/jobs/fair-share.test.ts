@@ -146,6 +146,16 @@ describe('fair shares', () => {
     fc.assert(promise, SEEDED);
   });
 
+  it('keep it when the turns of the other become cheaper while the first job waits', () => {
+    const queue = new Queue();
+    queue.add('c');
+    queue.add('a');
+    queue.start();
+    queue.add('b');
+    queue.add('a', 20, { weight: 1000, priority: 1 });
+    expect(queue.turns(2)).toBe('ab');
+  });
+
   it('keep a batch system apart from the node', () => {
     const queue = new Queue();
     const batch = queue.add('a', 9, { lane: 'batch' });
@@ -262,6 +272,24 @@ describe('the cost of the queue', () => {
     const looks = vi.spyOn(SortedSet.prototype, 'cost', 'get');
     for (const { job } of page) queue.position(job);
     expect(looks.mock.calls.length).toBeLessThan(2100);
+  });
+
+  it('stays small when two limits hold the same jobs by turns', () => {
+    const queue = new Queue();
+    const limits = [limit('x', 1), limit('y', 1)];
+    for (let user = 0; user < 1000; user++) queue.add(`user${user}`, 1, { limits });
+    const holders = limits.map((one) => ({ job: one.key, claim: { priority: 0, weight: 1, limits: [one] } }));
+    const byTurns = () => {
+      for (const holder of holders) {
+        queue.occupy(holder);
+        expect(queue.peek(LANES)).toBeUndefined();
+        queue.vacate(holder);
+      }
+    };
+    byTurns();
+    const adds = vi.spyOn(SortedSet.prototype, 'add');
+    byTurns();
+    expect(adds.mock.calls.length).toBeLessThan(50);
   });
 
   it('is logarithmic in each of these operations, though jobs come in order', () => {
