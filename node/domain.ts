@@ -105,6 +105,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
         ...HANDLER_DEFAULTS,
         handlers: options['jobs.handlers'],
         slots: options['jobs.slots'],
+        bounds: options['jobs.bounds'],
         logLevel: options.logLevel,
       },
     ),

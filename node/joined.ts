@@ -573,16 +573,18 @@ export class Joined implements NetworkNeighbours, Part {
   }
 
   /**
-   * Jobs that another node has started, or taken as a stand-in, and that may still run there: it can be reached, and is asked soon. One that cannot
-   * reports nothing now, and its jobs start again here.
+   * Jobs that another node has started, or taken as a stand-in, and that may still run there. It is asked soon, or
+   * waited for (jobs/elsewhere.ts). What a stand-in that is out of reach has not started, starts here.
    */
   private runningElsewhere(view: AccountView): RunsElsewhere {
     const { peers } = this.network;
-    const running = new Map<string, { peer: string; boot?: number | undefined }>();
+    const running = new Map<string, { peer: string; boot: number | undefined; isSilent: boolean }>();
     for (const { id, attempts, standIn } of view.openJobs()) {
       const peer = lastExecutor(attempts) ?? standIn;
       if (peer === undefined || peer === this.deps.core.key.peerId) continue;
-      if (peers.contacts.canReach(peer)) running.set(id, { peer, boot: peers.status(peer)?.boot });
+      const isSilent = !peers.contacts.canReach(peer);
+      if (isSilent && Object.keys(attempts).length === 0) continue;
+      running.set(id, { peer, boot: peers.status(peer)?.boot, isSilent });
     }
     return running;
   }

@@ -5,6 +5,7 @@ import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
 import { addressRange } from '../protocol/runtime/addresses.js';
 import { type OptionValues, option } from '../protocol/runtime/config.js';
 import { publicUrl } from '../protocol/wire/calls/shapes.js';
+import { BOUNDS } from './jobs/runners/bounds.js';
 import { openIdProviders } from './openid/options.js';
 import { fileSources } from './remote/file-sources.js';
 import { privateHost } from './remote/reach.js';
@@ -121,6 +122,27 @@ export const NODE_OPTIONS = {
   ),
   'jobs.handlers': option(z.number().int().min(1).max(64), 1, 'Job handler processes.'),
   'jobs.slots': option(z.number().int().min(1).max(10_000), 2, 'Jobs that run at the same time on this machine.'),
+  'jobs.cores': option(
+    z.number().int().min(1).max(10_000).nullable(),
+    null,
+    'Cores of a job for which no rule says otherwise; it takes as many slots. null: it is told of one, and may use what others leave.',
+  ),
+  'jobs.memoryMb': option(
+    z.number().int().min(16).nullable(),
+    null,
+    "Memory of a job for which no rule says otherwise, MiB. null: it is told of its slot's share, and is killed at 90 % of the machine's.",
+  ),
+  'jobs.walltimeMinutes': option(
+    z.number().positive().nullable(),
+    null,
+    'How long a job may run for which no rule says otherwise. null: for ever.',
+  ),
+  'jobs.processesMax': option(z.number().int().min(16), 4096, 'Processes and threads of one job.'),
+  'jobs.bounds': option(
+    z.enum(BOUNDS),
+    'cgroup v2',
+    'What holds jobs to their memory, cores and processes: this, or the next best that is there of "cgroup v2", "cgroup v1", "prlimit", "none". `status` says which.',
+  ),
   'jobs.queueMax': option(
     z.number().int().min(1),
     100_000,

@@ -2,8 +2,8 @@
  * A node goes away for a while: a reboot, an update. It is expected back, so nothing is moved but the people who are at work
  * just now, and nothing is copied but what nobody else has:
  *
- *   told to the coordinator → accounts of people at work handed over → their runs ended, or given up for their new homes to
- *   start again; meanwhile logs and what is only here go to others → the end
+ *   told to the coordinator → accounts of people at work handed over → a moment for their runs to end, which otherwise go on
+ *   without the node; meanwhile logs and what is only here go to others → the end
  *
  * All of it within `LEAVING_MS`, because a supervisor waits. What has not gone then waits on this disk, and is named. A
  * coordinator that cannot be asked, or is older, moves nobody: then this is an orderly stop that takes care of the data.
@@ -11,7 +11,7 @@
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
-import { orAborted, startDeadline, waitAtMost, within } from '../../protocol/runtime/waiting/deadline.js';
+import { startDeadline, waitAtMost, within } from '../../protocol/runtime/waiting/deadline.js';
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import { AWAY_HAND_OVER_MS } from '../../protocol/wire/calls/handover.js';
 import { type HandOverDeps, handOver, type NewHome, stay } from '../accounts/hand-over.js';
@@ -55,7 +55,7 @@ export interface AbsenceDeps extends HandOverDeps {
   /** Who is at work, the latest first. */
   atWork: () => string[];
   gate: Pick<DrainGate, 'close'>;
-  jobs: Omit<LeavingJobs, 'running' | 'resumeTaking'> & {
+  jobs: Omit<LeavingJobs, 'running' | 'resumeTaking' | 'abandon'> & {
     running(): { account: string; job: string; isUpload: boolean }[];
   };
   onlyHere: () => OnlyHere;
@@ -77,7 +77,7 @@ export interface AwayEnd {
   moved: number;
   /** Accounts of people at work that could not go. */
   stayed: number;
-  /** Runs that start again: at the new homes of their accounts, and here. */
+  /** Runs that go on without the node, for accounts that are elsewhere and here. */
   runs: { elsewhere: number; here: number };
   /** On this disk alone. */
   waiting: LeftHere;
@@ -100,7 +100,7 @@ interface Times {
 export const LEAVING_MS = 90_000;
 const TELL_MS = 5000;
 const ACCOUNTS_AT_ONCE = 8;
-/** What ends by itself in a moment need not run twice. */
+/** What ends in a moment is reported before the node goes. */
 const RUNS_MS = 10_000;
 /** Open pages ask again within this and are sent on, and new homes ask which files are here, so that they copy none of them. */
 const FOLLOWED_MS = 5000;
@@ -111,7 +111,6 @@ export class Absence {
   private readonly controller = new AbortController();
   /** Accounts whose hand-over was tried, and whether they went. */
   private readonly went = new Map<string, boolean>();
-  private readonly givenUp = new Set<string>();
   private followedMs = 0;
 
   constructor(private readonly deps: AbsenceDeps) {}
@@ -160,7 +159,7 @@ export class Absence {
       ...told,
       moved: this.moved,
       stayed: this.went.size - this.moved,
-      runs: { elsewhere: this.givenUp.size, here: this.ownRuns().length },
+      runs: { elsewhere: this.foreignRuns().length, here: this.ownRuns().length },
       waiting: leftHere(this.deps),
     };
     logger.info({ ...end }, 'this node goes away for a while');
@@ -244,23 +243,19 @@ export class Absence {
     }
   }
 
-  /** Gives up the runs of accounts that have gone. What runs for others is begun again at the next start. */
   private async endRuns({ soonMs, endMs }: Times, signal: AbortSignal): Promise<void> {
     const { jobs, clock } = this.deps;
-    const { givenUp } = this;
     for (;;) {
       const now = clock.monotonic();
-      const foreign = jobs.running().filter(({ account, isUpload }) => !isUpload && !this.isHere(account));
-      // The bytes of an upload are only here. An outcome that nobody takes now is on disk.
-      const isBusy = jobs.uploadsLeft > 0 || foreign.length > 0 || (jobs.undelivered > 0 && now < soonMs);
+      // The bytes of an upload are only here. A run, and an outcome that nobody takes at the moment, are on disk.
+      const isBusy = jobs.uploadsLeft > 0 || ((this.foreignRuns().length > 0 || jobs.undelivered > 0) && now < soonMs);
       if (!isBusy || now >= endMs) return;
-      for (const { job } of now >= soonMs ? foreign : []) {
-        if (givenUp.has(job)) continue;
-        givenUp.add(job);
-        await waitAtMost(clock, Math.max(0, endMs - clock.monotonic()), orAborted(jobs.abandon(job), signal));
-      }
       await sleep(clock, LOOK_MS, signal);
     }
+  }
+
+  private foreignRuns() {
+    return this.deps.jobs.running().filter(({ account, isUpload }) => !isUpload && !this.isHere(account));
   }
 
   private ownRuns() {

@@ -39,8 +39,7 @@ export function awayText({ until, problem, moved, stayed, runs, waiting }: AwayE
   if (moved > 0) lines.push(`${counted(moved, 'person', 'people')} at work went on at other nodes.`);
   if (stayed > 0)
     lines.push(`${counted(stayed, 'account')} in use could not go yet: the network looks for another home.`);
-  if (runs.elsewhere > 0) lines.push(`${counted(runs.elsewhere, 'running job')} begin again at the new homes.`);
-  if (runs.here > 0) lines.push(`${counted(runs.here, 'running job')} begin again when this node is back.`);
+  if (runs.elsewhere + runs.here > 0) lines.push(runningOn(runs.elsewhere + runs.here));
   const left = leftText(waiting);
   lines.push(
     left === ''
@@ -121,7 +120,7 @@ function canStopText(
       `Not known: whether others have the ${counted(plan.unknown.blobs, 'copy', 'copies')} that are held here for them (${inBytes(plan.unknown.bytes)}). A drain finds out.`,
     );
   }
-  if (jobs.running > 0) lines.push(`${counted(jobs.running, 'running job')} would begin again.`);
+  if (jobs.running > 0) lines.push(runningOn(jobs.running));
   if (state === 'draining') lines.push('A drain is under way: `galaxy-node status` says how far it is.');
   lines.push(
     away === null
@@ -133,6 +132,10 @@ function canStopText(
   );
   if (plan.possible && plan.estimate) lines.push(...limitsText(plan.estimate));
   return lines;
+}
+
+function runningOn(jobs: number): string {
+  return `Running on while the node is off: ${counted(jobs, 'job')}. What runs on this machine begins again if that is restarted.`;
 }
 
 function drainTime({ estimateMs, lacking, jobs }: DrainPlan): string {

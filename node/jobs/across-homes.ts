@@ -59,6 +59,8 @@ export class AcrossHomes {
       if (executor !== undefined) {
         note.elsewhere = executor.peer;
         if (executor.boot !== undefined) note.elsewhereBoot = executor.boot;
+        const startedAt = lastAttempt(view.get('job', id)?.attempts ?? {})?.startedAt;
+        if (startedAt !== undefined) note.elsewhereRun = { startedAt, wasSilent: executor.isSilent ?? false };
       }
       notes.push(note);
     }
@@ -187,7 +189,7 @@ export class AcrossHomes {
   }
 }
 
-export function withoutElsewhere({ elsewhere: _, elsewhereBoot: __, ...note }: JobNote): JobNote {
+export function withoutElsewhere({ elsewhere: _, elsewhereBoot: __, elsewhereRun: ___, ...note }: JobNote): JobNote {
   return note;
 }
 
@@ -200,6 +202,9 @@ export function withElsewhereNamed(note: JobNote, job: JobRecord | undefined): J
 
 /** Who started a job last, by the log. */
 export function lastExecutor(attempts: JobRecord['attempts']): string | undefined {
-  const last = Math.max(0, ...Object.keys(attempts).map(Number));
-  return attempts[String(last)]?.executor;
+  return lastAttempt(attempts)?.executor;
+}
+
+export function lastAttempt(attempts: JobRecord['attempts']): JobRecord['attempts'][string] | undefined {
+  return attempts[String(Math.max(0, ...Object.keys(attempts).map(Number)))];
 }

@@ -1,6 +1,6 @@
 /**
- * A run while it is carried out. Processes are started for it one after the other (its tool, programs that index what it
- * left); each is followed here, so that a cancel ends what runs now and what would come next.
+ * A run while a handler has it. Short processes are started for it one after the other (programs that index what it left);
+ * each is followed here, so that a cancel ends what runs at the moment and what would come next.
  */
 import type { LocalRun } from './runners/local.js';
 
@@ -14,6 +14,11 @@ export class ActiveRun {
   /** Aborted when the run is cancelled. */
   get signal(): AbortSignal {
     return this.controller.signal;
+  }
+
+  /** Its handler ends: a tool goes on, for the next one. */
+  get isLeft(): boolean {
+    return this.isKilled;
   }
 
   follow(run: Pick<LocalRun, 'stop' | 'kill' | 'ended'>): void {

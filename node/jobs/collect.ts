@@ -10,6 +10,7 @@ import { EXTRA_FILES_MAX } from './found.js';
 import { atOnce, DISK_FULL, type InRoom, isNoRoom } from './room.js';
 import { type RunOutput, type RunOutputResult, runPaths } from './run-spec.js';
 import {
+  type BeforeMove,
   filesIn,
   globbed,
   isOwnFolder,
@@ -22,10 +23,10 @@ import {
 
 /** Throws when the disk is full and `inRoom` does not wait: no output has failed then. */
 export async function collectOutputs(
-  deps: { datatypes: Datatypes; inRoom?: InRoom },
+  deps: { datatypes: Datatypes; inRoom?: InRoom; beforeMove?: BeforeMove },
   folder: string,
   outputs: readonly RunOutput[],
-  taken = new TakenFiles(folder, deps.inRoom),
+  taken = new TakenFiles(folder, deps.inRoom, deps.beforeMove),
 ): Promise<RunOutputResult[]> {
   const { inRoom = atOnce } = deps;
   const results: RunOutputResult[] = [];

@@ -12,7 +12,7 @@ import { DEPTH_MAX, EXTRA_FILES_MAX, FOUND_MAX } from './found.js';
 import { ANY_OUTPUT, type DescribedFile, type Provided } from './provided-metadata.js';
 import { atOnce, type InRoom, isNoRoom } from './room.js';
 import { type FoundFile, type RunCollection, type RunOutput, type RunOutputResult, runPaths } from './run-spec.js';
-import { filesIn, isOwnFolder, staysInside, TakenFiles } from './work-files.js';
+import { type BeforeMove, filesIn, isOwnFolder, staysInside, TakenFiles } from './work-files.js';
 
 export interface Discovered {
   files: FoundFile[];
@@ -52,7 +52,7 @@ const NAME_STEPS_MAX = 50_000;
 const STEPS_MAX = 10_000_000;
 
 export async function discover(
-  deps: { datatypes: Datatypes; inRoom?: InRoom },
+  deps: { datatypes: Datatypes; inRoom?: InRoom; beforeMove?: BeforeMove },
   folder: string,
   work: { outputs: readonly RunOutput[]; collections: readonly RunCollection[] },
   provided: Provided,
@@ -74,11 +74,11 @@ class Finder {
   private extraCount = 0;
 
   constructor(
-    private readonly deps: { datatypes: Datatypes; inRoom?: InRoom },
+    private readonly deps: { datatypes: Datatypes; inRoom?: InRoom; beforeMove?: BeforeMove },
     private readonly folder: string,
     private readonly provided: Provided,
   ) {
-    const taken = new TakenFiles(folder, deps.inRoom);
+    const taken = new TakenFiles(folder, deps.inRoom, deps.beforeMove);
     this.result = { files: [], elements: {}, primaries: new Map(), notes: [], taken };
   }
 

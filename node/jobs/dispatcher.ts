@@ -5,7 +5,6 @@
  * (`job.started`, fsynced under this home's lease) before any process is: a home that takes over meanwhile either finds
  * it, and leaves the run to this node, or has refused it, and nothing runs here. A crash in between costs one attempt.
  */
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { JobOutcome } from '../../protocol/account/entries.js';
 import type { AccountView } from '../../protocol/account/records.js';
@@ -27,10 +26,12 @@ import type { Outbox } from './outbox.js';
 import type { EndWithout } from './outcome.js';
 import { isLacking, prepareRun } from './prepared-run.js';
 import type { JobQueue } from './queue.js';
-import { freeBytesAt, isNoRoom, RoomClaims, takingOnce } from './room.js';
-import { type ReadyRun, RunEnd } from './run-end.js';
+import { freeBytesAt, isNoRoom, RoomClaims } from './room.js';
+import { type Ran, type ReadyRun, RunEnd } from './run-end.js';
 import type { Programs } from './run-place.js';
-import type { Executor, RunLimits, RunResult, RunSpec } from './run-spec.js';
+import type { Executor, RunEvents, RunLimits, RunResult, RunSpec } from './run-spec.js';
+import { type KeptRun, removeRun } from './run-state.js';
+import { takingOnce } from './taking.js';
 import { type TrackedJob, UNWANTED, type Unwanted } from './tracked.js';
 
 export { crashedTooOften } from './tracked.js';
@@ -44,7 +45,7 @@ export interface DispatcherDeps {
   tables: Pick<DataTables, 'table'>;
   /** What decides where tools run; absent where none needs anything. */
   programs?: Programs;
-  blobs: Pick<BlobStore, 'adopt' | 'path' | 'put'>;
+  blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put'>;
   links: Pick<LinkedFiles, 'path'>;
   /** The room on the disk that a folder is on; a test may fill it. */
   freeBytes?: (folder: string) => Promise<number>;
@@ -125,6 +126,17 @@ export class Dispatcher {
     }
   }
 
+  /** Takes up a run that an earlier start of the node has left: it is this node's again, whoever is its account's home. */
+  follow(item: TrackedJob, { spec, givenAt }: KeptRun): void {
+    const { commandLine = '', inputBlobs = {}, epoch = item.note.epoch } = spec.facts ?? {};
+    this.held.add(item);
+    item.takenAt = givenAt;
+    // It was counted as an attempt without an end.
+    item.crashes = Math.max(0, item.crashes - 1);
+    this.events.moved(item, spec.batch ? 'starting' : 'running', 'found again after a restart of this node');
+    this.deps.executor.follow?.(spec, this.eventsOf(item, { spec, commandLine, inputBlobs, epoch }));
+  }
+
   /** False while it is neither being prepared nor running nor ending here. */
   holds(job: string): boolean {
     return this.held.has(job);
@@ -168,10 +180,10 @@ export class Dispatcher {
   }
 
   /** Ends a job that does not run, or runs no more. */
-  async endWithout(item: TrackedJob, end: EndWithout, message: string): Promise<void> {
+  async endWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
     this.held.add(item);
     this.events.moved(item, 'ending', message);
-    await this.runEnd.recordWithout(item, end, message);
+    await this.runEnd.recordWithout(item, end, message, ran);
     this.letGo(item);
   }
 
@@ -220,10 +232,22 @@ export class Dispatcher {
   }
 
   private give(item: TrackedJob, ready: ReadyRun, why: string): void {
-    const { spec } = ready;
+    const { commandLine, inputBlobs, epoch } = ready;
+    const spec = { ...ready.spec, facts: { commandLine, inputBlobs, epoch } };
     this.events.moved(item, 'starting', why);
+    if (this.deps.executor.run(spec, this.eventsOf(item, { ...ready, spec }))) return;
+    // The slot was gone: the attempt is in the log, and its number is not used again.
+    this.deps.background.run('taking up a job that no handler took', () => this.forgive(item));
+    this.again(item, '');
+  }
+
+  private eventsOf(item: TrackedJob, ready: ReadyRun): RunEvents {
+    const { spec } = ready;
     const isCurrent = () => !this.stopped && item.attempt === spec.attempt && this.held.holds(item);
-    const taken = this.deps.executor.run(spec, {
+    return {
+      queued: (why) => {
+        if (isCurrent()) this.events.moved(item, 'starting', why);
+      },
       started: () => {
         if (isCurrent()) this.events.moved(item, 'running', 'running');
       },
@@ -241,11 +265,7 @@ export class Dispatcher {
       lost: (reason) => {
         if (isCurrent()) this.deps.background.run('taking up a lost job', () => this.lost(item, spec, reason));
       },
-    });
-    if (taken) return;
-    // The slot was gone: the attempt is in the log, and its number is not used again.
-    this.deps.background.run('taking up a job that no handler took', () => this.forgive(item));
-    this.again(item, '');
+    };
   }
 
   /** An attempt that is in the log and was no crash. What cannot be written now is in the next such note. */
@@ -305,7 +325,7 @@ export class Dispatcher {
   }
 
   private async finish(item: TrackedJob, ready: ReadyRun, result: RunResult): Promise<void> {
-    const blobs = takingOnce(this.deps.blobs);
+    const blobs = takingOnce(this.deps.blobs, ready.spec);
     let outcome: JobOutcome | undefined;
     for (let tries = 0; outcome === undefined; tries++) {
       const step = next(item, { is: 'finished', result });
@@ -315,12 +335,16 @@ export class Dispatcher {
         outcome = await this.runEnd.outcomeOf(item, ready, result, blobs);
       } catch (error) {
         if (!isNoRoom(error)) {
-          await this.endWithout(item, 'error', `The outputs could not be saved: ${describeError(error)}`);
+          await this.endWithout(item, 'error', `The outputs could not be saved: ${describeError(error)}`, {
+            ready,
+            result,
+            blobs,
+          });
           return;
         }
         this.events.moved(item, 'ending', NO_ROOM, true);
         await this.pause(Math.min(tries, ROOM_PAUSE_DOUBLED_MAX));
-        // It runs again at the next start.
+        // The next start goes on with it.
         if (this.stopped) return;
       }
     }
@@ -332,7 +356,7 @@ export class Dispatcher {
   private async waitForRoom(item: TrackedJob, result: RunResult): Promise<void> {
     const { neededBytes = 0 } = result;
     await this.forgive(item);
-    await rm(this.runEnd.folderOf(item), { recursive: true, force: true });
+    await removeRun(this.runEnd.folderOf(item));
     const isMoreRoom = await this.room.lackedBy(item, neededBytes);
     const isOver = async () => {
       const job = (await this.deps.log.view(item.account)).get('job', item.job);
@@ -354,7 +378,7 @@ export class Dispatcher {
   }
 
   private async lost(item: TrackedJob, spec: RunSpec, reason: string): Promise<void> {
-    await rm(spec.folder, { recursive: true, force: true });
+    await removeRun(spec.folder);
     item.crashes += 1;
     this.deps.logger.warn({ job: item.job, attempt: item.attempt, reason }, 'a run was lost');
     const isHome = this.deps.leases.current(item.account) !== undefined;

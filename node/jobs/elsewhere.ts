@@ -4,8 +4,9 @@
  *
  * It says so itself when it gives one up (across-homes.ts), but that word may be lost with it. So it is asked, first soon,
  * then less and less often; "unknown" takes the job back. Whom nobody can ask is gone or not by the coordinator's word, and
- * while it is away by that of the members; while this node hears neither, nobody is taken for gone. Taken back too early a
- * job runs twice and still ends once; too late, somebody waits for nothing.
+ * while it is away by that of the members; while this node hears neither, nobody is taken for gone. Runs outlive their node's
+ * process, so one that has started anew is asked as well. Taken back too early a job runs twice and still ends once; too late,
+ * somebody waits for nothing.
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
@@ -25,28 +26,36 @@ export interface ElsewhereJob {
   boot: number | undefined;
   /** It runs nowhere yet: its bytes are there, which only that node can take in. */
   isUpload: boolean;
+  /** When its run began there, ms since 1970. */
+  startedAt?: number | undefined;
+  /** That node was out of reach already when this one became the home. */
+  wasSilent?: boolean | undefined;
 }
 
 /** Where jobs run: job → the node, and its boot when known. */
-export type RunsElsewhere = ReadonlyMap<string, { peer: string; boot?: number | undefined }>;
+export type RunsElsewhere = ReadonlyMap<string, { peer: string; boot?: number | undefined; isSilent?: boolean }>;
 
 export type PeerWord = Pick<PeerStatus, 'state' | 'routable' | 'boot' | 'awayUntil'>;
 
 /** What an executor says of a job. `finished`: its outcome is there and on its way. */
 export type JobWord = 'running' | 'finished' | 'unknown';
 
-/** Does this peer still run what it ran in `boot`? `silent`: it may, nobody reaches it. Pure. */
-export function peerGone(
-  word: PeerWord | undefined,
-  boot: number | undefined,
-  isUpload = false,
-): 'there' | 'silent' | 'gone' {
+/** May this peer still run what it ran? `there`: it can be asked. `silent`: nobody reaches it. Its boot says nothing. Pure. */
+export function peerGone(word: PeerWord | undefined, _boot?: number): 'there' | 'silent' | 'gone' {
   if (word === undefined) return 'silent';
   if (word.state === 'drained' || word.state === 'revoked') return 'gone';
-  if (boot !== undefined && word.boot !== undefined && word.boot !== boot) return 'gone';
-  if (word.routable) return 'there';
-  // It ended its runs before it went; what was uploaded there comes back with it.
-  return word.awayUntil !== undefined && !isUpload ? 'gone' : 'silent';
+  return word.routable ? 'there' : 'silent';
+}
+
+/**
+ * How long a run is left at a node that has been silent since `silentAt` (ms since 1970): as long as it had run by then. Waiting
+ * then never costs more than running it again would. A node that has just died with its users gets no more than that, because
+ * most of what it had is young and somebody is looking at it. Pure.
+ */
+export function graceOf(job: ElsewhereJob, silentAt: number, leastMs: number, isExpected: boolean): number {
+  if (job.isUpload) return leastMs * UPLOAD_GRACES;
+  const ranMs = Math.max(0, silentAt - (job.startedAt ?? silentAt));
+  return Math.max(job.wasSilent && !isExpected ? 0 : leastMs, Math.min(ranMs, GRACE_MAX_MS));
 }
 
 export interface ElsewhereDeps {
@@ -71,13 +80,15 @@ export const ELSEWHERE_GRACE_MS = 60_000;
  * Such an end gives way when the node returns and takes them in after all (outcome-rank.ts).
  */
 export const UPLOAD_GRACES = 10;
+/** A machine that is not back after a weekend has hardly kept its runs. */
+export const GRACE_MAX_MS = 72 * 3_600_000;
 export const ASK_FIRST_MS = 5000;
 export const ASK_LAST_MS = 600_000;
 export const ASK_JOBS_MAX = 500;
 const ANSWER_MS = 10_000;
 const RETRY_MS = 5000;
 
-const LEFT = 'the node that had it has left, or started again, or is not reached any more';
+const LEFT = 'the node that had it has left, or is not reached any more';
 const OUT_OF_REACH =
   'the node that has them has not been reached for a long time (should it return, they come by themselves)';
 const UNKNOWN = 'the node that had it knows nothing of it any more';
@@ -88,12 +99,13 @@ interface Asking {
   /** How often it was asked. */
   times: number;
   jobs: number;
+  boot: number | undefined;
 }
 
 export class Elsewhere implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
-  private readonly silentSince = new Map<string, number>();
+  private readonly silences = new Map<string, { since: number; unexpectedSince: number }>();
   private readonly asking = new Map<string, Asking>();
   private readonly releases: (() => void)[] = [];
 
@@ -165,33 +177,42 @@ export class Elsewhere implements Part {
     const silent = new Set<string>();
     let next: number | undefined;
     for (const item of jobs.elsewhere()) {
-      const { peer, boot, isUpload } = item;
-      const verdict = coordinator.registered ? peerGone(peers.status(peer), boot, isUpload) : 'there';
-      if (verdict === 'there') there.set(peer, [...(there.get(peer) ?? []), item]);
-      else if (verdict === 'gone') lost.push(item);
+      const { peer, isUpload } = item;
+      const verdict = coordinator.registered ? peerGone(peers.status(peer)) : 'there';
+      if (verdict === 'there') {
+        const its = there.get(peer) ?? [];
+        its.push(item);
+        there.set(peer, its);
+      } else if (verdict === 'gone') lost.push(item);
       else {
         silent.add(peer);
         const isExpected = peers.status(peer)?.awayUntil !== undefined;
-        const since = isExpected ? now : (this.silentSince.get(peer) ?? now);
-        this.silentSince.set(peer, since);
-        const left = since + this.options.graceMs * (isUpload ? UPLOAD_GRACES : 1) - now;
+        const silence = this.silences.get(peer) ?? { since: now, unexpectedSince: now };
+        if (isExpected) silence.unexpectedSince = now;
+        this.silences.set(peer, silence);
+        // What was uploaded there comes back with it, so the time that it announced does not count.
+        const since = isUpload ? silence.unexpectedSince : silence.since;
+        const silentAt = this.deps.clock.now() - (now - since);
+        const left = since + graceOf(item, silentAt, this.options.graceMs, isExpected) - now;
         if (left > 0) next = Math.min(next ?? left, left);
         else (isUpload ? outOfReach : lost).push(item);
       }
     }
-    for (const peer of this.silentSince.keys()) if (!silent.has(peer)) this.silentSince.delete(peer);
+    for (const peer of this.silences.keys()) if (!silent.has(peer)) this.silences.delete(peer);
     return { lost, outOfReach, there, next };
   }
 
-  /** A job more, and it is asked about soon. */
+  /** A job more, and it is asked about soon; a new start of that node, and at once. */
   private asked(peer: string, jobs: number, now: number): Asking {
     const known = this.asking.get(peer);
-    if (known !== undefined && known.jobs >= jobs) {
+    const boot = this.deps.peers.status(peer)?.boot;
+    const isAnew = known !== undefined && known.boot !== boot;
+    if (known !== undefined && known.jobs >= jobs && !isAnew) {
       known.jobs = jobs;
       return known;
     }
-    const at = Math.min(known?.at ?? Number.POSITIVE_INFINITY, now + ASK_FIRST_MS);
-    const asking = { at, times: 0, jobs };
+    const at = Math.min(known?.at ?? Number.POSITIVE_INFINITY, now + (isAnew ? 0 : ASK_FIRST_MS));
+    const asking = { at, times: 0, jobs, boot };
     this.asking.set(peer, asking);
     return asking;
   }

@@ -9,7 +9,11 @@ import { jobPath } from './job-path.js';
 const log = createLogger({ name: 'job-handler', level: (process.env.GALAXY_HANDLER_LOG_LEVEL as LogLevel) ?? 'info' });
 const heartbeatMs = Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS);
 
+const channel = processChannel(log);
+
 new Handler(
-  { channel: processChannel(log), clock: systemClock, datatypes: createDatatypes(), log },
-  { heartbeatMs, path: jobPath() },
+  { channel, clock: systemClock, datatypes: createDatatypes(), log },
+  { heartbeatMs, path: jobPath(), slurmConf: process.env.SLURM_CONF },
 ).start();
+// Whatever it still reads or moves, the next start of the node collects the same run.
+channel.onClose(() => process.kill(process.pid, 'SIGKILL'));

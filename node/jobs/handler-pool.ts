@@ -3,8 +3,8 @@
  *
  * A handler: starting → serving ⇄ late → dead, and a new one takes its place after a delay that grows while they keep
  * dying. `late` (no heartbeat within the lease) is given nothing; late for a whole lease more, it is killed. A dead
- * handler's runs are reported lost, after every process of theirs was killed: nothing of an attempt runs on while the
- * next one starts.
+ * handler's tools run on, and the next handler follows them. Its uploads are reported lost, after every process of theirs
+ * was killed: nothing of an attempt runs on while the next one starts.
  */
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -13,8 +13,10 @@ import type { Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger, LogLevel } from '../../protocol/runtime/logger.js';
 import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { jobPath } from './job-path.js';
 import { sweep } from './process-sweep.js';
 import {
+  type Bounds,
   type Executor,
   type FromHandler,
   fromHandler,
@@ -22,6 +24,7 @@ import {
   type RunSpec,
   type ToHandler,
 } from './run-spec.js';
+import { findBounds, thisSystem } from './runners/bounds.js';
 
 export interface HandlerPoolOptions {
   handlers: number;
@@ -39,6 +42,8 @@ export interface HandlerPoolOptions {
   logLevel: LogLevel;
   /** The forked script; by default handler-main.js beside this file. */
   entry?: string;
+  /** The best way of holding runs to their limits that is tried; none when absent. */
+  bounds?: Bounds['by'];
 }
 
 export const HANDLER_DEFAULTS = {
@@ -53,8 +58,7 @@ export const HANDLER_DEFAULTS = {
 interface ActiveRun {
   spec: RunSpec;
   events: RunEvents;
-  /** Leader of its process group, once told. */
-  pid: number | null;
+  isCancelled: boolean;
 }
 
 interface HandlerProcess {
@@ -74,6 +78,10 @@ export class HandlerPool implements Executor, Part {
   private readonly restarts = new Map<number, Cancel>();
   /** How often each place lost its handler without a stable stretch in between. */
   private readonly failures = new Map<number, number>();
+  /** Runs that wait for a handler to follow them. */
+  private readonly unfollowed = new Map<string, ActiveRun>();
+  private slotsTaken = 0;
+  private found: Bounds = { by: 'none' };
   private stopped = true;
 
   constructor(
@@ -84,6 +92,7 @@ export class HandlerPool implements Executor, Part {
   async start(): Promise<void> {
     if (!this.stopped) return;
     this.stopped = false;
+    this.found = findBounds(thisSystem(jobPath()), this.options.bounds ?? 'none');
     for (let place = 0; place < this.options.handlers; place++) this.spawn(place);
   }
 
@@ -109,6 +118,8 @@ export class HandlerPool implements Executor, Part {
     await Promise.all(ending.map((handler) => handler.ended));
     patience.abort();
     await force;
+    this.unfollowed.clear();
+    this.slotsTaken = 0;
   }
 
   /** Process ids, for `status` and tests. */
@@ -123,31 +134,64 @@ export class HandlerPool implements Executor, Part {
   }
 
   free(): number {
-    if (!this.handlers.some((handler) => this.holdsLease(handler))) return 0;
-    return Math.max(0, this.options.slots - this.handlers.reduce((sum, { runs }) => sum + runs.size, 0));
+    return this.isReady() ? Math.max(0, this.options.slots - this.slotsTaken) : 0;
   }
 
-  run(spec: RunSpec, events: RunEvents): boolean {
-    if (this.stopped || this.free() === 0) return false;
-    const handler = this.handlers
-      .filter((candidate) => this.holdsLease(candidate))
-      .reduce<HandlerProcess | undefined>(
-        (best, next) => (best && best.runs.size <= next.runs.size ? best : next),
-        undefined,
-      );
-    if (handler === undefined) return false;
-    handler.runs.set(runKey(spec), { spec, events, pid: null });
+  isReady(): boolean {
+    return this.handlers.some((handler) => this.holdsLease(handler));
+  }
+
+  bounds(): Bounds['by'] {
+    return this.found.by;
+  }
+
+  run(given: RunSpec, events: RunEvents): boolean {
+    const handler = this.leastBusy();
+    if (this.stopped || handler === undefined || this.free() < slotsOf(given)) return false;
+    const spec = given.batch === undefined ? { ...given, bounds: this.found } : given;
+    this.slotsTaken += slotsOf(spec);
+    handler.runs.set(runKey(spec), { spec, events, isCancelled: false });
     this.send(handler, { type: 'run', spec });
     return true;
   }
 
+  follow(spec: RunSpec, events: RunEvents): void {
+    this.slotsTaken += slotsOf(spec);
+    this.unfollowed.set(runKey(spec), { spec, events, isCancelled: false });
+    this.handOut();
+  }
+
   cancel(job: string, attempt: number): void {
-    const handler = this.handlers.find(({ runs }) => runs.has(runKey({ job, attempt })));
+    const key = runKey({ job, attempt });
+    const handler = this.handlers.find(({ runs }) => runs.has(key));
+    const run = (handler?.runs ?? this.unfollowed).get(key);
+    if (run !== undefined) run.isCancelled = true;
     if (handler) this.send(handler, { type: 'cancel', job, attempt });
   }
 
   onFree(listener: () => void): () => void {
     return this.listeners.add(listener);
+  }
+
+  private leastBusy(): HandlerProcess | undefined {
+    return this.handlers
+      .filter((candidate) => this.holdsLease(candidate))
+      .reduce<HandlerProcess | undefined>(
+        (best, next) => (best && best.runs.size <= next.runs.size ? best : next),
+        undefined,
+      );
+  }
+
+  private handOut(): void {
+    for (const [key, run] of this.unfollowed) {
+      const handler = this.leastBusy();
+      if (this.stopped || handler === undefined) return;
+      const { spec } = run;
+      this.unfollowed.delete(key);
+      handler.runs.set(key, run);
+      this.send(handler, { type: 'follow', spec });
+      if (run.isCancelled) this.send(handler, { type: 'cancel', job: spec.job, attempt: spec.attempt });
+    }
   }
 
   private holdsLease(handler: HandlerProcess): boolean {
@@ -169,6 +213,7 @@ export class HandlerPool implements Executor, Part {
       env: {
         ...(process.env.PATH === undefined ? {} : { PATH: process.env.PATH }),
         ...(process.env.TZ === undefined ? {} : { TZ: process.env.TZ }),
+        ...(process.env.SLURM_CONF === undefined ? {} : { SLURM_CONF: process.env.SLURM_CONF }),
         GALAXY_HANDLER_HEARTBEAT_MS: String(this.options.heartbeatMs),
         GALAXY_HANDLER_LOG_LEVEL: this.options.logLevel,
       },
@@ -213,14 +258,15 @@ export class HandlerPool implements Executor, Part {
     this.watch(handler);
     if (message.type !== 'ready' && message.type !== 'beat') {
       const run = handler.runs.get(runKey(message));
-      if (run !== undefined && message.type === 'started') {
-        run.pid = message.pid;
-        run.events.started(message.at);
-      } else if (message.type === 'waiting') run?.events.waiting();
+      if (message.type === 'started') run?.events.started(message.at);
+      else if (message.type === 'waiting') run?.events.waiting();
+      else if (message.type === 'queued') run?.events.queued?.(message.text);
       else if (message.type === 'progress') run?.events.progress?.(message.text);
-      else if (run !== undefined && message.type === 'finished') {
+      else if (run !== undefined) {
         handler.runs.delete(runKey(message));
-        run.events.finished(message.result);
+        this.slotsTaken -= slotsOf(run.spec);
+        if (message.type === 'finished') run.events.finished(message.result);
+        else run.events.lost(message.text);
         this.announce();
       }
     }
@@ -247,11 +293,16 @@ export class HandlerPool implements Executor, Part {
     handler.state = 'dead';
     handler.cancelLease();
     this.handlers = this.handlers.filter((other) => other !== handler);
-    const lost = [...handler.runs.values()];
+    const runs = [...handler.runs.values()];
     handler.runs.clear();
-    for (const { pid, spec } of lost) endRun(pid, spec.folder);
+    const lost = runs.filter(({ spec }) => spec.work.kind === 'fetch');
+    for (const run of runs) if (run.spec.work.kind === 'command') this.unfollowed.set(runKey(run.spec), run);
+    for (const { spec } of lost) {
+      sweep(spec.folder);
+      this.slotsTaken -= slotsOf(spec);
+    }
     if (!this.stopped) {
-      log.warn({ handler: handler.child.pid, runs: lost.length, reason }, 'a job handler ended; it is replaced');
+      log.warn({ handler: handler.child.pid, runs: runs.length, reason }, 'a job handler ended; it is replaced');
       const wasStable = clock.monotonic() - handler.startedAt > this.options.restartMaxMs;
       const failures = wasStable ? 0 : (this.failures.get(handler.place) ?? 0);
       this.failures.set(handler.place, failures + 1);
@@ -272,6 +323,7 @@ export class HandlerPool implements Executor, Part {
   }
 
   private announce(): void {
+    this.handOut();
     this.listeners.tell();
   }
 }
@@ -280,13 +332,6 @@ function runKey(run: { job: string; attempt: number }): string {
   return `${run.job}-${run.attempt}`;
 }
 
-function endRun(pid: number | null, folder: string): void {
-  if (pid !== null) {
-    try {
-      process.kill(-pid, 'SIGKILL');
-    } catch {
-      // Its group is gone already.
-    }
-  }
-  sweep(folder);
+function slotsOf({ slots = 1 }: RunSpec): number {
+  return slots;
 }

@@ -21,6 +21,7 @@ import { type JobState, jobState, type LocalJobState } from './job.js';
 import { withNewAccess } from './new-access.js';
 import { type Place, placeOf } from './placement.js';
 import type { JobNote } from './queue.js';
+import type { KeptRun } from './run-state.js';
 import { describeTracked, newTracked, type Phase, stateOf, type TrackedJob } from './tracked.js';
 import { Waiters } from './waiters.js';
 
@@ -112,6 +113,7 @@ export class Keeper {
       peer,
       boot: note.elsewhereBoot,
       isUpload: note.elsewhere === undefined,
+      ...note.elsewhereRun,
     }));
   }
 
@@ -148,6 +150,14 @@ export class Keeper {
     this.table.set(note.job, item);
     if (!isReserved) this.deps.queue.admit(1);
     return item;
+  }
+
+  /** A run that an earlier start has left. Its job may have been cancelled since, or ended by another node. */
+  follow(item: TrackedJob, run: KeptRun, { cancelled, outcome }: JobRecord): void {
+    item.attempt = run.spec.attempt;
+    this.dispatcher.follow(item, run);
+    if (outcome !== undefined && !isUnable(outcome)) this.dispatcher.overtake(item);
+    else if (cancelled) this.dispatcher.cancel(item);
   }
 
   /** Puts a job that is not held by the dispatcher where it belongs now; `why` is said of it while it is in the queue. */

@@ -4,7 +4,7 @@
  */
 
 import { readdir, rm } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { draftOf } from '../../protocol/account/entries.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
@@ -39,6 +39,8 @@ import { sweep } from './process-sweep.js';
 import { type JobNote, JobQueue } from './queue.js';
 import type { Programs } from './run-place.js';
 import type { Executor } from './run-spec.js';
+import { type KeptRun, keptRunsIn, stateFolder } from './run-state.js';
+import { removeFence } from './runners/bounds.js';
 import { filesHere, Spool, uploadedPaths } from './spool.js';
 import { Submitter } from './submitter.js';
 import type { Phase, TrackedJob } from './tracked.js';
@@ -74,6 +76,10 @@ export interface JobManagerOptions {
   queueMax: number;
   coresPerJob: number;
   memoryMbPerJob: number;
+  /** What a job is held to where no rule says otherwise; absent: it is only told the figures above. */
+  coresMax?: number | undefined;
+  memoryMbMax?: number | undefined;
+  processesMax?: number;
   walltimeMs: number | null;
   logBytesMax: number;
   killGraceMs: number;
@@ -163,20 +169,28 @@ export class JobManager implements JobService, Part {
     this.across = new AcrossHomes({ ...deps, queue, outbox, keeper, tellGaveUp });
   }
 
-  /** Takes up every job that an earlier start accepted and did not end. */
+  /** Takes up every job that an earlier start accepted and did not end, with its run where that is still there. */
   async start(): Promise<void> {
     const folder = resolve(this.options.dataFolder);
     const notes = (await this.queue.load()).map((note) =>
       note.fetch === undefined ? note : { ...note, fetch: filesHere(note.fetch, folder) },
     );
-    await this.clearLeftovers(notes);
+    const runs = await this.runsFound(notes);
+    await this.clearLeftovers(notes, [...runs.values()]);
     this.keeper.listen();
     await this.outbox.start();
-    for (const note of notes) {
+    // What runs has its slots before anything else can start.
+    const [running, others] = [notes.filter(({ job }) => runs.has(job)), notes.filter(({ job }) => !runs.has(job))];
+    for (const note of [...running, ...others]) {
       const view = await this.deps.log.view(note.account);
       const record = view.get('job', note.job);
-      this.keeper.consider(this.keeper.track(withElsewhereNamed(note, record), record), view);
+      const item = this.keeper.track(withElsewhereNamed(note, record), record);
+      const run = runs.get(note.job);
+      if (run !== undefined && record !== undefined) this.keeper.follow(item, run, record);
+      else this.keeper.consider(item, view);
     }
+    if (runs.size > 0)
+      this.deps.logger.info({ runs: runs.size }, 'runs of an earlier start were found and are followed');
     this.background.run('looking for jobs without a note', (signal) => this.adoptAll(signal));
   }
 
@@ -186,7 +200,7 @@ export class JobManager implements JobService, Part {
     this.keeper.wakeOperations();
   }
 
-  /** Runs end without a word and start again at the next start, which does not count against them. */
+  /** Tools run on. Uploads, and tools that the machine takes with it, start again, which does not count against them. */
   async stop(): Promise<void> {
     const { dispatcher } = this.keeper;
     this.keeper.unlisten();
@@ -194,7 +208,7 @@ export class JobManager implements JobService, Part {
     const notes = dispatcher
       .running()
       .filter(({ phase }) => phase === 'starting' || phase === 'running')
-      .map(({ note }) => this.queue.record({ ...note, forgiven: note.forgiven + 1 }));
+      .map(({ note, attempt }) => this.queue.record({ ...note, forgiven: Math.min(attempt, note.forgiven + 1) }));
     await this.deps.store.commit(notes).catch((error: unknown) => {
       this.deps.logger.warn(
         { err: error },
@@ -349,12 +363,36 @@ export class JobManager implements JobService, Part {
     }
   }
 
-  private async clearLeftovers(notes: readonly JobNote[]): Promise<void> {
+  /** By job: the runs on the disk that are the last attempt of a job which this node has not ended. */
+  private async runsFound(notes: readonly JobNote[]): Promise<Map<string, KeptRun>> {
+    const found = new Map<string, KeptRun>();
+    if (this.deps.executor.follow === undefined) return found;
+    const accounts = new Map(notes.map(({ job, account }) => [job, account]));
+    for (const run of keptRunsIn(this.jobsFolder)) {
+      const { job, attempt } = run.spec;
+      const account = accounts.get(job);
+      const attempts =
+        account === undefined ? undefined : (await this.deps.log.view(account)).get('job', job)?.attempts;
+      const isLast = Object.entries(attempts ?? {}).every(
+        ([number, { executor }]) => executor !== this.options.peerId || Number(number) <= attempt,
+      );
+      if (attempts !== undefined && isLast) found.set(job, run);
+    }
+    return found;
+  }
+
+  private async clearLeftovers(notes: readonly JobNote[], runs: readonly KeptRun[]): Promise<void> {
     await makeFolders(this.jobsFolder, 0o700);
-    const ended = sweep(this.jobsFolder);
+    const folders = runs.map(({ spec }) => spec.folder);
+    const kept = new Set(folders.flatMap((folder) => [folder, stateFolder(folder)]).map((folder) => basename(folder)));
+    // Tools share it.
+    if (runs.length > 0) kept.add('home');
+    const ended = sweep(this.jobsFolder, folders);
+    for (const { spec } of keptRunsIn(this.jobsFolder)) if (!folders.includes(spec.folder)) removeFence(spec);
     if (ended > 0) this.deps.logger.warn({ processes: ended }, 'processes of jobs of an earlier start were ended');
     for (const name of await readdir(this.jobsFolder)) {
-      if (name !== 'spool') await rm(join(this.jobsFolder, name), { recursive: true, force: true });
+      if (name === 'spool' || kept.has(name)) continue;
+      await rm(join(this.jobsFolder, name), { recursive: true, force: true, maxRetries: 3 });
     }
     await this.spool.open(new Set(notes.flatMap(({ fetch }) => uploadedPaths(fetch))));
   }

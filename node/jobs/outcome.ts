@@ -42,6 +42,10 @@ export interface RunFacts {
   createdFrom: ReadonlyMap<string, string | undefined>;
   /** The list of what was found beside the outputs. */
   found?: JobOutcome['found'];
+  /** The batch system that ran it. */
+  runner?: string;
+  /** The administrator's name for where it went. */
+  environment?: string | undefined;
 }
 
 /** How a job ended that did not run; `unable`: only because this node lacks what it needs. */
@@ -108,18 +112,16 @@ export function fromRun(base: OutcomeBase, result: RunResult, facts: RunFacts): 
     start_epoch: Math.floor(result.startedAt / 1000),
     end_epoch: Math.floor(result.endedAt / 1000),
     runtime_seconds: Math.max(0, result.endedAt - result.startedAt) / 1000,
+    ...(facts.environment === undefined ? {} : { environment: clip(facts.environment, 255) }),
+    ...(facts.runner === undefined ? {} : { runner: facts.runner }),
+    ...(result.externalId === undefined ? {} : { external_id: result.externalId }),
   };
   return fitOutcome({
     ...base,
     state: isError ? 'error' : 'ok',
     exitCode: result.exitCode,
     ...(result.message ? { message: clip(result.message, 4096) } : {}),
-    commandLine: clip(facts.commandLine, 16_384),
-    stdout: clip(result.stdout.head, LOG_CHARS_MAX),
-    stderr: clip(result.stderr.head, LOG_CHARS_MAX),
-    ...(facts.stdoutBlob === undefined ? {} : { stdoutBlob: facts.stdoutBlob }),
-    ...(facts.stderrBlob === undefined ? {} : { stderrBlob: facts.stderrBlob }),
-    startedAt: result.startedAt,
+    ...logsOf(result, facts),
     endedAt: result.endedAt,
     outputs,
     ...(result.toolVersion ? { toolVersion: clip(result.toolVersion, 1024) } : {}),
@@ -127,6 +129,24 @@ export function fromRun(base: OutcomeBase, result: RunResult, facts: RunFacts): 
     inputBlobs: facts.inputBlobs,
     metrics,
   });
+}
+
+type LogFacts = Pick<RunFacts, 'commandLine' | 'stdoutBlob' | 'stderrBlob'>;
+
+/** An end without outputs, of a job that did run. */
+export function withLogs(outcome: JobOutcome, result: RunResult, facts: LogFacts): JobOutcome {
+  return fitOutcome({ ...outcome, exitCode: result.exitCode, ...logsOf(result, facts) });
+}
+
+function logsOf(result: RunResult, facts: LogFacts) {
+  return {
+    commandLine: clip(facts.commandLine, 16_384),
+    stdout: clip(result.stdout.head, LOG_CHARS_MAX),
+    stderr: clip(result.stderr.head, LOG_CHARS_MAX),
+    ...(facts.stdoutBlob === undefined ? {} : { stdoutBlob: facts.stdoutBlob }),
+    ...(facts.stderrBlob === undefined ? {} : { stderrBlob: facts.stderrBlob }),
+    startedAt: result.startedAt,
+  };
 }
 
 export function heldIn({ blob, linked, size, more = [] }: AdoptedOutput): Pick<Content, 'files' | 'linked' | 'size'> {

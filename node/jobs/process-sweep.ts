@@ -1,12 +1,12 @@
 /**
- * Finds and ends processes of a run by a mark in their environment: what a killed handler or a killed node left behind,
+ * Finds and ends processes of a run by a mark in their environment: what a run that nobody wants has left behind,
  * and what left its process group. Linux only (/proc); elsewhere nothing is found and the process group must do.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 import { RUN_MARKER } from './run-spec.js';
 
-/** Processes whose run folder is `folder` or lies below it, without this one. */
-export function processesOf(folder: string): number[] {
+/** Processes whose run folder is `folder` or lies below it, without this one and those of the `spared` run folders. */
+export function processesOf(folder: string, spared: readonly string[] = []): number[] {
   let names: string[];
   try {
     names = readdirSync('/proc');
@@ -15,17 +15,19 @@ export function processesOf(folder: string): number[] {
   }
   const exact = `${RUN_MARKER}=${folder}`;
   const below = `${exact}/`;
+  const others = new Set(spared.map((one) => `${RUN_MARKER}=${one}`));
+  const isOwn = (line: string) => (line === exact || line.startsWith(below)) && !others.has(line);
   return names
     .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)
-    .filter((name) => environmentOf(name).some((line) => line === exact || line.startsWith(below)))
+    .filter((name) => environmentOf(name).some(isOwn))
     .map(Number);
 }
 
 /** SIGKILL to all of them, again until none is left: one may have forked meanwhile. Returns how many were ended. */
-export function sweep(folder: string): number {
+export function sweep(folder: string, spared: readonly string[] = []): number {
   const ended = new Set<number>();
   for (let round = 0; round < 5; round++) {
-    const found = processesOf(folder).filter((pid) => !ended.has(pid));
+    const found = processesOf(folder, spared).filter((pid) => !ended.has(pid));
     if (found.length === 0) break;
     for (const pid of found) {
       ended.add(pid);

@@ -26,6 +26,8 @@ export interface JobNote {
   elsewhere?: string | true;
   /** The boot of that node in which it runs, when known: see elsewhere.ts. */
   elsewhereBoot?: number;
+  /** When it began there, ms since 1970, and whether that node was out of reach when this one took the job up. */
+  elsewhereRun?: { startedAt: number; wasSilent: boolean };
   /** An upload: every source is a file of this node. */
   fetch?: FetchFile[];
 }

@@ -1,7 +1,6 @@
 /** A full disk is nobody's fault but time's: what was accepted waits for room, and nothing ends in an error for want of it. */
 import { type FileHandle, open, readdir, rm, stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { BlobRef, BlobStore } from '../../protocol/blobs/blob.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 
 /** `neededBytes`: what has to be free for another try to end well. */
@@ -149,20 +148,3 @@ async function ownBytes(folder: string): Promise<number> {
 export type InRoom = <T>(write: () => Promise<T>, bytes?: number) => Promise<T>;
 
 export const atOnce: InRoom = (write) => write();
-
-export type Taking = Pick<BlobStore, 'adopt' | 'put'>;
-
-/** A file that was taken in is gone from its place: when the rest of them has to be tried again, it is known by its name. */
-export function takingOnce(blobs: Taking): Taking {
-  const taken = new Map<string, BlobRef>();
-  return {
-    put: (...source) => blobs.put(...source),
-    adopt: async (file) => {
-      const before = taken.get(file);
-      if (before !== undefined) return before;
-      const ref = await blobs.adopt(file);
-      taken.set(file, ref);
-      return ref;
-    },
-  };
-}

@@ -11,14 +11,15 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { outcomeEpoch } from './guest-jobs.js';
 import type { Outbox } from './outbox.js';
-import { type EndWithout, fromRun, type OutcomeBase, withoutRun } from './outcome.js';
+import { type EndWithout, fromRun, type OutcomeBase, withLogs, withoutRun } from './outcome.js';
 import type { PreparedRun } from './prepared-run.js';
 import type { JobQueue } from './queue.js';
-import type { Taking } from './room.js';
 import { type RunResult, runPaths } from './run-spec.js';
+import { removeRun } from './run-state.js';
 import { uploadedPaths } from './spool.js';
 import { fetchOutput } from './submission.js';
 import { takeOutputs } from './take-outputs.js';
+import type { Taking } from './taking.js';
 import type { TrackedJob } from './tracked.js';
 
 export interface RunEndDeps {
@@ -40,6 +41,14 @@ export interface RunEndOptions {
 /** With the epoch under which its outcome counts. */
 export type ReadyRun = PreparedRun & { epoch: number };
 
+export interface Ran {
+  ready: ReadyRun;
+  result: RunResult;
+  blobs: Taking;
+}
+
+const NO_BLOBS = { stdoutBlob: undefined, stderrBlob: undefined };
+
 export class RunEnd {
   constructor(
     private readonly deps: RunEndDeps,
@@ -49,8 +58,6 @@ export class RunEnd {
   async outcomeOf(item: TrackedJob, ready: ReadyRun, result: RunResult, blobs: Taking): Promise<JobOutcome> {
     const { spec } = ready;
     const { adopted, found } = await takeOutputs({ blobs }, spec, result);
-    const paths = runPaths(spec.folder);
-    const takeLog = async (file: string, isLong: boolean) => (isLong ? (await blobs.adopt(file)).blob : undefined);
     const names = item.note.fetch?.map(({ createdFrom }, index) => [fetchOutput(index), createdFrom] as const) ?? [];
     return fromRun(this.baseOf(item, spec.attempt, ready.epoch), result, {
       commandLine: ready.commandLine,
@@ -58,8 +65,9 @@ export class RunEnd {
       memoryMb: spec.memoryMb,
       inputBlobs: ready.inputBlobs,
       adopted,
-      stdoutBlob: await takeLog(paths.stdout, result.stdout.file !== undefined),
-      stderrBlob: await takeLog(paths.stderr, result.stderr.file !== undefined),
+      ...(await takeLogs(ready, result, blobs)),
+      ...(spec.batch ? { runner: spec.batch.system } : {}),
+      environment: spec.facts?.environment,
       createdFrom: new Map(names),
       found,
     });
@@ -70,24 +78,28 @@ export class RunEnd {
     await this.clean(item);
   }
 
-  /** The end of a job that did not run, or whose run made nothing. */
-  async recordWithout(item: TrackedJob, end: EndWithout, message: string): Promise<void> {
+  /** The end of a job that did not run, or whose run made nothing. `ran`: what it said is kept all the same. */
+  async recordWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
     const view = await this.deps.log.view(item.account);
     const job = view.get('job', item.job);
     if (job === undefined) return this.clean(item);
     const base = this.baseOf(item, Math.max(1, item.attempt), this.epochOf(item));
-    await this.record(item, withoutRun(view, job, base, end, message));
+    const outcome = withoutRun(view, job, base, end, message);
+    await this.record(item, ran === undefined ? outcome : withLogs(outcome, ran.result, await this.logsOf(ran)));
+  }
+
+  private async logsOf({ ready, result, blobs }: Ran) {
+    const { stdoutBlob, stderrBlob } = await takeLogs(ready, result, blobs).catch(() => NO_BLOBS);
+    return { commandLine: ready.commandLine, stdoutBlob, stderrBlob };
   }
 
   /** The run's folder and an upload's source: needed no more once the outcome is durable. */
   async clean(item: TrackedJob): Promise<void> {
     const sources = item.unwanted === 'abandoned' ? [] : uploadedPaths(item.note.fetch);
-    const paths = item.attempt > 0 ? [this.folderOf(item), ...sources] : sources;
-    for (const path of paths) {
-      await rm(path, { recursive: true, force: true }).catch((error: unknown) => {
-        this.deps.logger.warn({ job: item.job, path, err: error }, 'what a job left could not be removed');
-      });
-    }
+    const warn = (err: unknown) =>
+      this.deps.logger.warn({ job: item.job, err }, 'what a job left could not be removed');
+    if (item.attempt > 0) await removeRun(this.folderOf(item)).catch(warn);
+    for (const path of sources) await rm(path, { recursive: true, force: true }).catch(warn);
   }
 
   folderOf(item: TrackedJob): string {
@@ -101,4 +113,12 @@ export class RunEnd {
   private baseOf(item: TrackedJob, attempt: number, epoch: number): OutcomeBase {
     return { id: item.job, epoch, attempt, executor: this.options.executor, endedAt: this.deps.clock.now() };
   }
+}
+
+/** Logs that are longer than what an outcome holds become blobs. */
+async function takeLogs({ spec }: ReadyRun, result: RunResult, blobs: Taking) {
+  const paths = runPaths(spec.folder);
+  const take = async (log: 'stdout' | 'stderr') =>
+    result[log].file === undefined ? undefined : (await blobs.adopt(paths[log])).blob;
+  return { stdoutBlob: await take('stdout'), stderrBlob: await take('stderr') };
 }

@@ -14,6 +14,7 @@ import type { FileSource } from '../remote/file-sources.js';
 import type { Stamp } from '../remote/linked-files.js';
 import type { Engine } from '../toolbox/requirements/requirement-engine.js';
 import type { DiscoverRule, PreparedCommand } from '../toolbox/tool.js';
+import type { Destination } from './destination.js';
 import type { FetchArchive, FetchCollection, FetchPlace, FileHash } from './job.js';
 
 export interface RunOutput {
@@ -92,6 +93,8 @@ export type RunWork =
       sharedHome?: string;
       /** Shell text of the administrator's, read before the command; the job ends when it fails. */
       setUp?: string;
+      /** Variables of the administrator's; the tool's own stand above them. */
+      environment?: Record<string, string>;
       /** Absent: as the node's own user, with nothing in between. */
       place?: RunPlace;
     }
@@ -137,11 +140,34 @@ export interface RunSpec {
   folder: string;
   work: RunWork;
   limits: RunLimits;
+  /** What the tool is told that it may use. */
   cores: number;
   memoryMb: number;
+  /** How many of the machine's slots it takes; one when absent. */
+  slots?: number;
+  /** Absent: it runs on this machine. */
+  batch?: { system: Exclude<Destination['runner'], 'local'>; gpus: number; arguments: string[] };
+  /** Absent: nothing holds it to its memory, cores and processes. */
+  bounds?: Bounds;
+  /** Kept with the run for the node, which needs it for the outcome, perhaps in a later start. */
+  facts?: { commandLine: string; inputBlobs: Record<string, string>; epoch: number; environment?: string };
 }
 
+/** What holds runs on this machine to their limits, and where. */
+export type Bounds =
+  | { by: 'cgroup v2'; folder: string }
+  | { by: 'cgroup v1'; memory: string; pids: string; cpu: string }
+  | { by: 'prlimit'; program: string }
+  | { by: 'none' };
+
 export interface RunLimits {
+  /** Absent: most of the machine's. */
+  memoryMbMax?: number;
+  /** Absent: it shares the machine's with the other jobs. */
+  coresMax?: number;
+  processesMax?: number;
+  /** What each output may grow to. */
+  outputBytesMax?: number;
   /** null: none. */
   walltimeMs: number | null;
   /** Stdout and stderr may have so much each. */
@@ -200,13 +226,17 @@ const runLog = z.object({
   file: z.string().optional(),
 });
 
-const runResult = z.object({
+export const runResult = z.object({
   state: z.enum(['ok', 'error', 'stopped']),
   /** The disk was full: nothing of this counts, and with room it runs again. */
   noRoom: z.boolean().optional(),
   /** What has to be free then, where that is known. */
   neededBytes: z.number().optional(),
   exitCode: z.number().int().nullable(),
+  /** Why a tool's run ended badly. */
+  failure: z.enum(['memory_limit_reached', 'walltime_reached', 'tool_detected_failure', 'unknown_error']).optional(),
+  /** What a batch system called it. */
+  externalId: z.string().max(100).optional(),
   message: z.string().optional(),
   stdout: runLog,
   stderr: runLog,
@@ -225,8 +255,8 @@ export type RunOutputResult = z.output<typeof runOutputResult>;
 export type RunLog = z.output<typeof runLog>;
 export type RunResult = z.output<typeof runResult>;
 
-/** Node → handler. */
-export type ToHandler = { type: 'run'; spec: RunSpec } | { type: 'cancel'; job: string; attempt: number };
+/** Node → handler. `follow`: another handler has begun it. */
+export type ToHandler = { type: 'run' | 'follow'; spec: RunSpec } | { type: 'cancel'; job: string; attempt: number };
 
 const run = { job: z.string(), attempt: z.number().int().positive() };
 
@@ -235,6 +265,9 @@ export const fromHandler = z.discriminatedUnion('type', [
   z.object({ type: z.literal('ready') }),
   z.object({ type: z.literal('beat') }),
   z.object({ type: z.literal('started'), ...run, pid: z.number().int().nullable(), at: z.number().int() }),
+  /** Why a batch system has not started it. */
+  z.object({ type: z.literal('queued'), ...run, text: z.string().max(1000) }),
+  z.object({ type: z.literal('lost'), ...run, text: z.string().max(1000) }),
   /** The tool has ended; what it left waits for room on the disk. */
   z.object({ type: z.literal('waiting'), ...run }),
   /** What it is at, for who waits for it. */
@@ -250,16 +283,24 @@ export interface RunEvents {
   waiting(): void;
   /** In words that go on after "is". */
   progress?(text: string): void;
+  /** Why it has not started, as a clause. */
+  queued?(why: string): void;
   finished(result: RunResult): void;
-  /** The handler died or was given up; every process of the run is gone. */
+  /** It has ended without a word; every process of it is gone. */
   lost(reason: string): void;
 }
 
 /** What runs jobs: handler processes here, something else in tests. */
 export interface Executor {
   slots(): number;
-  /** Runs that could start now; 0 while no handler has a valid lease. */
+  /** Slots that are not taken; 0 while no handler has a valid lease. */
   free(): number;
+  /** Whether a run that takes no slot could start. Absent: when a slot is free. */
+  isReady?(): boolean;
+  /** What holds runs to their limits. */
+  bounds?(): Bounds['by'];
+  /** Takes up a run that an earlier start of the node has left. Absent: runs end with the node. */
+  follow?(spec: RunSpec, events: RunEvents): void;
   /** False when nobody could take it: nothing was started. */
   run(spec: RunSpec, events: RunEvents): boolean;
   cancel(job: string, attempt: number): void;

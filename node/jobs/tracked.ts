@@ -2,7 +2,7 @@
  * What this node does with a job that has no outcome yet.
  *
  * waiting (inputs' jobs run, or their bytes are fetched) → queued → starting → running → ending → gone
- *        ↘ paused (an input failed)        ↖ a handler died ↙
+ *        ↘ paused (an input failed)        ↖ its run was lost ↙
  * elsewhere: the run, or the uploaded bytes, are at another node, which will report.
  */
 import type { JobState, LocalJobState } from './job.js';
@@ -35,11 +35,11 @@ export interface TrackedJob extends Queued {
   takenAt?: number;
 }
 
-/** Attempts that may end with the death of their handler before the job is given up. */
+/** Attempts that may be lost before the job is given up. */
 export const CRASHES_MAX = 3;
 
 export function crashedTooOften(crashes: number, reason: string): string {
-  return `The job was started ${crashes} times and each time its handler died; it was given up. The last time ${reason}.`;
+  return `The job was started ${crashes} times and each time its run was lost; it was given up. The last time ${reason}.`;
 }
 
 export function newTracked(note: JobNote, history: { attempt: number; crashes: number }): TrackedJob {

@@ -34,6 +34,8 @@ const SHARE = 5;
 /** A message shows so much of what a pattern found. */
 const MATCH_CHARS_MAX = 256;
 
+export const OUT_OF_MEMORY = 'The tool ran out of memory.';
+
 export function judge(ended: Ended, rules: readonly FailureRule[]): Verdict {
   if (ended.exitCode === null) {
     const because = ended.signal === 'SIGKILL' ? ' It may have used too much memory.' : '';
@@ -50,7 +52,7 @@ export function judge(ended: Ended, rules: readonly FailureRule[]): Verdict {
   }
   const worst = found.find(({ level }) => level === 'fatal_oom') ?? found.find(({ level }) => level === 'fatal');
   const lines = [...new Set(found.map(({ text }) => text)), ...said.notes];
-  if (worst?.level === 'fatal_oom') lines.push('The tool ran out of memory.');
+  if (worst?.level === 'fatal_oom') lines.push(OUT_OF_MEMORY);
   if (worst && saysDiskFull(ended.stderr)) lines.push(DISK_FULL);
   return { state: worst ? 'error' : 'ok', ...(lines.length > 0 ? { message: lines.join('\n') } : {}) };
 }

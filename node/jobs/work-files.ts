@@ -51,6 +51,8 @@ async function makeWay(target: string): Promise<void> {
   await rm(target, { recursive: true, force: true });
 }
 
+export type BeforeMove = (from: string, to: string) => void;
+
 /**
  * Files of the working folder that went to outputs, by the place they had. Several outputs may ask for one file: the
  * first gets it, and later ones a copy of what the first got, which no tool can write any more.
@@ -61,6 +63,8 @@ export class TakenFiles {
   constructor(
     private readonly folder: string,
     private readonly inRoom: InRoom = atOnce,
+    /** Told before a file leaves its place. */
+    private readonly beforeMove?: BeforeMove,
   ) {}
 
   /** `relative`: to the working folder. False when there is no such file. Throws a sentence when it must not be taken. */
@@ -73,6 +77,7 @@ export class TakenFiles {
     }
     const real = await plainFile(this.folder, path, relative);
     if (real === undefined) return false;
+    await this.inRoom(async () => this.beforeMove?.(real, target));
     await takeFile(real, target, this.inRoom);
     this.places.set(path, target);
     return true;

@@ -25,6 +25,7 @@ import type {
   DamagedBlob,
   KeptBlob,
   Manifest,
+  OnNamed,
   PartialBlob,
   Reinstated,
 } from './blob.js';
@@ -171,8 +172,8 @@ class FileBlobStore implements BlobStore {
     return this.track(this.putNow(source, options));
   }
 
-  adopt(file: string, signal?: AbortSignal): Promise<BlobRef> {
-    return this.track(this.adoptNow(file, signal));
+  adopt(file: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef> {
+    return this.track(this.adoptNow(file, signal, onNamed));
   }
 
   partial(id: BlobId, manifestBytes: Uint8Array): Promise<PartialBlob> {
@@ -294,7 +295,7 @@ class FileBlobStore implements BlobStore {
     }
   }
 
-  private async adoptNow(path: string, signal?: AbortSignal): Promise<BlobRef> {
+  private async adoptNow(path: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef> {
     if (this.stopped) throw blobErrors('stopped');
     const file = resolve(path);
     const handle = await openPlainFile(file);
@@ -304,13 +305,14 @@ class FileBlobStore implements BlobStore {
       }
       const before = await handle.stat();
       // Whoever holds another name of it can write it: only a copy is ours alone.
-      const taken = before.nlink > 1 ? undefined : await this.takeOver(file, handle, signal);
+      const taken = before.nlink > 1 ? undefined : await this.takeOver(file, handle, signal, onNamed);
       if (taken?.placed) return taken.ref;
       // Known before the first byte is copied.
       if (taken === undefined && before.size > this.space.room()) throw blobErrors('no-space', { needed: before.size });
       const ref = taken?.ref ?? (await this.put(contentOf(handle)));
       const after = await handle.stat();
       if (after.size !== before.size || after.mtimeMs !== before.mtimeMs) throw blobErrors('changed', { file });
+      if (taken === undefined) onNamed?.(ref);
       await rm(file, { force: true }).catch((error: unknown) => {
         this.deps.log.warn({ file, err: error }, 'a file that was taken in could not be removed from its old place');
       });
@@ -325,6 +327,7 @@ class FileBlobStore implements BlobStore {
     file: string,
     handle: FileHandle,
     signal?: AbortSignal,
+    onNamed?: OnNamed,
   ): Promise<{ ref: BlobRef; placed: boolean } | undefined> {
     const before = await handle.stat();
     try {
@@ -336,6 +339,7 @@ class FileBlobStore implements BlobStore {
       }
       await handle.sync();
       const blob = manifestId(manifest);
+      onNamed?.({ blob, size });
       const placed = await this.deps.shelf.place({ blob, size, file, manifest });
       return { ref: { blob, size }, placed };
     } catch (error) {

@@ -71,6 +71,9 @@ export interface DamagedBlob {
 
 export type Reinstated = 'whole' | 'wrong' | 'unreadable';
 
+/** Told which blob a file becomes, before it leaves its place. When it throws, the file stays. */
+export type OnNamed = (ref: BlobRef) => void;
+
 export interface BlobStore extends Part {
   has(id: BlobId): boolean;
   size(id: BlobId): number | undefined;
@@ -89,7 +92,7 @@ export interface BlobStore extends Part {
    * Takes a file over (renamed when on the same file system, else copied): it is gone from its place afterwards. The
    * caller must have closed it. Errors: `blobs/not-a-file` (a symbolic link, a folder), `blobs/changed`.
    */
-  adopt(file: string, signal?: AbortSignal): Promise<BlobRef>;
+  adopt(file: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef>;
   /** Bytes from `start` up to, not including, `end`. Errors: `blobs/not-found`, `blobs/bad-range`, `blobs/damaged`. */
   read(id: BlobId, range?: { start: number; end: number }): AsyncIterable<Uint8Array>;
   /**

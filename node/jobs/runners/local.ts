@@ -1,15 +1,15 @@
 /**
- * Runs one script as a process group of its own, with bounded logs and a bounded time. The only importer of child_process
- * in a handler process.
+ * The processes that a handler starts; the only importer of child_process there. `runLocal` is for short work that ends with
+ * its handler (an index, a version command): a process group of its own, with bounded logs and a bounded time. Tools have a
+ * supervisor (this-machine.ts), and batch systems are asked.
  *
- * The script comes from a file, never from a command line, and file names reach it only as the toolbox quoted them.
- * Logs go through this process: it is the one place that can count them and stop a tool that floods.
- * Rejected: RLIMIT_FSIZE, which would bound the outputs as well.
+ * A script comes from a file, never from a command line, and file names reach it only as the toolbox quoted them.
  */
-import { spawn } from 'node:child_process';
+import { execFile, spawn } from 'node:child_process';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import { DISK_FULL, isNoRoom } from '../room.js';
 
 /** How long output is still read after the tool's process has ended: something may have kept the pipe. */
@@ -166,6 +166,69 @@ async function record(
   return bytes;
 }
 
-function describeMs(ms: number): string {
+export function describeMs(ms: number): string {
   return ms >= 120_000 ? `${Math.round(ms / 60_000)} minutes` : `${ms / 1000} seconds`;
+}
+
+/** A shell in a session of its own that waits to be told which script it is. It ends when nobody is left to tell it. */
+export interface WaitingShell {
+  /** Undefined when it could not be started. */
+  readonly pid: number | undefined;
+  readonly isAlive: boolean;
+  readonly ended: Promise<void>;
+  run(script: string): void;
+  dismiss(): void;
+}
+
+export function waitingShell(path: string): WaitingShell {
+  const child = spawn('/bin/sh', ['-c', 'IFS= read -r script && . "$script"', 'galaxy-run'], {
+    cwd: '/',
+    env: { PATH: `${path}:/usr/bin:/bin` },
+    detached: true,
+    stdio: ['pipe', 'ignore', 'ignore'],
+  });
+  let isAlive = child.pid !== undefined;
+  // A shell that is gone is noticed by its exit.
+  child.stdin?.on('error', () => {});
+  const ended = new Promise<void>((resolve) => {
+    const end = () => {
+      isAlive = false;
+      resolve();
+    };
+    child.once('exit', end).once('error', end);
+  });
+  return {
+    pid: child.pid,
+    get isAlive() {
+      return isAlive;
+    },
+    ended,
+    run: (script) => child.stdin?.end(`${script}\n`),
+    dismiss: () => child.stdin?.destroy(),
+  };
+}
+
+/** Runs a program for its answer. `exitCode` null: it gave none in time. `said`: its last line on standard error. */
+export type Ask = (argv: readonly string[]) => Promise<{ exitCode: number | null; stdout: string; said: string }>;
+
+const ASK_MS = 60_000;
+const ANSWER_BYTES_MAX = 64 * 2 ** 20;
+const ASKED_AT_ONCE = 8;
+
+export function asking(environment: Record<string, string>): Ask {
+  const places = new Limit(ASKED_AT_ONCE);
+  const options = { env: environment, timeout: ASK_MS, killSignal: 'SIGKILL', maxBuffer: ANSWER_BYTES_MAX } as const;
+  return ([program = '', ...args]) =>
+    places.run(
+      () =>
+        new Promise((resolve) => {
+          execFile(program, args, options, (error, stdout, stderr) => {
+            if (error?.code === 'ENOENT')
+              return resolve({ exitCode: 127, stdout, said: `${program} is not installed` });
+            const exitCode = error === null ? 0 : typeof error.code === 'number' ? error.code : null;
+            const said = stderr.trim().split('\n').at(-1)?.slice(0, 300) || `${program} gave no answer`;
+            resolve({ exitCode, stdout, said });
+          });
+        }),
+    );
 }

@@ -73,10 +73,6 @@ describe('a node that goes away for a while', () => {
         running: () => runs,
         uploadsLeft: 0,
         undelivered: 0,
-        abandon: async (job) => {
-          did.push(`abandon ${job}`);
-          runs = runs.filter((run) => run.job !== job);
-        },
       },
       onlyHere: () => left,
       endPause: () => void did.push('end pause'),
@@ -108,7 +104,7 @@ describe('a node that goes away for a while', () => {
     expect(await absence.go(1, () => {})).toBe(end);
   });
 
-  it('hands over who begins to work meanwhile, and gives up what runs for her', async () => {
+  it('hands over who begins to work meanwhile, and counts what runs for her', async () => {
     runs = [{ account: 'bob', job: 'his', isUpload: false }];
     clock.after(2000, () => working.push('bob'));
     expect(await go()).toMatchObject({ moved: 2, runs: { elsewhere: 1, here: 0 } });
@@ -120,13 +116,14 @@ describe('a node that goes away for a while', () => {
     expect(did.slice(-2)).toEqual(['seal ada', 'unseal ada']);
   });
 
-  it('gives up what runs for those who went, and leaves what runs for others to its next start', async () => {
+  it('lets runs go on, for those who went and for others, and says so', async () => {
     runs = [
       { account: 'ada', job: 'hers', isUpload: false },
       { account: 'bob', job: 'his', isUpload: false },
     ];
-    expect(await go()).toMatchObject({ runs: { elsewhere: 1, here: 1 } });
-    expect(did.filter((one) => one.startsWith('abandon'))).toEqual(['abandon hers']);
+    const end = await go();
+    expect(end).toMatchObject({ runs: { elsewhere: 1, here: 1 } });
+    expect(awayText(end).join(' ')).toContain('Running on while the node is off: 2 jobs.');
   });
 
   it('leaves what runs for a guest to its next start', async () => {
@@ -154,7 +151,6 @@ describe('a node that goes away for a while', () => {
   it('ends in time when a new home takes no tail and a run does not end', async () => {
     const never = new Promise<void>(() => {});
     runs = [{ account: 'ada', job: 'hers', isUpload: false }];
-    deps.jobs.abandon = () => never;
     deps.homes.leave = (account) => {
       here.delete(account);
       return never;

@@ -3,6 +3,8 @@ import {
   ASK_FIRST_MS,
   ASK_LAST_MS,
   Elsewhere,
+  type ElsewhereJob,
+  graceOf,
   type JobWord,
   type PeerWord,
   peerGone,
@@ -16,6 +18,7 @@ import { FakeExecutor } from './fakes.js';
 import { ANNA, BERT, HISTORY, removeWorlds, World } from './world.js';
 
 const GRACE_MS = 60_000;
+const DAY_MS = 86_400_000;
 
 class Words {
   readonly clock = new ManualClock();
@@ -104,7 +107,8 @@ describe('whether a peer still runs what it ran', () => {
     ['is not known at all', undefined, 4, 'silent'],
     ['has drained', { ...there, state: 'drained' }, 4, 'gone'],
     ['was revoked', { ...there, state: 'revoked' }, undefined, 'gone'],
-    ['started again', { ...there, state: 'serving', boot: 5 }, 4, 'gone'],
+    ['started again', { ...there, state: 'serving', boot: 5 }, 4, 'there'],
+    ['is away for a while', { ...silent, awayUntil: 1 }, 4, 'silent'],
   ])('a peer that %s', (_case, word, boot, verdict) => {
     expect(peerGone(word, boot)).toBe(verdict);
   });
@@ -114,7 +118,6 @@ describe('a job at its former home', () => {
   it.each<[string, PeerWord]>([
     ['has drained', { ...there, state: 'drained', routable: false }],
     ['was revoked', { ...there, state: 'revoked' }],
-    ['registered under a new boot', { ...there, boot: 5 }],
   ])('starts again when that %s', async (_case, word) => {
     const { world, job, words } = await home();
     expect(world.fake.given).toEqual([]);
@@ -122,6 +125,48 @@ describe('a job at its former home', () => {
     await world.fake.until(1);
     world.fake.finish(job);
     expect(await world.ended(job)).toMatchObject({ state: 'ok', epoch: 2, executor: 'node-a' });
+  });
+
+  it('is asked about at once when that has started anew, and stays there while it runs', async () => {
+    const { world, job, words } = await home();
+    words.say({ ...there, boot: 5 });
+    await turn();
+    expect([words.asked, world.fake.given]).toEqual([[[job]], []]);
+    words.answer = 'unknown';
+    words.say({ ...there, boot: 6 });
+    await world.fake.until(1);
+  });
+
+  it.each<[string, Partial<ElsewhereJob>, boolean, number]>([
+    ['has just begun', { startedAt: -1000 }, false, GRACE_MS],
+    ['has run for two days', { startedAt: -2 * DAY_MS }, false, 2 * DAY_MS],
+    ['has run for a month', { startedAt: -30 * DAY_MS }, false, 3 * DAY_MS],
+    ['had just begun when its home died', { startedAt: -1000, wasSilent: true }, false, 1000],
+    ['had just begun when its home went away', { startedAt: -1000, wasSilent: true }, true, GRACE_MS],
+    ['had run for two days when its home died', { startedAt: -2 * DAY_MS, wasSilent: true }, false, 2 * DAY_MS],
+    ['began by a clock that is ahead', { startedAt: 5000 }, false, GRACE_MS],
+  ])('that %s has its grace', (_case, run, isExpected, ms) => {
+    const job = { account: ANNA, job: 'j', peer: 'node-b', boot: 4, isUpload: false, ...run };
+    expect(graceOf(job, 0, GRACE_MS, isExpected)).toBe(ms);
+  });
+
+  it('that has run for long is left at a silent node for as long again', async () => {
+    const world = await (await World.create()).open();
+    world.fake.slotCount = 0;
+    const { job } = await world.submit('a');
+    await world.jobs.across.release(ANNA);
+    const words = new Words();
+    const payload = { id: job, attempt: 1, executor: 'node-b', startedAt: words.clock.now() - DAY_MS };
+    await world.log.append(ANNA, () => [{ type: 'job.started', payload }]);
+    await world.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b', isSilent: true }]]));
+    world.fake.slotCount = 2;
+    words.say(silent);
+    await watching(world, words);
+    words.clock.advance(DAY_MS - 1);
+    await turn();
+    expect(world.jobs.across.elsewhere()).toHaveLength(1);
+    words.clock.advance(1);
+    await world.fake.until(1);
   });
 
   it('is left there while that cannot be reached for less than the grace period, and taken back after it', async () => {
@@ -161,7 +206,7 @@ describe('a job at its former home', () => {
     await world.close();
     world.executor = new FakeExecutor();
     await world.open();
-    words.say({ ...there, boot: 5 });
+    words.say({ ...there, state: 'drained' });
     const again = await watching(world, words);
     await world.fake.until(1);
     await again.stop();

@@ -177,47 +177,6 @@ describe('cancelling a running job', () => {
   });
 });
 
-describe('a handler that is killed', () => {
-  it('loses its run with all its processes; the job is started again once and ends once', async () => {
-    const mark = join(world.folder, 'second');
-    const script = `if test -e ${mark}; then echo twice > $out_out; else touch ${mark}; sleep 1000 & echo $! > inner; wait; fi`;
-    const { job, output } = await world.submit(script);
-    const inner = Number(await fromWorking('inner'));
-    const [handler] = pool.pids();
-    process.kill(handler as number, 'SIGKILL');
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 2 });
-    expect(await text(output)).toBe('twice\n');
-    await gone(inner);
-    const record = (await world.view()).get('job', job);
-    expect(Object.keys(record?.attempts ?? {})).toEqual(['1', '2']);
-    expect(pool.pids()).not.toContain(handler);
-  });
-
-  it('three times by one job is too often', async () => {
-    const { job } = await world.submit('kill -9 $PPID; sleep 1000');
-    const outcome = await world.ended(job);
-    expect(outcome.state).toBe('error');
-    expect(outcome.message).toContain('started 3 times and each time its handler died');
-    const { job: next } = await world.submit('true');
-    expect(await world.ended(next)).toMatchObject({ state: 'ok' });
-  });
-});
-
-describe('a handler that falls silent', () => {
-  it('is given nothing, is ended, and its job is started again', async () => {
-    await world.close();
-    await pool.stop();
-    await openWithHandlers({ heartbeatMs: 50, leaseMs: 1_500 });
-    const mark = join(world.folder, 'second');
-    const script = `if test -e ${mark}; then exit 0; else touch ${mark}; sleep 1000 & echo $! > inner; wait; fi`;
-    const { job } = await world.submit(script);
-    const inner = Number(await fromWorking('inner'));
-    process.kill(pool.pids()[0] as number, 'SIGSTOP');
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 2 });
-    await gone(inner);
-  });
-});
-
 describe('handlers that cannot start', () => {
   it('leave the jobs in the queue, which say why, and do not keep the node from stopping', async () => {
     await world.close();
@@ -228,23 +187,6 @@ describe('handlers that cannot start', () => {
       state: 'queued',
       reason: 'first in the queue; 0 jobs run, 2 slots; no job handler is ready',
     });
-  });
-});
-
-describe('the end of the node', () => {
-  it('ends its handlers and their jobs; the job is there again at the next start', async () => {
-    const mark = join(world.folder, 'second');
-    const script = `if test -e ${mark}; then echo again > $out_out; else touch ${mark}; sleep 1000 & echo $! > inner; wait; fi`;
-    const { job, output } = await world.submit(script);
-    const inner = Number(await fromWorking('inner'));
-    const [handler] = pool.pids();
-    await world.crash();
-    await pool.stop();
-    await gone(inner);
-    await gone(handler as number);
-    await openWithHandlers();
-    expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 2 });
-    expect(await text(output)).toBe('again\n');
   });
 });
 

@@ -450,7 +450,7 @@ describe('crashes', () => {
     }
     const outcome = await world.ended(job);
     expect(outcome).toMatchObject({ state: 'error', attempt: 3 });
-    expect(outcome.message).toContain('started 3 times and each time its handler died');
+    expect(outcome.message).toContain('started 3 times and each time its run was lost');
     expect(world.fake.given.map(({ attempt }) => attempt)).toEqual([1, 2, 3]);
   });
 

@@ -1,0 +1,119 @@
+/**
+ * The shell script that is a run's own process, here or in a batch system: it starts the tool, keeps its logs, ends it at its
+ * limits and leaves the marks of run-state.ts. It needs nothing of the node, so a run goes on, within its limits, while there
+ * is none. Pure.
+ *
+ * Logs pass through `cat` under a bound on the size of files: that bounds them to the block and delays no line. A tool that
+ * wrote to the files itself would empty them with each `> /dev/stderr`.
+ * Rejected: a Node process for each run, which takes 40 MB and 40 ms.
+ */
+import { type RunSpec, runPaths } from '../run-spec.js';
+import { stateFolder } from '../run-state.js';
+import type { Fence } from './bounds.js';
+import { quoted } from './enclosed.js';
+import type { Start } from './start.js';
+
+const TICK_MS = 1000;
+/** How long logs are still read after the tool has ended: something may have kept the pipe. */
+const DRAIN_MS = 2000;
+const BLOCK_BYTES = 512;
+const FILES_OPEN_MAX = 65_536;
+const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
+
+export interface Supervision {
+  start: Start;
+  fence: Fence;
+  /** Nobody on its machine will take in what it made, so that is synced before it says that it is done. */
+  isRemote: boolean;
+}
+
+export function supervisorScript(spec: RunSpec, supervision: Supervision): string {
+  const { start, fence, isRemote } = supervision;
+  const sync = 'sync -f . && true >synced';
+  return `#!/bin/sh
+exec </dev/null
+cd ${quoted(stateFolder(spec.folder))} && [ ! -e stopped ] && mkfifo stdout stderr || exit 1
+exec 3>said
+stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
+signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null
+keep() {
+  trap '' TERM
+  (ulimit -c 0; ulimit -f ${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}; exec cat >${quoted(spec.folder)}/"$1")
+  case $? in 0) ;; 153) stop "$1" ;; *) stop room ;; esac
+} 2>/dev/null
+${toolText(spec, supervision)} >stdout 2>stderr 3>&- &
+tool=$!
+keep stdout <stdout &
+logs=$!
+keep stderr <stderr &
+logs="$logs $!"
+trap 'stop signal' TERM HUP
+trap : USR1
+true >"started.$tool"
+${watchText(spec)} &
+watch=$!
+while wait "$tool" 2>&3; code=$?; kill -0 "$tool" 2>/dev/null; do :; done
+kill -KILL -"$tool" 2>/dev/null
+${start.end === undefined ? '' : `[ ! -e stopped ] || (${exportsOf(start)}; exec ${words(start.end)}) >/dev/null 2>&1 &`}
+${fence.after}
+true >"exit.$code"
+true >ended
+wait $logs
+kill -KILL "$watch"
+${isRemote ? sync : ''}
+true >done
+${fence.last}
+${isRemote ? '' : `kill -0 "$PPID" 2>/dev/null || { ${sync}; }`}
+exit "$code"
+`;
+}
+
+/** In a process group of its own, so that a tool which signals its group does not end its supervisor. */
+function toolText(spec: RunSpec, { start, fence }: Supervision): string {
+  return `apart=
+for file in /usr/bin/setsid /bin/setsid; do [ ! -x $file ] || apart=$file; done
+[ -n "$apart" ] || set -m
+(
+  ${fence.enter}
+  ulimit -n ${FILES_OPEN_MAX} 2>/dev/null
+  cd ${quoted(runPaths(spec.folder).working)} || exit 125
+  unset OLDPWD
+  ${exportsOf(start)}
+  exec $apart ${words([...fence.before, ...start.argv])}
+)`;
+}
+
+/** Time is counted in ticks: a clock that is set, or a machine that sleeps, ends no job. */
+function watchText({ folder, limits }: RunSpec): string {
+  const { walltimeMs, killGraceMs, outputBytesMax } = limits;
+  const tickMs = Math.max(10, Math.min(TICK_MS, killGraceMs, walltimeMs ?? TICK_MS));
+  const ticks = (ms: number) => Math.ceil(ms / tickMs);
+  const tooLarge = `find ${quoted(runPaths(folder).outputs)} -type f -size +${outputBytesMax}c`;
+  return `(
+  trap '' TERM HUP
+  ran=0 asked=0 over=0
+  while sleep ${tickMs / 1000}; [ -e run.json ] && kill -0 $$; do
+    if [ -e ended ]; then
+      [ $((over += 1)) -lt ${ticks(DRAIN_MS)} ] || kill -USR1 $$
+      continue
+    fi
+    ${walltimeMs === null ? '' : `[ $((ran += 1)) -lt ${ticks(walltimeMs)} ] || stop walltime`}
+    ${outputBytesMax === undefined ? '' : `[ -z "$(${tooLarge})" ] || stop output`}
+    [ -e stopped ] || continue
+    [ "$asked" -gt 0 ] || signal TERM
+    [ $((asked += 1)) -le ${ticks(killGraceMs)} ] || signal KILL
+  done
+  [ -e ended ] || signal KILL
+  kill -USR1 $$
+) 2>/dev/null 3>&-`;
+}
+
+/** A shell drops variables that have no name of its kind, so the tool's own would never have seen them. */
+function exportsOf({ environment }: Start): string {
+  const named = Object.entries(environment).filter(([name]) => NAME.test(name));
+  return `export ${named.map(([name, value]) => `${name}=${quoted(value)}`).join(' ')}`;
+}
+
+function words(argv: readonly string[]): string {
+  return argv.map(quoted).join(' ');
+}
