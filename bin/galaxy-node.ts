@@ -12,6 +12,7 @@ import { packageVersion } from '../protocol/runtime/package.js';
 import { randomHex, systemRandom } from '../protocol/runtime/random.js';
 import { initFolder } from '../protocol/trust/init-folder.js';
 import { lengthOfTime, wholeNumber } from './arguments.js';
+import { addValidateCommand } from './config-validate.js';
 import { addDataCommands } from './data-commands.js';
 import { NODE_SOURCE } from './node-source.js';
 import {
@@ -463,6 +464,7 @@ function withoutSecrets(options: NodeOptions): Record<string, unknown> {
   return shown;
 }
 
+addValidateCommand(config, optionsOf);
 addToolCommands(program, optionsOf);
 addDataCommands(program, optionsOf);
 addWorkflowCommands(program, optionsOf);

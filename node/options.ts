@@ -148,6 +148,16 @@ export const NODE_OPTIONS = {
     100_000,
     'Jobs that may wait; more are refused with a clear message.',
   ),
+  'jobs.conf': option(
+    z.string().min(1).nullable(),
+    null,
+    "The path of a job_conf.yml as Galaxy has it: environments, which tool goes where, limits, and this node's `fairness`.\n`galaxy-node config validate` checks it. null: none.",
+  ),
+  'jobs.tpv': option(
+    z.array(z.string().min(1)).max(100),
+    [],
+    'Paths of files with rules of Total Perspective Vortex (TPV), read after those that jobs.conf names. A later one overrides.',
+  ),
   'tools.folders': option(z.array(z.string()), [], 'Folders with Galaxy tool wrappers (XML) besides the bundled ones.'),
   'tools.environment': option(
     z.string().max(10_000).nullable(),

@@ -1,0 +1,185 @@
+/**
+ * One expression or f-string of the administrator's files. It runs on the interpreter of the tools' templates, which
+ * knows Python's numbers and formats, counts its steps and reaches only the names that it is given. What that cannot do
+ * is kept as a refusal, which holds a job only when its decision comes to this very piece.
+ */
+import { ParseContext } from '../../toolbox/cheetah/context.js';
+import { unsupported } from '../../toolbox/cheetah/errors.js';
+import { ExpressionParser } from '../../toolbox/cheetah/expression.js';
+import { Lexer } from '../../toolbox/cheetah/lexer.js';
+import { compileExpression, isBuiltin, TemplateError } from '../../toolbox/cheetah/template.js';
+import { Dict, Float, numeric, PyObject, type Value } from '../../toolbox/cheetah/values.js';
+import { type Place, type Problems, waitsFor } from './problems.js';
+import { isMapping } from './source.js';
+
+const LIMITS = { stepsMax: 20_000, valueUnitsMax: 65_536, builtUnitsMax: 1_000_000 };
+const MEND = 'Say it in one expression with the names of docs/ROUTING.md, or override it in a later file.';
+
+export type Lookup = (name: string) => Value | undefined;
+
+/** The names that an expression may read; with each object, the attributes that it has. */
+export type Vocabulary = ReadonlyMap<string, readonly string[] | undefined>;
+
+/** Works names out when they are read, and hides the interpreter's `os` and `sys`, which would answer about no machine. */
+class LazyNames extends Map<string, Value> {
+  constructor(private readonly lookup: Lookup) {
+    super();
+  }
+
+  override get(name: string): Value | undefined {
+    const found = this.lookup(name);
+    if (found === undefined && !isBuiltin(name)) throw unsupported(`it needs ${name}, which is not known here`);
+    return found;
+  }
+}
+
+/** Galaxy's object has more attributes, so a missing one is refused: `getattr` must not take its default instead. */
+export class Thing extends PyObject {
+  constructor(
+    readonly typeName: string,
+    private readonly lookup: Lookup,
+  ) {
+    super();
+  }
+
+  attribute(name: string): Value {
+    const found = this.lookup(name);
+    if (found === undefined) throw unsupported(`it needs ${this.typeName}.${name}, which is not known here`);
+    return found;
+  }
+}
+
+/** A fresh copy each time, so that no expression changes what the next job sees. `whole`: 4 is an int, as in JSON. */
+export function pythonValue(value: unknown, whole = false): Value {
+  if (typeof value === 'string' || typeof value === 'boolean') return value;
+  if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : value;
+  if (typeof value === 'number') return whole && Number.isSafeInteger(value) ? value : new Float(value);
+  if (Array.isArray(value)) return value.map((item) => pythonValue(item, whole));
+  if (!isMapping(value)) return null;
+  return new Dict(Object.entries(value).map(([key, item]) => [key, pythonValue(item, whole)]));
+}
+
+export class Code {
+  private constructor(
+    readonly place: Place,
+    /** Its key in the file: `cores`, `if`, `env JAVA_OPTS`. */
+    readonly field: string,
+    readonly source: string,
+    private readonly body:
+      | { value: Value }
+      | { python: string; run: (lookup: Lookup) => Value }
+      | { level: 'waits' | 'error'; refusal: string },
+  ) {}
+
+  static expression(place: Place, field: string, source: string): Code {
+    if (/^\d{1,15}$/.test(source)) return new Code(place, field, source, { value: Number(source) });
+    const python = oneStatement(source);
+    return python === undefined ? Code.block(place, field, source) : Code.compiled(place, field, source, python);
+  }
+
+  /** As TPV reads it: an f-string. */
+  static text(place: Place, field: string, source: string): Code {
+    if (!/[{}\\]/.test(source)) return new Code(place, field, source, { value: source });
+    // The space keeps a quote at the end of the text apart from the closing ones.
+    return Code.compiled(place, field, source, `f'''${source} '''[:-1]`);
+  }
+
+  static block(place: Place, field: string, source: string): Code {
+    return new Code(place, field, source, {
+      level: 'waits',
+      refusal: `is a block of Python, which is not run. ${MEND}`,
+    });
+  }
+
+  private static compiled(place: Place, field: string, source: string, python: string): Code {
+    try {
+      const compiled = compileExpression(python, { file: place.file, line: 1 });
+      const run = (lookup: Lookup) => compiled.evaluate(new LazyNames(lookup), LIMITS);
+      return new Code(place, field, source, { python, run });
+    } catch (error) {
+      if (!(error instanceof TemplateError)) throw error;
+      return error.fault === 'syntax'
+        ? new Code(place, field, source, { level: 'error', refusal: `is no expression: ${error.reason}. ${MEND}` })
+        : new Code(place, field, source, { level: 'waits', refusal: `needs Python: ${error.reason}. ${MEND}` });
+    }
+  }
+
+  /** Throws Halt. */
+  value(lookup: Lookup): Value {
+    const { body } = this;
+    if ('value' in body) return body.value;
+    if ('refusal' in body) throw this.halt(body.refusal);
+    try {
+      return body.run(lookup);
+    } catch (error) {
+      if (!(error instanceof TemplateError)) throw error;
+      throw this.halt(`cannot be evaluated: ${error.reason}. ${MEND}`);
+    }
+  }
+
+  /** A number that is not negative, or None. Throws Halt. */
+  figure(lookup: Lookup): Value {
+    const value = this.value(lookup);
+    const number = Number(numeric(value));
+    if (value === null || (number >= 0 && number < 2 ** 31)) return value;
+    throw this.halt('does not give a number between 0 and two thousand million. Mend it.');
+  }
+
+  halt(clause: string) {
+    return waitsFor(this.place, `\`${this.field}\` ${clause}`);
+  }
+
+  /** Says what can be known to be wrong without a job. */
+  check(vocabulary: Vocabulary, problems: Problems): void {
+    const { body } = this;
+    if ('refusal' in body) problems.add(body.level, this.place, `\`${this.field}\` ${body.refusal}`);
+    if (!('python' in body)) return;
+    const unknown = unknownNames(body.python, vocabulary).join(', ');
+    if (unknown) problems.add('waits', this.place, `\`${this.field}\` needs ${unknown}, not known here. ${MEND}`);
+  }
+}
+
+const PIECES = /'''[\s\S]*?'''|"""[\s\S]*?"""|'(?:\\.|[^'\\\n])*'|"(?:\\.|[^"\\\n])*"|#.*|\\\n|[\s\S]/g;
+
+/** Without its comments; undefined when it has several statements, which the interpreter would read as one line. */
+function oneStatement(source: string): string | undefined {
+  let text = '';
+  let depth = 0;
+  let ended = false;
+  for (const [piece] of source.matchAll(PIECES)) {
+    if (piece.startsWith('#')) continue;
+    if (depth === 0 && (piece === '\n' || piece === ';')) ended = text !== '';
+    else if (piece === '\\\n' || piece.trim() === '') text += text === '' ? '' : ' ';
+    else if (ended) return undefined;
+    else {
+      if ('([{'.includes(piece)) depth++;
+      if (')]}'.includes(piece)) depth--;
+      text += piece;
+    }
+  }
+  return text;
+}
+
+function unknownNames(python: string, vocabulary: Vocabulary): string[] {
+  const lexer = new Lexer(python, 0, python.length, 3);
+  lexer.enter();
+  const own = new Set<unknown>();
+  const read: { name: string; attribute?: string }[] = [];
+  const visit = (node: unknown): void => {
+    if (Array.isArray(node)) node.forEach(visit);
+    if (!isMapping(node) || node.kind === 'literal') return;
+    if (node.kind === 'attribute' && isMapping(node.object) && node.object.kind === 'name') {
+      read.push({ name: String(node.object.name), attribute: String(node.name) });
+    } else if (node.kind === 'name' && 'search' in node) read.push({ name: String(node.name) });
+    // The variable of a comprehension, or a parameter of a lambda.
+    else if (node.kind === 'name' || 'initial' in node) own.add(node.name);
+    else Object.values(node).forEach(visit);
+  };
+  visit(new ExpressionParser(lexer, new ParseContext(3)).parse());
+  const unknown = read.filter(({ name, attribute }) => {
+    if (own.has(name)) return false;
+    if (!vocabulary.has(name)) return !isBuiltin(name);
+    return attribute !== undefined && vocabulary.get(name)?.includes(attribute) === false;
+  });
+  return [...new Set(unknown.map(({ name, attribute }) => (attribute ? `${name}.${attribute}` : name)))];
+}

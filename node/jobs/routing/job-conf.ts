@@ -1,0 +1,154 @@
+/** Galaxy's job_conf.yml: its runners, its environments, and which tool goes to which. `limits` and `fairness`: claims.ts. */
+import { z } from 'zod';
+import { toolKey } from './claims.js';
+import type { Place, Problems, RoutingProblem } from './problems.js';
+import { envList, paramsOf, resubmitItem, unusedText } from './settings.js';
+import { entries, isMapping, issueText, partOf, type Source, scalar, section, words } from './source.js';
+import type { Runners, Target } from './target.js';
+
+export type Environment = { id: string; place: Place; tags: readonly string[] } & (
+  | { is: 'plain'; target: Target }
+  /** `files`: paths and addresses as they are written, or rules that stand in job_conf itself. */
+  | { is: 'tpv'; files: (string | Source)[] }
+  | { is: 'held'; problem: RoutingProblem }
+);
+
+/** An id or a tag, and who names it. */
+export interface Sending {
+  environment: string;
+  place: Place;
+}
+
+export interface JobConf {
+  runners: Runners;
+  environments: Environment[];
+  /** Undefined: the file does not say it. */
+  fallback: Sending | undefined;
+  /** By `toolKey`, and by `class NAME`. A problem holds the tool's jobs. */
+  tools: ReadonlyMap<string, Sending | RoutingProblem>;
+  /** An entry of `tools` that may be meant for any tool. */
+  broken: RoutingProblem | undefined;
+}
+
+const SECTIONS = new Set(['runners', 'execution', 'tools', 'limits', 'fairness', 'handling', 'dynamic', 'resources']);
+const runnerShape = z.object({ id: scalar, load: z.string(), drmaa_library_path: z.string().nullish() });
+const environmentShape = z.object({
+  id: scalar,
+  runner: scalar.nullish(),
+  tags: words,
+  env: envList.optional(),
+  resubmit: z.preprocess((one) => (isMapping(one) ? [one] : one), z.array(resubmitItem).nullish()),
+  params: z.record(z.string(), z.unknown()).nullish(),
+});
+const tpvFiles = z.preprocess(
+  (files) => (Array.isArray(files) ? files : [files]),
+  z.array(z.union([z.string().min(1), z.record(z.string(), z.unknown())])),
+);
+const toolShape = z.object({
+  id: scalar.nullish(),
+  class: scalar.nullish(),
+  environment: scalar.nullish(),
+  destination: scalar.nullish(),
+  params: z.unknown().optional(),
+});
+
+export function readJobConf(source: Source, problems: Problems): JobConf {
+  const unused = Object.keys(source.data).filter((key) => !SECTIONS.has(key));
+  if (unused.length > 0) problems.add('note', source.place('the file'), unusedText(unused));
+  const execution = section(source, 'execution');
+  const environments = entries(execution, 'environments').map(({ key, value }) =>
+    readEnvironment(partOf(execution, isMapping(value) ? value : {}, 'environments', key), key, problems),
+  );
+  const named = scalar.safeParse(execution.data.default).data;
+  const fallback = named ? { environment: named, place: execution.place('the default', 'default') } : undefined;
+  return { runners: readRunners(source, problems), environments, fallback, ...readTools(source, problems) };
+}
+
+function readRunners(source: Source, problems: Problems): Runners {
+  const runners = new Map<string, NonNullable<ReturnType<Runners['get']>>>([
+    ['local', 'local'],
+    ['slurm', 'slurm'],
+    ['drmaa', 'drmaa'],
+  ]);
+  for (const { key, value } of entries(source, 'runners')) {
+    const place = source.place(`runner ${key}`, 'runners', key);
+    const parsed = runnerShape.safeParse(value);
+    if (!parsed.success) {
+      problems.add('error', place, issueText(parsed.error));
+      runners.set(String(key), { other: 'not readable' });
+      continue;
+    }
+    const { id, load, drmaa_library_path: library } = parsed.data;
+    const kind = /^(?:galaxy\.jobs\.runners\.)?(local|slurm|drmaa)(?::\w+)?$/.exec(load)?.[1];
+    if (kind === 'slurm' || (kind === 'drmaa' && /slurm/i.test(library ?? ''))) runners.set(id, 'slurm');
+    else if (kind === 'local' || kind === 'drmaa') runners.set(id, kind);
+    else {
+      runners.set(id, { other: load });
+      problems.add('note', place, `There is no ${load} here: jobs that are sent to it wait.`);
+    }
+  }
+  return runners;
+}
+
+function readEnvironment(source: Source, key: string | number, problems: Problems): Environment {
+  const id = scalar.safeParse(source.data.id).data ?? String(key);
+  const place = source.place(`environment ${id}`);
+  const about = { id, place, tags: words.safeParse(source.data.tags).data ?? [] };
+  const held = (level: 'error' | 'waits', message: string): Environment => ({
+    ...about,
+    is: 'held',
+    problem: problems.add(level, place, message),
+  });
+  const parsed = environmentShape.safeParse(source.data);
+  if (!parsed.success) return held('error', issueText(parsed.error));
+  const { runner, env, resubmit, params } = parsed.data;
+  const others = Object.entries(source.data).filter(([name]) => !Object.hasOwn(environmentShape.shape, name));
+  const all = { ...Object.fromEntries(others), ...params };
+
+  if (runner === 'dynamic') {
+    const listed = all.tpv_config_files === undefined ? 'tpv_configs' : 'tpv_config_files';
+    if (all.function !== 'map_tool_to_destination' || all[listed] === undefined) {
+      const rule = scalar.safeParse(all.function ?? all.type).data ?? 'without a name';
+      return held('waits', `Its dynamic rule ${rule} is Python, which is not run. Say it in the rules of TPV.`);
+    }
+    const files = tpvFiles.safeParse(all[listed]);
+    if (!files.success) return held('error', `${listed} must be a list of paths. Mend it.`);
+    const parts = files.data.map((one, index) => (typeof one === 'string' ? one : partOf(source, one, listed, index)));
+    return { ...about, is: 'tpv', files: parts };
+  }
+  const read = paramsOf.safeParse(all);
+  if (!read.success) return held('error', issueText(read.error));
+  if (read.data.unused.length > 0) problems.add('note', place, unusedText(read.data.unused));
+  const items = (resubmit ?? []).map((item, index) => ({
+    ...item,
+    place: source.place(place.entity, 'resubmit', index),
+  }));
+  const target = {
+    ...about,
+    runner: runner ?? undefined,
+    params: read.data.used,
+    env: env ?? [],
+    resubmit: () => items,
+  };
+  return { ...about, is: 'plain', target };
+}
+
+function readTools(source: Source, problems: Problems): Pick<JobConf, 'tools' | 'broken'> {
+  const tools = new Map<string, Sending | RoutingProblem>();
+  let broken: RoutingProblem | undefined;
+  for (const { key, value } of entries(source, 'tools')) {
+    const { id, class: kind } = toolShape.pick({ id: true, class: true }).safeParse(value).data ?? {};
+    const name = id ? toolKey(id) : kind && `class ${kind}`;
+    const place = source.place(id ? `tool ${id}` : name || 'an entry of tools', 'tools', key);
+    const parsed = toolShape.safeParse(value);
+    if (!name) broken = problems.add('error', place, 'It has neither id nor class. Give it one.');
+    else if (!parsed.success) tools.set(name, problems.add('error', place, issueText(parsed.error)));
+    else if (parsed.data.params) problems.add('note', place, 'Without effect here: no job has such params.');
+    else {
+      // An entry may name only a handler.
+      const environment = parsed.data.environment ?? parsed.data.destination;
+      if (environment && !tools.has(name)) tools.set(name, { environment, place });
+    }
+  }
+  return { tools, broken };
+}

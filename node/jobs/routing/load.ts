@@ -1,0 +1,60 @@
+/** Reads the administrator's files. It is the only part of routing that touches the disk, and it fetches nothing. */
+import { existsSync } from 'node:fs';
+import { readFile, stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import type { RoutingDefaults } from './facts.js';
+import { type Environment, readJobConf } from './job-conf.js';
+import { isAddress, planOf } from './plan.js';
+import { Problems, routingErrors } from './problems.js';
+import { Routing } from './routing.js';
+import { isMapping, parseSource, type Source, section } from './source.js';
+
+const FILE_BYTES_MAX = 16 * 2 ** 20;
+
+/** Throws for a file that cannot be used at all; all else that is wrong is in `problems`. */
+export async function loadRouting(
+  options: { jobConf: string | null; tpv: readonly string[] },
+  defaults: RoutingDefaults,
+): Promise<Routing> {
+  if (options.jobConf === null && options.tpv.length === 0) return Routing.none(defaults);
+  const problems = new Problems();
+  const source = options.jobConf === null ? parseSource('jobs.conf', '') : jobConfIn(await read(options.jobConf));
+  const conf = readJobConf(source, problems);
+  const dispatchers = new Map<Environment, Source[]>();
+  for (const environment of conf.environments) {
+    if (environment.is !== 'tpv' || environment.files.some(isAddress)) continue;
+    const sources: Source[] = [];
+    for (const file of environment.files)
+      sources.push(typeof file === 'string' ? await read(beside(source.file, file)) : file);
+    dispatchers.set(environment, sources);
+  }
+  const tpv: Source[] = [];
+  for (const file of options.tpv) tpv.push(await read(file));
+  return new Routing(planOf({ source, conf, dispatchers, tpv }, defaults, problems), defaults);
+}
+
+/** Many a Galaxy has its job_conf within galaxy.yml. */
+function jobConfIn(source: Source): Source {
+  if (!isMapping(source.data.galaxy)) return source;
+  if (isMapping(source.data.galaxy.job_config)) return section(section(source, 'galaxy'), 'job_config');
+  throw routingErrors('malformed', { file: source.file, reason: 'it is a galaxy.yml without job_config' });
+}
+
+/** Galaxy's relative paths begin at its root, which as a rule is the folder above that of job_conf. */
+function beside(jobConf: string, file: string): string {
+  const [near, above] = [resolve(dirname(jobConf), file), resolve(dirname(jobConf), '..', file)];
+  return !existsSync(near) && existsSync(above) ? above : near;
+}
+
+async function read(file: string): Promise<Source> {
+  const refuse = (reason: string, cause?: unknown) => routingErrors('unreadable', { file, reason }, { cause });
+  const failed = (cause: NodeJS.ErrnoException) => {
+    throw refuse(cause.code === 'ENOENT' ? 'there is no such file' : (cause.code ?? cause.message), cause);
+  };
+  if (isAddress(file)) throw refuse('addresses are not fetched, so download it and name the copy');
+  const found = await stat(file).catch(failed);
+  // A pipe would be waited on without end.
+  if (!found.isFile()) throw refuse('it is not a plain file');
+  if (found.size > FILE_BYTES_MAX) throw refuse('it is larger than 16 MiB');
+  return parseSource(file, await readFile(file, 'utf8').catch(failed));
+}

@@ -1,0 +1,131 @@
+/** Everything that the administrator's files say, put together and checked as far as that can be done without a job. */
+import { Claims } from './claims.js';
+import type { RoutingDefaults } from './facts.js';
+import type { Environment, JobConf, Sending } from './job-conf.js';
+import type { Place, Problems, RoutingProblem } from './problems.js';
+import { checkResubmit } from './resubmit.js';
+import type { Source } from './source.js';
+import { noSuchEnvironment, provisionOf, runnerOf } from './target.js';
+import { TpvRules } from './tpv-rules.js';
+
+/** An environment whose files have been read. */
+export type Stop =
+  | Exclude<Environment, { is: 'tpv' }>
+  | (Pick<Environment, 'id' | 'place' | 'tags'> & { is: 'tpv'; rules: TpvRules });
+
+export interface Plan extends Pick<JobConf, 'runners' | 'tools' | 'broken'> {
+  /** By id and by tag. */
+  stops: ReadonlyMap<string, readonly Stop[]>;
+  fallback: Sending | RoutingProblem;
+  claims: Claims;
+  problems: readonly RoutingProblem[];
+}
+
+export interface Files {
+  source: Source;
+  conf: JobConf;
+  /** The files of each TPV dispatcher. */
+  dispatchers: ReadonlyMap<Environment, readonly Source[]>;
+  /** Those of the option `jobs.tpv`. */
+  tpv: readonly Source[];
+}
+
+/** The environment that `jobs.tpv` makes where job_conf has no dispatcher. */
+const OWN_DISPATCHER = 'tpv_dispatcher';
+
+export function planOf({ source, conf, dispatchers, tpv }: Files, defaults: RoutingDefaults, problems: Problems): Plan {
+  const all = conf.environments.map((one): Stop => {
+    if (one.is !== 'tpv') return one;
+    const address = one.files.find(isAddress);
+    if (address) return { ...one, is: 'held', problem: notFetched(address, one.place, problems) };
+    return { ...one, rules: new TpvRules(one.place, [...(dispatchers.get(one) ?? []), ...tpv], problems) };
+  });
+  let fallback: Plan['fallback'] | undefined = conf.fallback;
+  const [first] = tpv;
+  if (first && !conf.environments.some(({ is }) => is === 'tpv')) {
+    const place = first.place('the option jobs.tpv');
+    all.push({ id: OWN_DISPATCHER, place, tags: [], is: 'tpv', rules: new TpvRules(place, tpv, problems) });
+    if (conf.fallback) problems.add('note', conf.fallback.place, 'The files of jobs.tpv decide in its place.');
+    fallback = { environment: OWN_DISPATCHER, place };
+  }
+  const place = source.place('execution', 'execution');
+  if (all.length === 0) {
+    const about = { id: 'local', place, tags: [] };
+    all.push({
+      ...about,
+      is: 'plain',
+      target: { ...about, runner: 'local', params: new Map(), env: [], resubmit: () => [] },
+    });
+  }
+  fallback ??=
+    all.length === 1 && all[0]
+      ? { environment: all[0].id, place }
+      : problems.add('error', place, 'It has several environments and no default. Add `default`.');
+
+  const stops = new Map<string, Stop[]>();
+  for (const stop of all) {
+    for (const tag of stop.tags) stops.set(tag, [...(stops.get(tag) ?? []), stop]);
+  }
+  for (const stop of all) stops.set(stop.id, [stop]);
+  const claims = new Claims(source, problems);
+  const plan = { ...conf, stops, fallback, claims, broken: conf.broken ?? claims.broken };
+  check(plan, all, defaults, problems);
+  return { ...plan, problems: problems.list() };
+}
+
+export function isAddress(file: string | Source): file is string {
+  return typeof file === 'string' && /^[a-z][a-z0-9+.-]*:\/\//i.test(file);
+}
+
+function notFetched(address: string, place: Place, problems: Problems): RoutingProblem {
+  // The reason is shown to users, and an address may carry a password or a token.
+  const shown = address.replace(/\/\/[^/]*@/, '//').replace(/\?.*/, '');
+  return problems.add(
+    'waits',
+    place,
+    `${shown} is not fetched. Download it, and write the path of the copy in its place.`,
+  );
+}
+
+function check(
+  plan: Omit<Plan, 'problems'>,
+  all: readonly Stop[],
+  defaults: RoutingDefaults,
+  problems: Problems,
+): void {
+  const expect = (name: string | undefined, place: Place, among?: TpvRules) => {
+    if (!name || plan.stops.has(name) || among?.destinations.some(({ id }) => id === name)) return;
+    problems.add('error', place, noSuchEnvironment(name));
+  };
+  for (const one of [plan.fallback, ...plan.tools.values()]) {
+    if ('environment' in one) expect(one.environment, one.place);
+  }
+  const known = new Set(plan.stops.keys());
+  for (const stop of all) {
+    if (stop.is === 'plain') {
+      const provision = provisionOf(stop.target, plan.runners, defaults);
+      if ('level' in provision) problems.add(provision.level, stop.place, provision.message);
+      for (const item of stop.target.resubmit()) {
+        checkResubmit(item, item.place, problems);
+        expect(item.environment, item.place);
+      }
+    }
+    if (stop.is !== 'tpv') continue;
+    for (const { id, place, broken, runner, params, limitTags } of stop.rules.destinations) {
+      for (const name of [id, ...(limitTags ?? [])]) known.add(name);
+      const kind = runnerOf(runner, params.get('native_specification')?.source ?? '', plan.runners);
+      if (!broken && typeof kind !== 'string') problems.add(kind.level, place, kind.message);
+    }
+    for (const item of new Set(stop.rules.reachable.flatMap(({ resubmit }) => [...resubmit.values()]))) {
+      // What an f-string gives is known only with a job.
+      const [condition, environment, delay] = [item.condition, item.environment, item.delay].map((code) =>
+        code?.source.includes('{') ? undefined : code?.source,
+      );
+      checkResubmit({ condition, environment, delay }, item.place, problems);
+      expect(environment, item.place, stop.rules);
+    }
+  }
+  for (const [name, place] of plan.claims.environments) {
+    if (!known.has(name)) problems.add('note', place, `No environment or destination has the id or tag ${name}.`);
+  }
+}

@@ -1,0 +1,67 @@
+/** Whether a job that ended badly runs again, by the `resubmit` list of where it ran: the first condition that holds decides. */
+import { Float, truth, type Value } from '../../toolbox/cheetah/values.js';
+import type { Failure } from '../destination.js';
+import { Code, type Vocabulary } from './code.js';
+import type { Ended } from './facts.js';
+import { type Place, type Problems, placeText } from './problems.js';
+import type { ResubmitItem } from './settings.js';
+import type { Target } from './target.js';
+import { numberOf } from './tpv-names.js';
+
+/** Galaxy has no bound, and a condition without `attempt` runs a job for ever there. */
+export const RESUBMITS_MAX = 10;
+const DELAY_MAX_MS = 24 * 3_600_000;
+
+const WHY: Record<Failure, string> = {
+  memory_limit_reached: 'it ran out of memory',
+  walltime_reached: 'it ran out of time',
+  tool_detected_failure: 'its tool reported a failure',
+  unknown_error: 'it failed for an unknown reason',
+};
+
+function namesOf({ failure, secondsRunning, secondsSinceQueued }: Ended, attempt: number): Map<string, Value> {
+  return new Map<string, Value>([
+    ...Object.keys(WHY).map((name) => [name, name === failure] as const),
+    ['any_failure', true],
+    ['any_potential_job_failure', true],
+    ['attempt', attempt],
+    ['seconds_running', new Float(secondsRunning)],
+    ['seconds_since_queued', new Float(secondsSinceQueued)],
+  ]);
+}
+
+const VOCABULARY: Vocabulary = new Map(
+  [...namesOf({ failure: 'unknown_error', secondsRunning: 0, secondsSinceQueued: 0 }, 1).keys()].map((name) => [
+    name,
+    undefined,
+  ]),
+);
+
+export function checkResubmit(item: ResubmitItem, place: Place, problems: Problems): void {
+  for (const field of ['condition', 'delay'] as const) {
+    const source = item[field];
+    if (source) Code.expression(place, `resubmit ${field}`, source).check(VOCABULARY, problems);
+  }
+}
+
+export interface Again {
+  environment: string | undefined;
+  delayMs: number;
+  reason: string;
+}
+
+/** `attempt`: of the run that has ended, from 1. Throws Halt. */
+export function again(target: Target, ended: Ended, attempt: number): Again | undefined {
+  const names = namesOf(ended, attempt);
+  const lookup = (name: string) => names.get(name);
+  for (const { place, condition, environment, delay } of target.resubmit()) {
+    if (condition && !truth(Code.expression(place, 'resubmit condition', condition).value(lookup))) continue;
+    const seconds = delay ? numberOf(Code.expression(place, 'resubmit delay', delay).figure(lookup)) : 0;
+    return {
+      environment,
+      delayMs: Math.min(DELAY_MAX_MS, Math.round((seconds ?? 0) * 1000)),
+      reason: `It runs again${environment ? ` in ${environment}` : ''} because ${WHY[ended.failure]}, as ${placeText(place)} says.`,
+    };
+  }
+  return undefined;
+}

@@ -1,0 +1,82 @@
+/** The parts that an environment of job_conf and an entity of TPV have in common. `T`: a text, or an f-string that gives one. */
+import { z } from 'zod';
+import { flag, isMapping, scalar } from './source.js';
+
+export type EnvItem<T = string> =
+  | { kind: 'variable'; name: string; text: T; raw: boolean }
+  | { kind: 'file' | 'execute'; text: T };
+
+export interface ResubmitItem<T = string> {
+  condition: T | undefined;
+  environment: T | undefined;
+  delay: T | undefined;
+}
+
+/** The parameters of an environment that mean something here. */
+export const USED_PARAMS: ReadonlySet<string> = new Set([
+  'native_specification',
+  'nativeSpecification',
+  'local_slots',
+  'mem',
+  'walltime',
+]);
+
+const envItem = z
+  .object({
+    name: z
+      .string()
+      .regex(/^[A-Za-z_]\w*$/, 'is no name of a variable')
+      .nullish(),
+    value: scalar.nullish(),
+    raw: flag.nullish(),
+    file: scalar.nullish(),
+    execute: scalar.nullish(),
+  })
+  .refine((item) => item.name || item.file || item.execute, 'needs name, file or execute')
+  .transform(({ name, value, raw, file, execute }): EnvItem => {
+    if (file) return { kind: 'file', text: file };
+    if (execute) return { kind: 'execute', text: execute };
+    return { kind: 'variable', name: name ?? '', text: value ?? '', raw: raw ?? false };
+  });
+
+/** A list, or a mapping of names to values. */
+export const envList = z.preprocess(
+  (env) => (isMapping(env) ? Object.entries(env).map(([name, value]) => ({ name, value })) : (env ?? [])),
+  z.array(envItem),
+);
+
+export const resubmitItem = z
+  .object({
+    condition: scalar.nullish(),
+    environment: scalar.nullish(),
+    destination: scalar.nullish(),
+    delay: scalar.nullish(),
+  })
+  .transform(
+    (item): ResubmitItem => ({
+      condition: item.condition ?? undefined,
+      environment: item.environment ?? item.destination ?? undefined,
+      delay: item.delay ?? undefined,
+    }),
+  );
+
+/** The parameters that are used, and the names of the others. */
+export const paramsOf = z
+  .preprocess(
+    (params) =>
+      isMapping(params)
+        ? Object.fromEntries(Object.entries(params).map(([key, value]) => [key, USED_PARAMS.has(key) ? value : null]))
+        : (params ?? {}),
+    z.record(z.string(), scalar.nullable()),
+  )
+  .transform((params) => {
+    const used = new Map<string, string>();
+    for (const [key, value] of Object.entries(params)) {
+      if (value !== null) used.set(key === 'nativeSpecification' ? 'native_specification' : key, value);
+    }
+    return { used, unused: Object.keys(params).filter((key) => !USED_PARAMS.has(key)) };
+  });
+
+export function unusedText(names: readonly string[]): string {
+  return `Without effect here: ${names.join(', ')}.`;
+}

@@ -1,0 +1,102 @@
+/** A YAML file of the administrator: its values, and the line on which each stands. */
+import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument } from 'yaml';
+import { z } from 'zod';
+import { type Place, routingErrors } from './problems.js';
+
+type Path = readonly (string | number)[];
+
+export interface Source {
+  file: string;
+  /** Whole numbers are bigints, because Python prints 4 and 4.0 differently. */
+  data: Record<string, unknown>;
+  place(entity: string, ...path: Path): Place;
+}
+
+/** Real files use an anchor hundreds of times; the bound is against anchors that multiply each other. */
+const ALIASES_MAX = 10_000;
+
+export function isMapping(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+export function parseSource(file: string, text: string): Source {
+  const refuse = (reason: string) => routingErrors('malformed', { file, reason });
+  if (text.trimStart().startsWith('<')) throw refuse('it is XML');
+  const lineCounter = new LineCounter();
+  const document = parseDocument(text, { lineCounter, merge: true, uniqueKeys: false, intAsBigInt: true });
+  const [error] = document.errors;
+  if (error) throw refuse(error.message.replace(/:?\n[\s\S]*/, ''));
+  let data: unknown;
+  try {
+    data = document.toJS({ maxAliasCount: ALIASES_MAX }) ?? {};
+  } catch (cause) {
+    throw refuse(cause instanceof Error ? cause.message : String(cause));
+  }
+  if (!isMapping(data)) throw refuse('it is not a mapping of sections');
+
+  // Without an index, finding the lines of thousands of tools would be quadratic.
+  const indexes = new Map<object, Map<string, Pair>>();
+  const step = (node: unknown, key: string | number): { key: unknown; value: unknown } | undefined => {
+    if (isSeq(node)) return { key: node.items[Number(key)], value: node.items[Number(key)] };
+    if (!isMap(node)) return undefined;
+    if (!indexes.has(node)) {
+      indexes.set(node, new Map(node.items.map((pair) => [isScalar(pair.key) ? String(pair.key.value) : '', pair])));
+    }
+    return indexes.get(node)?.get(String(key));
+  };
+  const place = (entity: string, ...path: Path): Place => {
+    let node: unknown = document.contents;
+    let offset: number | undefined;
+    for (const key of path) {
+      const found = step(node, key);
+      if (isNode(found?.key)) offset = found.key.range?.[0];
+      node = found?.value;
+    }
+    return offset === undefined ? { file, entity } : { file, line: lineCounter.linePos(offset).line, entity };
+  };
+  return { file, data, place };
+}
+
+/** The mapping `data`, which stands at `path` of a file, as a source of its own. */
+export function partOf(source: Source, data: Record<string, unknown>, ...path: Path): Source {
+  return { file: source.file, data, place: (entity, ...rest) => source.place(entity, ...path, ...rest) };
+}
+
+/** A section that is a mapping. Throws when it is something else. */
+export function section(source: Source, name: string): Source {
+  const data = source.data[name] ?? {};
+  if (isMapping(data)) return partOf(source, data, name);
+  throw routingErrors('malformed', { file: source.file, reason: `${name} is not a mapping` });
+}
+
+/** A section that is a list, or a mapping whose keys are the ids of its entries. */
+export function entries(source: Source, name: string): { key: string | number; value: unknown }[] {
+  const data = source.data[name];
+  if (Array.isArray(data)) return data.map((value: unknown, key) => ({ key, value }));
+  return Object.entries(section(source, name).data).map(([key, value]) => ({
+    key,
+    value: isMapping(value) ? { id: key, ...value } : (value ?? { id: key }),
+  }));
+}
+
+/** A single value, in the words that Python has for it. */
+export const scalar = z
+  .union([z.string(), z.bigint(), z.number(), z.boolean()], { error: 'must be a text or a number' })
+  .transform((value) => {
+    if (typeof value === 'boolean') return value ? 'True' : 'False';
+    return typeof value === 'number' && Number.isInteger(value) ? value.toFixed(1) : String(value);
+  });
+
+export const flag = scalar.transform((text) => /^(true|yes|on|1)$/i.test(text));
+
+export const words = z
+  .union([z.array(scalar), scalar.transform((text) => text.split(',').map((word) => word.trim()))], {
+    error: 'must be a list of names',
+  })
+  .nullish();
+
+export function issueText(error: z.ZodError): string {
+  const [issue] = error.issues;
+  const where = issue?.path.join('.');
+  return `${where ? `${where}: ` : ''}${issue?.message.replace(/^Invalid input: /, '')}. Mend it.`;
+}

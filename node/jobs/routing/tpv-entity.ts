@@ -1,0 +1,154 @@
+/** A tool, user, role, destination or rule of TPV: how it is read, and how one is laid over another. */
+import { z } from 'zod';
+import { Code } from './code.js';
+import type { Place, Problems, RoutingProblem } from './problems.js';
+import { type EnvItem, envList, paramsOf, type ResubmitItem, resubmitItem, unusedText } from './settings.js';
+import { flag, isMapping, issueText, partOf, type Source, scalar, words } from './source.js';
+
+export const RESOURCES = ['cores', 'mem', 'gpus'] as const;
+export const FIGURES = ['', 'min_', 'max_', 'min_accepted_', 'max_accepted_'].flatMap((bound) =>
+  RESOURCES.map((resource) => bound + resource),
+);
+
+/** Weakest first: where one entity names a tag twice, the later kind holds. */
+export const TAG_KINDS = ['accept', 'prefer', 'require', 'reject'] as const;
+export type Tags = ReadonlyMap<string, (typeof TAG_KINDS)[number]>;
+
+export interface Entity {
+  id: string;
+  place: Place;
+  abstract: boolean;
+  inherits: string | undefined;
+  /** Whatever rests on an entity that could not be read waits. */
+  broken: RoutingProblem | undefined;
+  runner: string | undefined;
+  /** A destination's `tags`, by which limits name it. */
+  limitTags: readonly string[] | undefined;
+  /** Figures, `rank`, `destination_name_override`, and a rule's `if`, `fail` and `execute`. */
+  code: ReadonlyMap<string, Code>;
+  env: ReadonlyMap<string, EnvItem<Code>>;
+  params: ReadonlyMap<string, Code>;
+  resubmit: ReadonlyMap<string, ResubmitItem<Code> & { place: Place }>;
+  context: ReadonlyMap<string, unknown>;
+  tags: Tags;
+  rules: ReadonlyMap<string, Entity>;
+}
+
+const EXPRESSIONS = [...FIGURES, 'rank', 'if', 'match'];
+const TEXTS = ['fail', 'destination_name_override'];
+const CODE_KEYS = [...EXPRESSIONS, ...TEXTS, 'execute'];
+const codeShape = z.object(Object.fromEntries(CODE_KEYS.map((key) => [key, scalar.nullish()])));
+const shape = z.object({
+  id: scalar.nullish(),
+  abstract: flag.nullish(),
+  inherits: scalar.nullish(),
+  runner: scalar.nullish(),
+  tags: words,
+  env: envList.optional(),
+  params: paramsOf.optional(),
+  resubmit: z.record(z.string(), resubmitItem).nullish(),
+  context: z.record(z.string(), z.unknown()).nullish(),
+  scheduling: z.strictObject({ require: words, prefer: words, accept: words, reject: words }).nullish(),
+  rules: z.array(z.record(z.string(), z.unknown())).nullish(),
+});
+const KEYS = new Set([...CODE_KEYS, ...Object.keys(shape.shape)]);
+const NOTHING: ReadonlyMap<string, never> = new Map<string, never>();
+
+export function emptyEntity(id: string, place: Place, broken?: RoutingProblem): Entity {
+  const maps = { code: NOTHING, env: NOTHING, params: NOTHING, resubmit: NOTHING, context: NOTHING };
+  const unsaid = { inherits: undefined, runner: undefined, limitTags: undefined };
+  return { id, place, broken, abstract: false, ...unsaid, ...maps, tags: NOTHING, rules: NOTHING };
+}
+
+/** The entity under `key` of a section. `name`: what messages call it. */
+export function readEntity(within: Source, key: string, name: string, problems: Problems): Entity {
+  const data = within.data[key] ?? {};
+  if (isMapping(data)) return read(partOf(within, data, key), key, name, problems, true);
+  const place = within.place(name, key);
+  return emptyEntity(key, place, problems.add('error', place, 'It is not a mapping. Mend it.'));
+}
+
+function read(source: Source, id: string, name: string, problems: Problems, mayHaveRules: boolean): Entity {
+  const place = source.place(name);
+  const refuse = (message: string) => emptyEntity(id, place, problems.add('error', place, message));
+  const [parsed, written] = [shape.safeParse(source.data), codeShape.safeParse(source.data)];
+  if (!parsed.success) return refuse(issueText(parsed.error));
+  if (!written.success) return refuse(issueText(written.error));
+  const said = parsed.data;
+  if (!mayHaveRules && said.rules?.length) return refuse('A rule has no rules of its own. Join the conditions by and.');
+  const unused = [...Object.keys(source.data).filter((key) => !KEYS.has(key)), ...(said.params?.unused ?? [])];
+  if (unused.length > 0) problems.add('note', place, unusedText(unused));
+
+  const code = new Map<string, Code>();
+  for (const [key, value] of Object.entries(written.data)) {
+    if (value === null || value === undefined) continue;
+    const make = key === 'execute' ? Code.block : TEXTS.includes(key) ? Code.text : Code.expression;
+    code.set(key === 'match' ? 'if' : key, make(source.place(name, key), key, value));
+  }
+  const text = (section: string, key: string, value: string) =>
+    Code.text(source.place(name, section, key), `${section} ${key}`, value);
+  const env = (said.env ?? []).map((item): [string, EnvItem<Code>] =>
+    item.kind === 'variable'
+      ? [item.name, { ...item, text: text('env', item.name, item.text) }]
+      : [`${item.kind} ${item.text}`, { ...item, text: text('env', item.kind, item.text) }],
+  );
+  const resubmit = Object.entries(said.resubmit ?? {}).map(([key, item]) => {
+    const part = (value: string | undefined) => (value === undefined ? undefined : text('resubmit', key, value));
+    const parts = { condition: part(item.condition), environment: part(item.environment), delay: part(item.delay) };
+    return [key, { ...parts, place: source.place(name, 'resubmit', key) }] as const;
+  });
+  const rules = (said.rules ?? []).map((data, index): [string, Entity] => {
+    const own = scalar.safeParse(data.id).data;
+    // Only a rule with an id can be overridden.
+    const key = own ?? `${place.file}:${place.line} ${name} ${index}`;
+    return [
+      key,
+      read(partOf(source, data, 'rules', index), key, `rule ${own ?? index + 1} of ${name}`, problems, false),
+    ];
+  });
+  return {
+    id,
+    place,
+    abstract: said.abstract ?? false,
+    inherits: said.inherits ?? undefined,
+    broken: undefined,
+    runner: said.runner ?? undefined,
+    limitTags: said.tags ?? undefined,
+    code,
+    env: new Map(env),
+    params: new Map([...(said.params?.used ?? [])].map(([key, value]) => [key, text('params', key, value)])),
+    resubmit: new Map(resubmit),
+    context: new Map(Object.entries(said.context ?? {})),
+    tags: new Map(TAG_KINDS.flatMap((kind) => (said.scheduling?.[kind] ?? []).map((tag) => [tag, kind] as const))),
+    rules: new Map(rules),
+  };
+}
+
+export function merged<T>(below: ReadonlyMap<string, T>, above: ReadonlyMap<string, T>): ReadonlyMap<string, T> {
+  if (above.size === 0) return below;
+  return below.size === 0 ? above : new Map([...below, ...above]);
+}
+
+/** What `above` says holds, and the rest is as `below` has it. A rule with the id of one below is laid over that one. */
+export function over(below: Entity, above: Entity): Entity {
+  const rules = [...above.rules].map(([id, rule]): [string, Entity] => {
+    const earlier = below.rules.get(id);
+    return [id, earlier ? over(earlier, rule) : rule];
+  });
+  return {
+    id: above.id,
+    place: above.place,
+    abstract: above.abstract,
+    inherits: above.inherits ?? below.inherits,
+    broken: above.broken ?? below.broken,
+    runner: above.runner ?? below.runner,
+    limitTags: above.limitTags ?? below.limitTags,
+    code: merged(below.code, above.code),
+    env: merged(below.env, above.env),
+    params: merged(below.params, above.params),
+    resubmit: merged(below.resubmit, above.resubmit),
+    context: merged(below.context, above.context),
+    tags: merged(below.tags, above.tags),
+    rules: merged(below.rules, new Map(rules)),
+  };
+}
