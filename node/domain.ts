@@ -45,8 +45,7 @@ import { LinkedFiles } from './remote/linked-files.js';
 import type { Ledger } from './replication/ledger.js';
 import { TOOL_FOLDERS } from './tool-folders.js';
 import { createDataTables } from './toolbox/data-tables/data-tables.js';
-import { engineEnvironment } from './toolbox/requirements/requirement-engine.js';
-import { RequirementResolver } from './toolbox/requirements/requirements.js';
+import { createPrograms } from './toolbox/requirements/programs.js';
 import { createToolbox } from './toolbox/toolbox.js';
 import { DynamicTools } from './toolbox/user-tool/dynamic-tools.js';
 import { ThreadIsolate } from './toolbox/user-tool/isolate.js';
@@ -75,15 +74,9 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   const leases = core.guests;
   const { clock, random, logger } = core.runtime;
   const datatypes = createDatatypes();
-  const programs = new RequirementResolver(
-    { clock },
-    {
-      path: jobPath(),
-      environment: options['tools.environment'],
-      container: options['tools.container'],
-      engineEnvironment: engineEnvironment(process.env),
-    },
-  );
+  const machine = { path: jobPath(), environment: process.env };
+  const { programs, stock } = createPrograms({ clock, log: logger }, options, machine);
+  lifecycle.add('images and environments', stock);
   const toolbox = await createToolbox(
     { datatypes, log: logger, programs },
     {

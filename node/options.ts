@@ -10,11 +10,15 @@ import { openIdProviders } from './openid/options.js';
 import { fileSources } from './remote/file-sources.js';
 import { privateHost } from './remote/reach.js';
 import { HOURS } from './replication/hours.js';
-import { ENGINES } from './toolbox/requirements/requirement-engine.js';
+import { ENGINES, PULLING } from './toolbox/requirements/requirement-engine.js';
 import { REGISTRIES, registries } from './workflows/registries.js';
 
 const bytes = z.number().int().nonnegative();
 const email = z.email().max(255);
+const absolutePath = z
+  .string()
+  .max(4000)
+  .regex(/^\/[^\0\r\n]*$/, 'must be an absolute path, for example /srv/programs');
 const hostPort = z
   .string()
   .regex(/^(\[[0-9a-fA-F:]+\]|[^\s:]+):\d{1,5}$/, 'must be HOST:PORT, for example 127.0.0.1:8080');
@@ -169,13 +173,20 @@ export const NODE_OPTIONS = {
       .strictObject({
         engine: z.enum(ENGINES),
         images: z.record(z.string(), z.string()).default({}),
+        folder: absolutePath.optional(),
+        pull: z.enum(PULLING).optional(),
         readable: z.array(z.string()).default([]),
         network: z.boolean().default(false),
         limits: z.boolean().default(true),
       })
       .nullable(),
     null,
-    'A container program for tools whose packages are neither on PATH nor given by tools.environment:\n{engine: podman, images: {samtools: IMAGE}, readable: [/srv/references]}. A wrapper names its own image, else\n`images` does, by package. `readable`: folders that every container may read. `network: true`: containers reach the\nnetwork. `limits: false`: no bounds on cores, memory and processes, where the machine cannot set them. null: none.',
+    'A container program for tools whose packages are neither on PATH nor given by tools.environment:\n{engine: podman, images: {samtools: IMAGE}, readable: [/srv/references]}. A wrapper names its own image, else\n`images` does, by package, else it is that of BioContainers: in `folder` for apptainer, among their own for podman and\ndocker. `pull`: what may be fetched: never, named (by a wrapper or `images`; the default), all.\n`readable`: folders that every container may read. `network: true`: containers reach the\nnetwork. `limits: false`: no bounds on cores, memory and processes, where the machine cannot set them. null: none.',
+  ),
+  'tools.conda': option(
+    absolutePath.nullable(),
+    null,
+    'A conda installation (the folder that has envs) whose environments are named as Galaxy names them, for example\n__samtools@1.20. They are used for packages that are neither on PATH nor in a container; none is made. null: none.',
   ),
   'tools.userTools': option(
     z.enum(['nobody', 'admins', 'everyone']),

@@ -1,10 +1,12 @@
 /**
  * /api/container_resolvers: which container a tool would run in, for the administrator's page "Manage dependencies" and
- * BioBlend. A node takes the image that the wrapper names, or one that the configuration has for its packages; where
- * Galaxy would build or fetch an image for the asking, nothing is done: that happens when a job needs it.
+ * BioBlend. A node takes the image that the wrapper names, one that the configuration has for its packages, or that of
+ * BioContainers; where Galaxy would build or fetch an image for the asking, nothing is done: that happens when a job
+ * needs it.
  */
 import { z } from 'zod';
 import type { JsonObject } from '../../protocol/log/entry.js';
+import type { ImageSource } from '../toolbox/requirements/image-choice.js';
 import { configuredImage, containersOf } from '../toolbox/requirements/requirements.js';
 import type { Tool } from '../toolbox/tool.js';
 import { requireAdmin } from './auth.js';
@@ -42,6 +44,10 @@ type Wanted = z.output<typeof query>;
 
 export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { toolbox, options }) => {
   const images = options['tools.container']?.images ?? {};
+  const ofPackages = (from: ImageSource, type: Image['type']) => (tool: Tool) => {
+    const chosen = toolbox.packageImage?.(tool);
+    return chosen?.from === from ? [{ type, identifier: chosen.image }] : [];
+  };
   const resolvers: Resolver[] = [
     { type: 'explicit', model: 'ExplicitContainerResolver', images: named },
     { type: 'explicit_singularity', model: 'ExplicitSingularityContainerResolver', images: forSingularity },
@@ -53,6 +59,13 @@ export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { to
         return identifier === undefined ? [] : [{ type: 'docker', identifier }];
       },
     },
+    { type: 'cached_mulled', model: 'CachedMulledDockerContainerResolver', images: ofPackages('engine', 'docker') },
+    {
+      type: 'cached_mulled_singularity',
+      model: 'CachedMulledSingularityContainerResolver',
+      images: ofPackages('folder', 'singularity'),
+    },
+    { type: 'mulled', model: 'MulledDockerContainerResolver', images: ofPackages('registry', 'docker') },
   ];
 
   const resolve = (tool: Tool, wanted: Wanted): JsonObject => ({
@@ -114,7 +127,7 @@ function statusOf(tool: Tool, resolvers: readonly Resolver[], wanted: Wanted): J
     if (wanted.index !== undefined && wanted.index !== index) continue;
     if (wanted.resolver_type !== undefined && wanted.resolver_type !== resolver.type) continue;
     // Asked about its packages alone, what the wrapper says of images does not count.
-    if (wanted.requirements_only && resolver.type !== 'mapping') continue;
+    if (wanted.requirements_only && resolver.type.startsWith('explicit')) continue;
     const fits = ({ type }: Image) => wanted.container_type === undefined || wanted.container_type === type;
     const image = resolver.images(tool).find(fits);
     if (image !== undefined) return containerStatus(image, resolver);

@@ -4,7 +4,7 @@
  */
 import { dirname } from 'node:path';
 import { toolErrors } from '../toolbox/errors.js';
-import type { RequirementResolver } from '../toolbox/requirements/requirements.js';
+import { condaPrefixes, type RequirementResolver } from '../toolbox/requirements/requirements.js';
 import type { PreparedCommand, Tool } from '../toolbox/tool.js';
 import type { RunPlace } from './run-spec.js';
 
@@ -23,10 +23,11 @@ export function runPlace(
     return {};
   }
   const needs = { id: tool.id, requirements: tool.requirements ?? [], ...(confine ? { confine } : {}) };
-  const { place, container, setUp } = programs.refuse(needs);
+  const { place, container, setUp, packages } = programs.refuse(needs);
   const before = setUp === '' ? {} : { setUp };
   if (place === 'here') return before;
-  if (place === 'sandbox') return { ...before, place: { kind: 'sandbox', reads: [...reads] } };
+  if (place === 'sandbox')
+    return { ...before, place: { kind: 'sandbox', reads: [...reads, ...condaPrefixes(packages)] } };
   if (place === 'nowhere' || container === undefined) throw toolErrors('unconfined', { tool: tool.id });
   const { readable, engineEnvironment, ...use } = container;
   // Beside a file that a user wrote lie those of others.

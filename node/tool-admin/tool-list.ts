@@ -1,6 +1,8 @@
 /** Tools as `galaxy-node tool list` prints them: all of them, by section. */
 import { loaded } from '../toolbox/loaded.js';
+import type { Resolution } from '../toolbox/requirements/requirements.js';
 import type { ToolProblem } from '../toolbox/tool.js';
+import { missingNames } from './tool-show.js';
 import type { OfflineToolbox } from './toolbox-offline.js';
 
 export interface ToolLine {
@@ -12,8 +14,10 @@ export interface ToolLine {
   origin: string;
   hidden: boolean;
   file: string;
-  /** Packages that nothing here gives. */
+  /** What it needs and nothing here gives. */
   missing: string[];
+  /** Where its programs come from, PATH apart: `apptainer`, `conda`, `tools.environment`. */
+  programsFrom?: string[];
 }
 
 export interface ToolList {
@@ -33,10 +37,20 @@ export function listTools({ toolbox, resolver, origin }: OfflineToolbox): ToolLi
     origin: origin(tool.file),
     hidden: tool.hidden,
     file: tool.file,
-    missing: resolver.resolve(loaded(tool)).missing.map(({ name }) => name),
+    ...programsOf(resolver.resolve(loaded(tool))),
   }));
   tools.sort((a, b) => place(a.section) - place(b.section) || (a.id < b.id ? -1 : 1));
   return { tools, problems: toolbox.problems() };
+}
+
+function programsOf(resolution: Resolution): Pick<ToolLine, 'missing' | 'programsFrom'> {
+  const { container, packages } = resolution;
+  const programsFrom = [
+    ...(container === undefined ? [] : [container.engine]),
+    ...(packages.some(({ by }) => by === 'conda') ? ['conda'] : []),
+    ...(packages.some(({ by }) => by === 'environment') ? ['tools.environment'] : []),
+  ];
+  return { missing: missingNames(resolution), programsFrom };
 }
 
 export function listText({ tools, problems }: ToolList): string[] {
@@ -49,6 +63,7 @@ export function listText({ tools, problems }: ToolList): string[] {
     const marks = [
       ...(tool.origin === 'bundled' ? [] : [tool.origin]),
       ...(tool.hidden ? ['hidden'] : []),
+      ...(tool.programsFrom?.length ? [`by ${tool.programsFrom.join(', ')}`] : []),
       ...(tool.missing.length > 0 ? [`not installed here: ${tool.missing.join(', ')}`] : []),
     ];
     const said = `${tool.name} ${tool.description}`.trim();

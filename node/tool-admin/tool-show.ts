@@ -1,6 +1,7 @@
 /** One tool as `galaxy-node tool show` prints it: its parameters, outputs and packages. */
 import { type LoadedParameter, loaded } from '../toolbox/loaded.js';
-import type { Resolution } from '../toolbox/requirements/requirements.js';
+import type { ImageSource } from '../toolbox/requirements/image-choice.js';
+import type { Resolution, ResolvedPackage } from '../toolbox/requirements/requirements.js';
 import type { OfflineToolbox } from './toolbox-offline.js';
 
 export interface ShownTool {
@@ -17,7 +18,11 @@ export interface ShownTool {
   outputs: { name: string; kind: string; format: string; label: string | null }[];
   packages: Resolution['packages'];
   container: string | null;
+  /** How its image was found. */
+  imageFrom?: ImageSource;
   missing: string[];
+  /** Why what is missing was found nowhere. */
+  reasons?: string[];
   tests: number;
   notes: { file: string; line: number; message: string }[];
 }
@@ -39,7 +44,8 @@ export function describeShown(
   const found = toolbox.tool(id, version);
   if (found === undefined) return undefined;
   const tool = loaded(found);
-  const { packages, container, missing } = resolver.resolve(tool);
+  const resolution = resolver.resolve(tool);
+  const { packages, container, imageFrom, reasons = [] } = resolution;
   return {
     id: tool.id,
     version: tool.version,
@@ -57,11 +63,26 @@ export function describeShown(
     outputs: tool.outputs.map(({ name, kind, format, label }) => ({ name, kind, format, label: label ?? null })),
     packages,
     container: container === undefined ? null : `${container.engine}: ${container.image}`,
-    missing: missing.map(({ name }) => name),
+    ...(imageFrom === undefined ? {} : { imageFrom }),
+    missing: missingNames(resolution),
+    reasons,
     tests: tool.tests.length,
     notes: tool.notes,
   };
 }
+
+/** Packages, the container program, an image: whatever keeps a tool from running. */
+export function missingNames({ missing, missingEngine, missingImage }: Resolution): string[] {
+  return [...missing.map(({ name }) => name), missingEngine, missingImage].filter((name) => name !== undefined);
+}
+
+const IMAGE_SOURCES: Record<ImageSource, string> = {
+  wrapper: 'the wrapper names the image',
+  images: 'tools.container names the image',
+  folder: 'the image is in the folder of tools.container',
+  engine: 'the engine has the image',
+  registry: 'the image is fetched by the first job that needs it',
+};
 
 export function shownText(tool: ShownTool): string[] {
   const lines = [
@@ -85,10 +106,14 @@ export function shownText(tool: ShownTool): string[] {
   }
   lines.push('Packages');
   if (tool.packages.length === 0) lines.push('  none');
-  for (const { name, version, by, programs } of tool.packages) {
-    lines.push(`  ${version === undefined ? name : `${name} ${version}`}  ${sourceOf(by, programs)}`);
+  for (const one of tool.packages) {
+    lines.push(`  ${one.version === undefined ? one.name : `${one.name} ${one.version}`}  ${sourceOf(one)}`);
   }
   if (tool.container !== null) lines.push(`  runs in a container (${tool.container})`);
+  if (tool.imageFrom !== undefined) lines.push(`  ${IMAGE_SOURCES[tool.imageFrom]}`);
+  const others = tool.missing.filter((name) => !tool.packages.some((one) => one.name === name));
+  for (const name of others) lines.push(`  ${name}  NOT INSTALLED`);
+  for (const reason of tool.reasons ?? []) lines.push(`  ${reason}`);
   if (tool.missing.length > 0) {
     lines.push('  Install what is missing, or configure tools.environment or tools.container (docs/TOOLS.md).');
   }
@@ -97,7 +122,7 @@ export function shownText(tool: ShownTool): string[] {
   return lines;
 }
 
-function sourceOf(by: Resolution['packages'][number]['by'], programs: readonly string[]): string {
+function sourceOf({ by, programs, prefix }: ResolvedPackage): string {
   switch (by) {
     case 'path':
       return programs.length === 0 ? 'nothing to look for' : `on PATH: ${programs.join(', ')}`;
@@ -105,6 +130,8 @@ function sourceOf(by: Resolution['packages'][number]['by'], programs: readonly s
       return 'by the script tools.environment';
     case 'container':
       return 'in the container';
+    case 'conda':
+      return `in the conda environment ${prefix}`;
     case 'nothing':
       return `NOT INSTALLED: ${programs.join(', ')} is not on PATH`;
   }

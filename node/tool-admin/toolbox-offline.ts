@@ -9,7 +9,8 @@ import type { NodeOptions } from '../options.js';
 import { TOOL_FOLDERS } from '../tool-folders.js';
 import { createDataTables } from '../toolbox/data-tables/data-tables.js';
 import { defineSampleTables } from '../toolbox/data-tables/sample-tables.js';
-import { RequirementResolver } from '../toolbox/requirements/requirements.js';
+import { createPrograms, type ProgramOptions } from '../toolbox/requirements/programs.js';
+import type { RequirementResolver } from '../toolbox/requirements/requirements.js';
 import type { Toolbox, ToolProblem } from '../toolbox/tool.js';
 import { BUNDLED_TOOLS, createToolbox } from '../toolbox/toolbox.js';
 import { installTools, placeInSection } from '../toolbox/wrapper/install.js';
@@ -26,7 +27,7 @@ export interface OfflineToolbox {
 
 /** Nothing is written: a node may run in the folder. */
 export async function openToolbox(
-  options: Pick<NodeOptions, 'tools.folders' | 'tools.environment' | 'tools.container'>,
+  options: Pick<NodeOptions, 'tools.folders'> & ProgramOptions,
   folder: string,
   log: Logger,
 ): Promise<OfflineToolbox> {
@@ -36,7 +37,7 @@ export async function openToolbox(
     { datatypes: createDatatypes(), log },
     { folders: configured, installed, cache: join(folder, TOOL_FOLDERS.cache), keepsCache: false },
   );
-  const resolver = resolverOf(options);
+  const resolver = await resolverOf(options, log);
   return {
     toolbox,
     resolver,
@@ -48,11 +49,11 @@ export async function openToolbox(
   };
 }
 
-function resolverOf(options: Pick<NodeOptions, 'tools.environment' | 'tools.container'>): RequirementResolver {
-  return new RequirementResolver(
-    { clock: systemClock },
-    { path: jobPath(), environment: options['tools.environment'], container: options['tools.container'] },
-  );
+async function resolverOf(options: ProgramOptions, log: Logger): Promise<RequirementResolver> {
+  const machine = { path: jobPath(), environment: process.env };
+  const { programs, stock } = createPrograms({ clock: systemClock, log }, options, machine);
+  await stock.look();
+  return programs;
 }
 
 export interface InstalledTools {
@@ -69,7 +70,7 @@ export interface InstalledTools {
 
 /** For what the tools still want; without it nothing is said of that. */
 export interface InstallSurroundings {
-  options: Pick<NodeOptions, 'tools.environment' | 'tools.container'>;
+  options: ProgramOptions;
   /** `tool-data` of the data folder. */
   toolData: string;
 }
@@ -95,7 +96,8 @@ export async function installOffline(
     const { toolData, options } = surroundings;
     mkdirSync(toolData, { recursive: true, mode: 0o700 });
     tables = defineSampleTables(sampleTables, toolData, basename(folder));
-    lacking = lackingOf(copied, { programs: resolverOf(options), tables: createDataTables({ folder: toolData }) });
+    const programs = await resolverOf(options, log);
+    lacking = lackingOf(copied, { programs, tables: createDataTables({ folder: toolData }) });
   }
   return {
     folder,

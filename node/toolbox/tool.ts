@@ -9,6 +9,7 @@ import type { DatasetRecord } from '../../protocol/account/records.js';
 import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
 import type { DataTables } from './data-tables/data-tables.js';
 import type { ParameterDefinition } from './parameters/parameter-definitions.js';
+import type { ChosenImage } from './requirements/image-choice.js';
 import type { ResolvedPackage } from './requirements/requirements.js';
 import type { ToolTest } from './wrapper/test-case.js';
 
@@ -355,6 +356,8 @@ export interface Toolbox {
   lacks?(tool: Tool): string | undefined;
   /** Where each package that it needs comes from. */
   packages?(tool: Tool): readonly ResolvedPackage[];
+  /** The image of BioContainers that its packages have here. */
+  packageImage?(tool: Tool): ChosenImage | undefined;
   /**
    * That version, or the newest when none is said. Ids may hold spaces and slashes; a whole address in a Tool Shed names the
    * tool too, and the version in it is preferred (tool-address.ts).

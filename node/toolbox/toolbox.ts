@@ -38,7 +38,7 @@ export interface ToolboxDeps {
   datatypes: Pick<Datatypes, 'accepts' | 'get'>;
   log: Logger;
   /** What tools need and this node does not have is shown with them. */
-  programs?: Pick<RequirementResolver, 'lacks' | 'resolve'>;
+  programs?: Pick<RequirementResolver, 'lacks' | 'resolve'> & Partial<Pick<RequirementResolver, 'packageImage'>>;
   /** Where expressions of user tools are evaluated; by default a thread that begins when it is needed. */
   isolate?: Isolate;
 }
@@ -127,6 +127,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     sections: () => stock.sections,
     lacks: (tool) => deps.programs?.lacks(tool),
     packages: (tool) => deps.programs?.resolve(tool).packages ?? [],
+    packageImage: (tool) => deps.programs?.packageImage?.(tool),
     tool(id, version) {
       const one = added.get(id);
       if (one) return one;

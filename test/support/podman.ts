@@ -20,6 +20,8 @@ export interface TestPodman {
   environment: Record<string, string>;
   /** Names of containers that there are, running or not. */
   containers(): Promise<string[]>;
+  /** Gives the image one more name. */
+  tag(name: string): Promise<void>;
   remove(): Promise<void>;
 }
 
@@ -57,21 +59,30 @@ export async function openPodman(folder: string): Promise<TestPodman> {
   const podman = async (...args: string[]) =>
     (await run('podman', args, { env: { PATH: process.env.PATH, ...environment }, timeout: 60_000 })).stdout;
   const root = join(folder, 'root');
-  for (const name of ['bin', 'tmp', 'etc', 'proc', 'dev']) mkdirSync(join(root, name), { recursive: true });
-  cpSync(BUSYBOX, join(root, 'bin', 'busybox'));
-  for (const name of ['sh', 'cat', 'cp', 'echo', 'env', 'id', 'ln', 'ls', 'nc', 'sleep', 'touch', 'tr', 'wc']) {
-    symlinkSync('busybox', join(root, 'bin', name));
-  }
+  unpackImage(root);
   await run('tar', ['-C', root, '-cf', join(folder, 'root.tar'), '.']);
   await podman('import', '--quiet', join(folder, 'root.tar'), IMAGE);
   return {
     environment,
     containers: async () => (await podman('ps', '--all', '--format={{.Names}}')).split('\n').filter(Boolean),
+    async tag(name) {
+      await podman('tag', IMAGE, name);
+    },
     async remove() {
       await podman('rm', '--all', '--force').catch(() => {});
       rmSync(folder, { recursive: true, force: true });
     },
   };
+}
+
+/** The files of the image, which apptainer runs as they are. */
+export function unpackImage(root: string): void {
+  for (const name of ['bin', 'tmp', 'etc', 'proc', 'dev', 'sys', 'var/tmp'])
+    mkdirSync(join(root, name), { recursive: true });
+  cpSync(BUSYBOX, join(root, 'bin', 'busybox'));
+  for (const name of ['sh', 'cat', 'cp', 'echo', 'env', 'id', 'ln', 'ls', 'nc', 'sleep', 'touch', 'tr', 'wc']) {
+    symlinkSync('busybox', join(root, 'bin', name));
+  }
 }
 
 function hardLimit(name: string): number {

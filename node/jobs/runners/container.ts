@@ -62,7 +62,8 @@ function apptainerCommand(run: Enclosure, place: ContainerPlace): ContainerComma
   if (image.startsWith('-') || /[\0\r\n]/.test(image) || image.trim() === '') throw toolErrors('image', { image });
   const [variable, value] = marker(run);
   const argv = [
-    ...[engine, 'exec', '--containall', '--cleanenv', '--no-home', '--no-privs'],
+    // Its warnings would stand in the tool's standard error, where a wrapper of an old profile takes any word for a failure.
+    ...[engine, '--silent', 'exec', '--containall', '--cleanenv', '--no-home', '--no-privs'],
     ...(network ? [] : ['--net', '--network=none']),
     ...mounts(run, place).map((mount) => {
       const fields = ['type=bind', `source=${mount.path}`, `destination=${mount.at}`];

@@ -3,6 +3,10 @@
 export const ENGINES = ['podman', 'docker', 'apptainer', 'singularity'] as const;
 export type Engine = (typeof ENGINES)[number];
 
+/** Which images an engine may fetch: none, those that a wrapper or the configuration names, those of packages too. */
+export const PULLING = ['never', 'named', 'all'] as const;
+export type Pulling = (typeof PULLING)[number];
+
 /** Whether it has a store of images by name, and can be told to fetch none. The others run files. */
 export function keepsImages(engine: Engine): engine is 'podman' | 'docker' {
   return engine === 'podman' || engine === 'docker';

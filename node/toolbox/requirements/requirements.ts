@@ -1,9 +1,12 @@
 /**
  * Where the programs of a tool come from, decided for each tool by what the machine and the configuration have, in this
- * order: programs on PATH, a script of the administrator's that is read before the job, a container that the wrapper or
- * the configuration names. The answer says for each package which of them, or what is missing. A wrapper that names an
- * image and no package says nothing that could be looked for: it runs in its image where containers are configured, and
- * on PATH where they are not.
+ * order: programs on PATH, a container (`image-choice.ts`), conda environments, a script of the administrator's that is read
+ * before the job. That script answers for every package, so where there is one no package is looked for in images. The
+ * answer says for each package which of them, or what is missing. A wrapper that names an image and no package says nothing
+ * that could be looked for: it runs in its image where containers are configured, and on PATH where they are not.
+ *
+ * PATH cannot tell whether a library of R, Perl or Python is there, and nearly every machine has the languages: for such a
+ * tool a folder of images and conda are asked first, and PATH is what remains.
  *
  * A tool that must run confined (`confine`) runs in a container or in the sandbox, and nowhere else. Its image is one that
  * is there already: nobody makes this node fetch something by writing a tool.
@@ -16,7 +19,20 @@ import { delimiter, join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { toolErrors } from '../errors.js';
 import type { Tool } from '../tool.js';
-import { type Engine, keepsImages } from './requirement-engine.js';
+import { activationText, environmentName, findEnvironment } from './conda.js';
+import {
+  type ChosenImage,
+  chooseImage,
+  type ImageRules,
+  type ImageSource,
+  type ImagesAtHand,
+  type ImageVerdict,
+  imageFor,
+  imageOfPackages,
+  onlyImage,
+} from './image-choice.js';
+import type { Package } from './image-names.js';
+import type { Engine } from './requirement-engine.js';
 import {
   LIBRARIES,
   LIBRARY_NAMES,
@@ -25,11 +41,11 @@ import {
   SYSTEM_LIBRARIES,
 } from './requirement-programs.js';
 import type { Container, Requirement } from './requirement-xml.js';
+import { setUpText } from './set-up.js';
 
-export interface ContainerChoice {
-  engine: Engine;
-  /** For a wrapper that names no image: package → image. */
-  images: Readonly<Record<string, string>>;
+export { imageFor, setUpText };
+
+export interface ContainerChoice extends ImageRules {
   /** Folders that every container may read: reference data. */
   readable: readonly string[];
   /** Whether what runs in a container reaches the network. */
@@ -44,14 +60,26 @@ export interface RequirementOptions {
   /** Shell text, `{name}` and `{version}` replaced, once for each package that is not on PATH. */
   environment: string | null;
   container: ContainerChoice | null;
+  /** A conda installation: the folder that has `envs`. */
+  conda?: string | null;
   /** Variables for the engine's own program. */
   engineEnvironment?: Readonly<Record<string, string>>;
+}
+
+/** What the machine had when it was listed last. */
+export interface Stock extends ImagesAtHand {
+  /** Names of conda environments. */
+  environments: ReadonlySet<string> | undefined;
+  /** What could not be listed, in sentences. */
+  problems: readonly string[];
 }
 
 export interface ResolvedPackage {
   name: string;
   version: string | undefined;
-  by: 'path' | 'environment' | 'container' | 'nothing';
+  by: 'path' | 'environment' | 'container' | 'conda' | 'nothing';
+  /** The folder of its conda environment. */
+  prefix?: string;
   /** On PATH, or looked for in vain. */
   programs: string[];
 }
@@ -67,9 +95,15 @@ export interface Resolution {
   missing: ResolvedPackage[];
   /** The container program, when only it is missing. */
   missingEngine: Engine | undefined;
+  /** The image of a wrapper that names nothing else, when it is not here and may not be fetched. */
+  missingImage?: string;
+  /** How the container's image was found. */
+  imageFrom?: ImageSource;
+  /** When something is missing: where else it was looked for in vain, in sentences. */
+  reasons?: string[];
 }
 
-export interface ContainerUse extends Omit<ContainerChoice, 'images'> {
+export interface ContainerUse extends Omit<ContainerChoice, 'images' | 'folder' | 'pull'> {
   image: string;
   /** Whether the engine may fetch the image. */
   pull: boolean;
@@ -85,10 +119,13 @@ const FORGET_MS = 3 * 60_000;
 const REMEMBERED_MAX = 5000;
 export const SANDBOX_PROGRAM = 'bwrap';
 
+const NO_STOCK: Stock = { inFolder: undefined, inEngine: undefined, environments: undefined, problems: [] };
+
 export class RequirementResolver {
   /** Program → whether it is there; forgotten when a folder of PATH changes, because administrators install things. */
   private readonly found = new Map<string, boolean>();
   private readonly folders: readonly string[];
+  private readonly stock: Stock;
   private lookedAt = Number.NEGATIVE_INFINITY;
   private forgotAt = Number.NEGATIVE_INFINITY;
   /** What the folders looked like when they were looked at last. */
@@ -97,30 +134,52 @@ export class RequirementResolver {
   private isFresh = true;
 
   constructor(
-    private readonly deps: { clock: Pick<Clock, 'monotonic'> },
+    private readonly deps: { clock: Pick<Clock, 'monotonic'>; stock?: Stock },
     private readonly options: RequirementOptions,
   ) {
+    this.stock = deps.stock ?? NO_STOCK;
     this.folders = options.path.split(delimiter).filter((folder) => folder !== '');
   }
 
   resolve(tool: NeedsPrograms): Resolution {
-    const { environment } = this.options;
-    const wanted = tool.requirements.filter(({ type }) => !isContainer(type));
-    const packages = wanted.map((one) => this.onPath(one));
+    const { environment, container } = this.options;
+    const packages = tool.requirements.filter(({ type }) => !isContainer(type)).map((one) => this.onPath(one));
     const lacking = packages.filter(({ by }) => by === 'nothing');
     const named = { packages, setUp: '', container: undefined, missing: [], missingEngine: undefined };
-    const container = this.container(tool, lacking);
-    const isInImage = wanted.length === 0 && container !== undefined;
-    if (lacking.length === 0 && !isInImage) return { ...named, place: this.outside(tool) };
-    if (lacking.length > 0 && environment !== null) {
-      const given = packages.map((one) => (one.by === 'path' ? one : { ...one, by: 'environment' as const }));
-      return { ...named, packages: given, setUp: setUpText(environment, lacking), place: this.outside(tool) };
+    const hasLibrary = packages.some(isLanguageLibrary);
+    const isShort = lacking.length > 0 || (hasLibrary && container?.folder !== undefined);
+    const wantsImage = packages.length === 0 || (isShort && environment === null);
+    const { chosen, passed } = wantsImage ? this.image(tool, lacking) : { chosen: undefined, passed: [] };
+    if (container !== null && chosen !== undefined && this.has(container.engine)) {
+      const inside = packages.map((one) => ({ ...one, by: 'container' as const }));
+      const use = this.use(tool, container, chosen);
+      return { ...named, packages: inside, container: use, imageFrom: chosen.from, place: 'container' };
     }
-    if (container === undefined) return { ...named, missing: lacking, place: this.outside(tool) };
-    const { engine } = container;
-    if (!this.has(engine)) return { ...named, missing: lacking, missingEngine: engine, place: 'container' };
-    const inside = packages.map((one) => ({ ...one, by: 'container' as const }));
-    return { ...named, packages: inside, container, place: 'container' };
+    const given = lacking.length > 0 || hasLibrary ? this.withConda(tool, packages) : packages;
+    const rest = given.filter(({ by }) => by === 'nothing');
+    const activation = activationText(condaPrefixes(given));
+    const place = this.outside(tool);
+    if (packages.length > 0 && rest.length === 0) return { ...named, packages: given, setUp: activation, place };
+    if (rest.length > 0 && environment !== null) {
+      const all = given.map((one) => (one.by === 'nothing' ? { ...one, by: 'environment' as const } : one));
+      return { ...named, packages: all, setUp: activation + setUpText(environment, rest), place };
+    }
+    const short = { ...named, packages: given, missing: rest };
+    if (chosen !== undefined) return { ...short, missingEngine: container?.engine, place: 'container' };
+    if (rest.length > 0)
+      return { ...short, place, reasons: [...passed, ...this.notInConda(tool), ...this.stock.problems] };
+    const own = container === null ? undefined : imageFor(container.engine, containersOf(tool));
+    // A confined tool has the sandbox; any other would run without the programs that it has named.
+    if (own === undefined || tool.confine !== undefined) return { ...named, place };
+    return { ...named, missingImage: own, place: 'container', reasons: [...passed, ...this.stock.problems] };
+  }
+
+  /** The image of BioContainers that its packages have here, whatever goes before it. */
+  packageImage(tool: NeedsPrograms): ChosenImage | undefined {
+    const { container } = this.options;
+    const packages = packagesOf(tool);
+    if (container === null || packages.length === 0) return undefined;
+    return imageOfPackages(container, this.stock, { packages, isConfined: tool.confine !== undefined }).chosen;
   }
 
   /** What the tool lacks, in words; undefined when it can run. */
@@ -183,17 +242,62 @@ export class RequirementResolver {
     this.isFresh = hasChanged;
   }
 
-  private container(tool: NeedsPrograms, lacking: readonly ResolvedPackage[]): ContainerUse | undefined {
-    const { container, engineEnvironment = {} } = this.options;
-    if (container === null) return undefined;
-    const { images, ...choice } = container;
-    const isFree = tool.confine === undefined;
-    // Apptainer fetches an image that it does not have, whoever names it.
-    const own = isFree || keepsImages(choice.engine) ? imageFor(choice.engine, containersOf(tool)) : undefined;
-    const image = own ?? onlyImage(lacking, images);
-    if (image === undefined) return undefined;
-    return { ...choice, image, pull: isFree, network: isFree && choice.network, engineEnvironment };
+  private image(tool: NeedsPrograms, lacking: readonly Package[]): ImageVerdict {
+    const { container } = this.options;
+    if (container === null) return { chosen: undefined, passed: [] };
+    const isConfined = tool.confine !== undefined;
+    const needs = { containers: containersOf(tool), packages: packagesOf(tool), lacking, isConfined };
+    return chooseImage(container, this.stock, needs);
   }
+
+  private use(tool: NeedsPrograms, choice: ContainerChoice, { image, pull }: ChosenImage): ContainerUse {
+    const { engine, readable, limits } = choice;
+    const { engineEnvironment = {} } = this.options;
+    const network = tool.confine === undefined && choice.network;
+    return { engine, readable, limits, image, pull, network, engineEnvironment };
+  }
+
+  /** One environment for all its packages, else one for each that has one. */
+  private withConda(tool: NeedsPrograms, resolved: ResolvedPackage[]): ResolvedPackage[] {
+    const { conda } = this.options;
+    const { environments } = this.stock;
+    const packages = packagesOf(tool);
+    if (!conda || environments === undefined || packages.length === 0) return resolved;
+    const together = findEnvironment(packages, environments);
+    // Each environment has an interpreter of its own, which does not see the libraries of another.
+    const isApart = (one: Package) => !isLanguageLibrary(one) || packages.filter(isLanguageLibrary).length === 1;
+    return resolved.map((one) => {
+      if (!packages.some(({ name }) => name === one.name)) return one;
+      const name = together ?? (isApart(one) ? findEnvironment([one], environments) : undefined);
+      return name === undefined ? one : { ...one, by: 'conda', prefix: join(conda, 'envs', name) };
+    });
+  }
+
+  private notInConda(tool: NeedsPrograms): string[] {
+    const { conda } = this.options;
+    const packages = packagesOf(tool).map(({ name, version }) => ({ name: name.toLowerCase(), version }));
+    if (!conda || packages.length === 0) return [];
+    return [`${join(conda, 'envs')} has no environment ${environmentName(packages)}.`];
+  }
+}
+
+/** The folders of their conda environments, each once. That of a library is activated last, so its interpreter is found. */
+export function condaPrefixes(packages: readonly ResolvedPackage[]): string[] {
+  const inConda = packages.filter(({ by }) => by === 'conda');
+  inConda.sort((a, b) => Number(isLanguageLibrary(a)) - Number(isLanguageLibrary(b)));
+  return [...new Set(inConda.flatMap(({ prefix }) => prefix ?? []))];
+}
+
+/** What goes into the names of images and environments. Macros often name a package twice, which counts once. */
+function packagesOf({ requirements }: Pick<Tool, 'requirements'>): Package[] {
+  const packages = requirements.filter(({ type }) => type === 'package');
+  return [...new Map(packages.map((one) => [`${one.name}\n${one.version}`, one])).values()];
+}
+
+function isLanguageLibrary({ name }: Package): boolean {
+  const plain = name.toLowerCase();
+  if (PACKAGE_PROGRAMS.has(plain)) return false;
+  return PYTHON_LIBRARIES.has(plain) || [...LIBRARIES.keys()].some((pattern) => pattern.test(plain));
 }
 
 export function isContainer(type: string): type is Container['type'] {
@@ -216,14 +320,6 @@ export function programsOf(name: string): readonly string[] {
   return [plain === name ? name : `${name}|${plain}`];
 }
 
-/** The image of the wrapper's that this engine runs. */
-export function imageFor(engine: Engine, containers: readonly Container[]): string | undefined {
-  const docker = containers.find(({ type }) => type === 'docker')?.image.replace(/^docker:\/\//, '');
-  if (keepsImages(engine)) return docker;
-  const own = containers.find(({ type }) => type === 'singularity')?.image;
-  return own ?? (docker === undefined ? undefined : `docker://${docker}`);
-}
-
 /** The image that the configuration has for what is not on PATH. */
 export function configuredImage(
   packages: readonly ResolvedPackage[],
@@ -235,32 +331,10 @@ export function configuredImage(
   );
 }
 
-/** One image that has all of them; two different ones cannot be one job. */
-function onlyImage(packages: readonly ResolvedPackage[], images: Readonly<Record<string, string>>): string | undefined {
-  const named = new Set(packages.map(({ name }) => (Object.hasOwn(images, name) ? images[name] : undefined)));
-  const [only] = named;
-  return named.size === 1 ? only : undefined;
-}
-
-/** `module load {name}/{version}` for each, read by a shell (`.`), and each must succeed. What a wrapper says is quoted: it is text and no command. */
-export function setUpText(template: string, packages: readonly Pick<ResolvedPackage, 'name' | 'version'>[]): string {
-  const lines = packages.map(({ name, version }) => {
-    // A package without a version: `samtools/` would be no module.
-    const fitting = version === undefined ? template.replace(/[/=@:-]\{version\}/g, '') : template;
-    return fitting.replace(/\{(name|version)\}/g, (_, which: string) =>
-      quoted(which === 'name' ? name : (version ?? '')),
-    );
-  });
-  return [...new Set(lines)].map((line) => `${line}\n[ "$?" -eq 0 ] || return 1\n`).join('');
-}
-
-function quoted(text: string): string {
-  return /^[\w.+-]+$/.test(text) ? text : `'${text.replace(/[\0\r\n]/g, ' ').replace(/'/g, `'\\''`)}'`;
-}
-
-function lackingWords({ missing, missingEngine }: Resolution): string {
+function lackingWords({ missing, missingEngine, missingImage }: Resolution): string {
   const words = missing.map(inWords);
   if (missingEngine !== undefined) words.push(`${missingEngine} (for its container)`);
+  if (missingImage !== undefined) words.push(`the image ${missingImage}`);
   return words.join(', ');
 }
 

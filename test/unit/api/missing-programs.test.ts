@@ -3,6 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { ImageNames } from '../../../node/toolbox/requirements/image-names.js';
 import { RequirementResolver } from '../../../node/toolbox/requirements/requirements.js';
 import { closeTestApis } from './data-api.js';
 import { openToolApi } from './tool-api.js';
@@ -153,6 +154,31 @@ it('an administrator sees which container a tool would run in', async () => {
   expect(await asked('toolbox?tool_ids=bare')).toHaveLength(1);
   expect(await asked('resolve')).toMatchObject({ err_code: 400008 });
   expect(await asked('resolve?tool_id=other')).toMatchObject({ err_code: 404001 });
+});
+
+it("an administrator sees the image that a folder has for a tool's packages", async () => {
+  writeFileSync(
+    join(folder, 'it.xml'),
+    `<tool id="it" name="it" version="1" profile="23.0"><requirements><requirement type="package" version="2">absent</requirement>
+    </requirements><command>true</command><inputs/><outputs/></tool>`,
+  );
+  const inFolder = new ImageNames();
+  inFolder.add('absent:2--0');
+  const programs = new RequirementResolver(
+    { clock: { monotonic: () => 0 }, stock: { inFolder, inEngine: undefined, environments: undefined, problems: [] } },
+    {
+      path: folder,
+      environment: null,
+      container: { engine: 'apptainer', folder: '/all', images: {}, readable: [], network: false, limits: true },
+    },
+  );
+  const root = await (await openToolApi(folder, {}, programs)).user('root', { admin: true });
+  expect(
+    (await root.get('/api/container_resolvers/resolve?tool_id=it&requirements_only=true')).body.status,
+  ).toMatchObject({
+    container_description: { identifier: '/all/absent:2--0', type: 'singularity' },
+    container_resolver: { resolver_type: 'cached_mulled_singularity' },
+  });
 });
 
 it('an administrator reloads a tool whose wrapper has changed, and nobody else does', async () => {

@@ -106,6 +106,7 @@ describe('the command line of a container', () => {
     expect(containerCommand(run(), place, ANNA)).toEqual({
       argv: [
         engine,
+        '--silent',
         'exec',
         '--containall',
         '--cleanenv',

@@ -1,5 +1,5 @@
 /** Jobs of real wrappers in the places where their programs are: the administrator's set-up, the sandbox, a container. */
-import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
@@ -8,6 +8,7 @@ import type { HandlerPool } from '../../../node/jobs/handler-pool.js';
 import { processesOf } from '../../../node/jobs/process-sweep.js';
 import { runPaths } from '../../../node/jobs/run-spec.js';
 import { canSealUsers } from '../../../node/jobs/runners/sandbox-program.js';
+import { ProgramStock } from '../../../node/toolbox/requirements/program-stock.js';
 import {
   type ContainerChoice,
   type RequirementOptions,
@@ -16,7 +17,7 @@ import {
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
-import { IMAGE, openPodman, type TestPodman } from '../../support/podman.js';
+import { IMAGE, openPodman, type TestPodman, unpackImage } from '../../support/podman.js';
 import { itWith } from '../../support/programs.js';
 import { type RealHandlers, realHandlers } from './real-handlers.js';
 import { ANNA, HISTORY, removeWorlds, World } from './world.js';
@@ -65,10 +66,10 @@ async function open(wrapper: Wrapper, options: Partial<RequirementOptions> = {})
     <inputs><param name="input" type="data" format="data" optional="true"/></inputs>
     <outputs><data name="out" format="txt"/></outputs></tool>`,
   );
-  const programs = new RequirementResolver(
-    { clock: { monotonic: () => now } },
-    { path: process.env.PATH ?? '', environment: null, container: null, ...options },
-  );
+  const settings = { path: process.env.PATH ?? '', environment: null, container: null, ...options };
+  const stock = new ProgramStock({ clock: systemClock, log: silentLogger }, settings);
+  await stock.look();
+  const programs = new RequirementResolver({ clock: { monotonic: () => now }, stock }, settings);
   const toolbox = await createToolbox(
     { datatypes: createDatatypes(), log: silentLogger, programs },
     { folders: [folder], bundled: false },
@@ -345,6 +346,74 @@ describe('a tool in the sandbox', () => {
   });
 });
 
+describe('a tool whose package is in a folder of images', () => {
+  /** The highest build is a link to an unpacked folder, as CVMFS may have it. */
+  async function inApptainer(wrapper: Wrapper): Promise<void> {
+    const [folder, root] = [join(world.folder, 'all'), join(world.folder, 'unpacked')];
+    unpackImage(root);
+    program(join(root, 'bin', 'galaxy-test-aligner'), 'tr a-z A-Z');
+    mkdirSync(folder);
+    writeFileSync(join(folder, 'galaxy-test-aligner:1.2--h9_2'), 'no image');
+    symlinkSync(root, join(folder, 'galaxy-test-aligner:1.2--h1_10'));
+    const container: ContainerChoice = {
+      engine: 'apptainer',
+      folder,
+      images: {},
+      readable: [],
+      network: false,
+      limits: true,
+    };
+    await open({ requirements: PACKAGE, ...wrapper }, { container });
+  }
+
+  itWith('apptainer', 'busybox')('runs in the highest build, with no word of the engine in its log', async () => {
+    await inApptainer({ command: "galaxy-test-aligner < '$input' > '$out'" });
+    const { outcome, text } = await run(await upload('acgt\n'));
+    expect(outcome).toMatchObject({ state: 'ok', stderr: '' });
+    expect(text).toBe('ACGT\n');
+  });
+
+  itWith('apptainer', 'busybox')('stays confined there when it must be', async () => {
+    const other = join(world.folder, 'other');
+    writeFileSync(other, 'of somebody else');
+    await inApptainer({
+      confined: true,
+      command: `(touch ../x || echo kept; touch /bin/x || echo kept; cat ${other} || echo hidden; ls /sys/class/net) > '$out' 2>/dev/null`,
+    });
+    expect((await run()).text).toBe('kept\nkept\nhidden\nlo\n');
+  });
+});
+
+describe('a tool whose package is in a conda environment', () => {
+  async function inConda(wrapper: Wrapper): Promise<string> {
+    const conda = join(world.folder, "conda's own");
+    const prefix = join(conda, 'envs', '__galaxy-test-aligner@1.2');
+    mkdirSync(join(prefix, 'conda-meta'), { recursive: true });
+    program(join(prefix, 'bin', 'galaxy-test-aligner'), 'echo "aligned $ALIGNER_MODE"');
+    program(join(prefix, 'etc', 'conda', 'activate.d', 'mode.sh'), 'export ALIGNER_MODE=well; false');
+    await open({ requirements: PACKAGE, ...wrapper }, { conda });
+    return prefix;
+  }
+
+  it("runs with the environment's programs and what its scripts set, and not at all when that is broken", async () => {
+    const prefix = await inConda({ command: "galaxy-test-aligner > '$out'" });
+    expect((await run()).text).toBe('aligned well\n');
+    rmSync(join(prefix, 'conda-meta'), { recursive: true });
+    expect((await run()).outcome).toMatchObject({
+      state: 'error',
+      message: expect.stringContaining(`${prefix} is no conda environment`),
+    });
+  });
+
+  itWith('bwrap')('stays in the sandbox when it must be confined, and can only read the environment', async () => {
+    await inConda({
+      confined: true,
+      command: `(galaxy-test-aligner; touch "\\$CONDA_PREFIX/x" || echo kept) > '$out' 2>/dev/null`,
+    });
+    expect((await run()).text).toBe('aligned well\nkept\n');
+  });
+});
+
 describe('a tool in a container', () => {
   let podman: TestPodman | undefined;
 
@@ -367,6 +436,17 @@ describe('a tool in a container', () => {
     await open({ requirements, ...wrapper }, { container, engineEnvironment: podman.environment });
     return podman;
   }
+
+  itWith('podman', 'busybox')('runs in the image of BioContainers that the engine has for its package', async () => {
+    podman = await openPodman(join(world.folder, 'podman'));
+    await podman.tag('quay.io/biocontainers/galaxy-test-aligner:1.2--h1_0');
+    const container: ContainerChoice = { engine: 'podman', images: {}, readable: [], network: false, limits: true };
+    await open(
+      { command: "ls /bin/busybox /usr > '$out' 2>&1; true", requirements: PACKAGE },
+      { container, engineEnvironment: podman.environment },
+    );
+    expect((await run()).text).toBe('ls: /usr: No such file or directory\n/bin/busybox\n');
+  });
 
   itWith('podman', 'busybox')('reads its input and writes its output at the paths that it has outside', async () => {
     const references = join(world.folder, 'ref, "1":a');

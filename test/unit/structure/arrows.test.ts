@@ -63,6 +63,7 @@ const WORLDS: [name: string, places: string[]][] = [
       'node/jobs/handler-pool.ts',
       'node/jobs/runners/local.ts',
       'node/tool-test/sam.ts',
+      'node/toolbox/requirements/engine-images.ts',
       'protocol/runtime/npm-pack.ts',
       'bin/demo/processes.ts',
     ],

@@ -1,0 +1,146 @@
+/**
+ * The images and conda environments that this machine has. They are listed at the start, before any job is looked at, and
+ * in the background from then on: a folder when its time of change has moved, an engine once a minute, since nothing tells
+ * of its changes. No job and no request causes a listing. Rejected: watching folders, which network file systems do not do.
+ */
+import { readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type Clock, nextTurn, sleep } from '../../../protocol/runtime/clock.js';
+import { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logger.js';
+import { engineImages } from './engine-images.js';
+import { BIOCONTAINERS, ImageNames } from './image-names.js';
+import { Listing, type ListingSource } from './listing.js';
+import { keepsImages } from './requirement-engine.js';
+import type { RequirementOptions, Stock } from './requirements.js';
+
+export interface StockDeps {
+  clock: Clock;
+  log: Logger;
+  /** The real one where none is given. */
+  disk?: {
+    stat(folder: string): Promise<{ mtimeMs: number; ino: number }>;
+    readdir(folder: string): Promise<string[]>;
+  };
+}
+
+const FOLDER_EVERY_MS = 5000;
+const ENGINE_EVERY_MS = 60_000;
+/** File systems count time coarsely: a folder that changed so lately may change again under the same time. */
+const SETTLED_MS = 2000;
+const NAMES_MAX = 1_000_000;
+const NAMES_PER_TURN = 2000;
+
+export class ProgramStock implements Stock {
+  private readonly folder: Listing<ImageNames> | undefined;
+  private readonly engine: Listing<ImageNames> | undefined;
+  private readonly conda: Listing<Set<string>> | undefined;
+  private readonly background: Background;
+  private started: Promise<void> | undefined;
+
+  constructor(
+    private readonly deps: StockDeps,
+    { path, container, conda, engineEnvironment }: RequirementOptions,
+  ) {
+    this.background = new Background(deps);
+    if (container?.folder !== undefined) {
+      this.folder = new Listing(
+        deps,
+        folderSource(deps, container.folder, () => new ImageNames()),
+      );
+    }
+    if (conda)
+      this.conda = new Listing(
+        deps,
+        folderSource(deps, join(conda, 'envs'), () => new Set<string>()),
+      );
+    const engine = container?.engine;
+    if (engine !== undefined && keepsImages(engine)) {
+      this.engine = new Listing(deps, engineSource(engine, { ...engineEnvironment, PATH: path }));
+    }
+  }
+
+  get inFolder(): ImageNames | undefined {
+    return this.folder?.value;
+  }
+
+  get inEngine(): ImageNames | undefined {
+    return this.engine?.value;
+  }
+
+  get environments(): ReadonlySet<string> | undefined {
+    return this.conda?.value;
+  }
+
+  get problems(): string[] {
+    return this.listings().flatMap(({ problem }) => problem ?? []);
+  }
+
+  /** Looks once, and leaves nothing running. */
+  async look(): Promise<void> {
+    await Promise.all(this.listings().map((one) => one.look(this.background.signal)));
+  }
+
+  start(): Promise<void> {
+    this.started ??= this.look().then(() => {
+      for (const one of this.listings()) this.background.run('list programs', (signal) => this.follow(one, signal));
+    });
+    return this.started;
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  private async follow(listing: Listing<unknown>, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await sleep(this.deps.clock, listing.source.everyMs, signal);
+      await listing.look(signal);
+    }
+  }
+
+  private listings(): Listing<unknown>[] {
+    return [this.folder, this.engine, this.conda].filter((one) => one !== undefined);
+  }
+}
+
+interface Names {
+  add(name: string): unknown;
+}
+
+/** Names alone are read: what each is, a file, a folder or a link, would be a question to the file system for each. */
+function folderSource<T extends Names>(deps: StockDeps, folder: string, empty: () => T): ListingSource<T> {
+  const { clock, disk = { stat, readdir } } = deps;
+  return {
+    what: folder,
+    everyMs: FOLDER_EVERY_MS,
+    async stamp() {
+      const { mtimeMs, ino } = await disk.stat(folder);
+      return Math.abs(clock.now() - mtimeMs) < SETTLED_MS ? undefined : `${mtimeMs} ${ino}`;
+    },
+    read: async (signal) => filled(empty(), await disk.readdir(folder), signal),
+  };
+}
+
+function engineSource(engine: 'podman' | 'docker', environment: Record<string, string>): ListingSource<ImageNames> {
+  return {
+    what: `The images of ${engine}`,
+    everyMs: ENGINE_EVERY_MS,
+    stamp: async () => undefined,
+    async read(signal) {
+      const ours = (await engineImages(engine, environment, signal)).filter((name) => name.startsWith(BIOCONTAINERS));
+      const names = ours.map((name) => name.slice(BIOCONTAINERS.length));
+      return filled(new ImageNames(), names, signal);
+    },
+  };
+}
+
+async function filled<T extends Names>(into: T, names: readonly string[], signal: AbortSignal): Promise<T> {
+  if (names.length > NAMES_MAX) throw new Error(`it has ${names.length} names, and may have ${NAMES_MAX}`);
+  for (let at = 0; at < names.length; at += NAMES_PER_TURN) {
+    await nextTurn();
+    signal.throwIfAborted();
+    for (const name of names.slice(at, at + NAMES_PER_TURN)) into.add(name);
+  }
+  return into;
+}
