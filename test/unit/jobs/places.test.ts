@@ -442,7 +442,7 @@ describe('a tool in a container', () => {
     await podman.tag('quay.io/biocontainers/galaxy-test-aligner:1.2--h1_0');
     const container: ContainerChoice = { engine: 'podman', images: {}, readable: [], network: false, limits: true };
     await open(
-      { command: "ls /bin/busybox /usr > '$out' 2>&1; true", requirements: PACKAGE },
+      { command: "ls /bin/busybox /usr > '$out' 2>&1 || true", requirements: PACKAGE },
       { container, engineEnvironment: podman.environment },
     );
     expect((await run()).text).toBe('ls: /usr: No such file or directory\n/bin/busybox\n');

@@ -274,7 +274,7 @@ describe('a folder of images', () => {
 });
 
 it('tool list and tool show say where programs come from, and where they were looked for', async () => {
-  const [tools, conda] = [join(bin, 'tools'), join(bin, 'conda')];
+  const [tools, conda] = [join(bin, 'ours'), join(bin, 'conda')];
   mkdirSync(join(conda, 'envs', '__galaxy-test-there@1'), { recursive: true });
   mkdirSync(tools);
   for (const id of ['there', 'absent']) {
