@@ -5,6 +5,7 @@
  * one thing: the dispatcher learns of new jobs only when a timer of 0.5 or 1 s has read the queue in the store, as
  * Galaxy's handlers read their database.
  */
+import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,9 +24,11 @@ import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { openStore, type Store } from '../../protocol/runtime/store.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { derivedId } from '../../protocol/wire/ids.js';
+import { type Probe, probesOf } from './probes.js';
 import { Figures, percentile, type Row } from './rows.js';
 
 export interface DispatchOptions {
@@ -50,6 +53,10 @@ interface Case {
 const ACCOUNT = '00000000000000a1';
 const HISTORY = '00000000000000b1';
 const WARM_UP = 10;
+/** Galaxy's `job_handler_monitor_sleep`. */
+const GALAXY_POLL_MS = 1000;
+const PROBED_JOBS = 5;
+const PICK_UP_MS = 30_000;
 
 export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[]> {
   const { runs = 3, samples = 300, pollingSamples = 29, acceptedJobs = 10_000 } = options;
@@ -71,6 +78,38 @@ export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[
     }
   }
   return figures.medians();
+}
+
+/** A few single jobs, each submitted to an idle node: by polling as Galaxy does, and by the product. */
+export async function probeDispatch(options: DispatchOptions = {}): Promise<Probe[]> {
+  const probes: Probe[] = [];
+  for (const it of [
+    { name: 'polling-1s', pollMs: GALAXY_POLL_MS },
+    { name: 'local', pollMs: undefined },
+  ]) {
+    const times = await withJobs(it, options, async (bench) => {
+      // The first job warms up, and is picked up at a poll: the pauses spread the others evenly over the interval.
+      await probe(bench);
+      const found = [];
+      for (let job = 0; job < PROBED_JOBS; job++) {
+        await sleep(systemClock, (GALAXY_POLL_MS * (job + 0.5)) / PROBED_JOBS);
+        found.push(await probe(bench));
+      }
+      return found;
+    });
+    probes.push(...probesOf(it.name, times));
+  }
+  return probes;
+}
+
+async function probe(bench: Bench): Promise<{ submitted: number; pickedUp: number }> {
+  const submitted = systemClock.monotonic();
+  const [one] = await bench.jobs.submit(ACCOUNT, [trivialJob()]);
+  const pickedUp = await within(systemClock, PICK_UP_MS, undefined, (limit) => {
+    const late = once(limit, 'abort').then(() => Promise.reject(new Error('no handler picked the job up')));
+    return Promise.race([bench.started(one?.job ?? ''), late]);
+  });
+  return { submitted, pickedUp };
 }
 
 interface Bench {
@@ -101,7 +140,11 @@ async function measureAcceptance(bench: Bench, count: number): Promise<number> {
   return systemClock.monotonic() - from;
 }
 
-async function withJobs<T>(it: Case, options: DispatchOptions, measure: (bench: Bench) => Promise<T>): Promise<T> {
+async function withJobs<T>(
+  it: Pick<Case, 'pollMs'>,
+  options: DispatchOptions,
+  measure: (bench: Bench) => Promise<T>,
+): Promise<T> {
   const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-dispatch-'));
   const clock = systemClock;
   const random = systemRandom;

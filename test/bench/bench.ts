@@ -1,28 +1,33 @@
 /**
- * `npm run bench -- dispatch | transfer | tools | workflows | detect | failover | interfere | open | ledger`: measures and prints,
- * a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
+ * `npm run bench -- dispatch | thousand | transfer | tools | workflows | detect | failover | interfere | open | ledger`:
+ * measures and prints, a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
  */
 import '../../protocol/runtime/polyfill.js';
 import { Command, InvalidArgumentError, Option } from 'commander';
+import { systemClock } from '../../protocol/runtime/clock.js';
 import { benchDetect, DETECT_CASES } from './bench-detect.js';
-import { benchDispatch } from './bench-dispatch.js';
+import { benchDispatch, probeDispatch } from './bench-dispatch.js';
 import { benchFailover } from './bench-failover.js';
 import { benchInterfere } from './bench-interfere.js';
 import { benchLedger } from './bench-ledger.js';
 import { benchMembers } from './bench-members.js';
 import { benchOpen } from './bench-open.js';
+import { benchThousand, THOUSAND_CASES } from './bench-thousand.js';
 import { benchTools } from './bench-tools.js';
 import { benchTransfer } from './bench-transfer.js';
 import { benchWorkflows, type WorkflowsOptions } from './bench-workflows.js';
 import { type Machine, thisMachine } from './machine.js';
+import { type Probe, probeTable } from './probes.js';
 import { type Row, table } from './rows.js';
+import { JOBS_MAX, USERS_MAX } from './thousand/user.js';
 import { endAllPrograms } from './transfer/programs.js';
 
 interface Report {
   bench: string;
   machine: Machine;
   rows: Row[];
-  /** What was not measured, and why. */
+  probes?: Probe[];
+  /** What was not measured, and why; what the figures do not tell. */
   notes?: string[];
 }
 
@@ -34,9 +39,9 @@ interface CommonOptions {
 const say = (line: string) => void process.stderr.write(`${line}\n`);
 const print = (line: string) => void process.stdout.write(`${line}\n`);
 
-function show({ bench, machine, rows, notes }: Report, { json, runs }: CommonOptions): void {
+function show({ bench, machine, rows, probes, notes }: Report, { json, runs }: CommonOptions): void {
   if (json) {
-    print(JSON.stringify({ bench, machine, rows, ...(notes?.length ? { notes } : {}) }));
+    print(JSON.stringify({ bench, machine, rows, probes, ...(notes?.length ? { notes } : {}) }));
     return;
   }
   print(`${bench}: medians of ${runs} runs`);
@@ -45,6 +50,8 @@ function show({ bench, machine, rows, notes }: Report, { json, runs }: CommonOpt
   );
   print('');
   for (const line of table(rows)) print(line);
+  if (probes)
+    print(['\nSingle jobs: submitted (probe 1), picked up by a handler (probe 2)\n', ...probeTable(probes)].join('\n'));
   for (const note of notes ?? []) print(`\n${note}`);
 }
 
@@ -54,12 +61,21 @@ function whole(text: string): number {
   return value;
 }
 
+const wholeUpTo = (max: number) => (text: string) => {
+  if (whole(text) > max) throw new InvalidArgumentError(`It must be at most ${max}.`);
+  return whole(text);
+};
+
+/** Ctrl-C comes twice, from the terminal and from npm, and the second must not cut the cleaning up short. */
+const ECHO_MS = 1000;
 const interrupted = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
-  process.once(signal, () => {
+  const interrupt = () => {
     interrupted.abort(new Error('it was interrupted'));
     endAllPrograms();
-  });
+    systemClock.after(ECHO_MS, () => process.off(signal, interrupt));
+  };
+  process.on(signal, interrupt);
 }
 
 const program = new Command('bench')
@@ -75,7 +91,24 @@ program
   .addHelpText('after', '\nExample:\n  npm run bench -- dispatch')
   .action(async (options: CommonOptions) => {
     const machine = thisMachine();
-    show({ bench: 'dispatch', machine, rows: await benchDispatch({ runs: options.runs }) }, options);
+    const rows = await benchDispatch({ runs: options.runs });
+    show({ bench: 'dispatch', machine, rows, probes: await probeDispatch() }, options);
+  });
+
+program
+  .command('thousand')
+  .description('Many users submit jobs at once to three nodes; again with a handler and a node killed midway.')
+  .option('--json', 'print one JSON object')
+  .option('--runs <count>', 'each figure is the median of so many runs', whole, 1)
+  .option('--users <count>', 'users, a third at each node', wholeUpTo(USERS_MAX), 1000)
+  .option('--jobs <count>', 'jobs of each user', wholeUpTo(JOBS_MAX), 10)
+  .addOption(new Option('--only <cases...>', 'these cases alone').choices(THOUSAND_CASES))
+  .addHelpText('after', '\nExample:\n  npm run bench -- thousand --users 30 --jobs 3')
+  .action(async (options: CommonOptions & { users: number; jobs: number; only?: string[] }): Promise<void> => {
+    const machine = thisMachine();
+    const { rows, faults, notes } = await benchThousand({ ...options, say, signal: interrupted.signal });
+    show({ bench: 'thousand', machine, rows, notes: [...faults, ...notes] }, options);
+    if (faults.length > 0) process.exitCode = 1;
   });
 
 program

@@ -40,10 +40,14 @@ function rounded(value: number): number {
 export function table(rows: readonly Row[]): string[] {
   const metrics = [...new Map(rows.map(({ metric, unit }) => [metric, unit]))];
   const cases = [...new Set(rows.map((row) => row.case))];
-  const lines = [
+  return aligned([
     ['', ...metrics.map(([metric, unit]) => `${metric} (${unit})`)],
     ...cases.map((name) => [name, ...metrics.map(([metric]) => cell(rows, name, metric))]),
-  ];
+  ]);
+}
+
+/** The first column to the left, the others to the right. */
+export function aligned(lines: readonly (readonly string[])[]): string[] {
   const widths = lines[0]?.map((_, column) => Math.max(...lines.map((line) => (line[column] as string).length))) ?? [];
   return lines.map((line) =>
     line

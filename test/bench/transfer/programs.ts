@@ -165,7 +165,7 @@ export function peakOf(pid: number | 'self'): number {
   }
 }
 
-function childrenByParent(): Map<number, number[]> {
+export function childrenByParent(): Map<number, number[]> {
   const children = new Map<number, number[]>();
   let pids: string[] = [];
   try {

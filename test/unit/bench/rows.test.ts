@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { probesOf, probeTable } from '../../bench/probes.js';
 import { Figures, percentile, table } from '../../bench/rows.js';
 
 describe('the figures of a benchmark', () => {
@@ -22,6 +23,18 @@ describe('the figures of a benchmark', () => {
       '       large (MB/s)  small (files/s)',
       'ours            200             1500',
       'rsync             7                –',
+    ]);
+  });
+
+  it('show single jobs with both probes since the first submission, and the difference of what is printed', () => {
+    const times = [
+      { submitted: 5000, pickedUp: 5900.5 },
+      { submitted: 6200.04, pickedUp: 6204.26 },
+    ];
+    expect(probeTable(probesOf('ours', times))).toEqual([
+      '      job  probe 1 (s)  probe 2 (s)  difference (s)',
+      'ours    1       0.0000       0.9005          0.9005',
+      'ours    2       1.2000       1.2043          0.0043',
     ]);
   });
 

@@ -1,0 +1,34 @@
+/** Single jobs, each with two probes: when it was submitted, and when a handler had picked it up. */
+import { aligned } from './rows.js';
+
+/** Seconds since the first submission of its case. */
+export interface Probe {
+  case: string;
+  job: number;
+  probe1: number;
+  probe2: number;
+  difference: number;
+}
+
+/** From times in ms. They are rounded to 0.1 ms first, so that the printed difference is that of the printed probes. */
+export function probesOf(name: string, times: readonly { submitted: number; pickedUp: number }[]): Probe[] {
+  const ticks = (ms: number) => Math.round((ms - (times[0]?.submitted ?? 0)) * 10);
+  return times.map(({ submitted, pickedUp }, index) => ({
+    case: name,
+    job: index + 1,
+    probe1: ticks(submitted) / 10_000,
+    probe2: ticks(pickedUp) / 10_000,
+    difference: (ticks(pickedUp) - ticks(submitted)) / 10_000,
+  }));
+}
+
+export function probeTable(probes: readonly Probe[]): string[] {
+  return aligned([
+    ['', 'job', 'probe 1 (s)', 'probe 2 (s)', 'difference (s)'],
+    ...probes.map((one) => [
+      one.case,
+      String(one.job),
+      ...[one.probe1, one.probe2, one.difference].map((seconds) => seconds.toFixed(4)),
+    ]),
+  ]);
+}

@@ -1,0 +1,130 @@
+/** A coordinator and three nodes as processes, with one small tool, and what can be done to them from outside. */
+import { randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DemoNetwork } from '../../../bin/demo/network.js';
+import { endAllPrograms } from '../../../bin/demo/processes.js';
+import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
+import { childrenByParent, peakOf } from '../transfer/programs.js';
+
+export const NODES = ['First', 'Second', 'Third'] as const;
+export type NodeName = (typeof NODES)[number];
+export const TOOL = 'bench_mark';
+
+/** Every job writes bytes of its own: equal outputs would be stored and copied once. */
+const WRAPPER = `<tool id="${TOOL}" name="Write a mark" version="1" profile="21.05">
+  <command><![CDATA[echo '$mark' > '$out']]></command>
+  <inputs><param name="mark" type="text" label="Mark"/></inputs>
+  <outputs><data name="out" format="txt"/></outputs>
+</tool>
+`;
+/** Nobody signs in with a password, so the cost of hashing them is no part of what is measured. */
+const CHEAP_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
+/** A coordinator moves no home in its first 15 s (`liveness.startGraceMs`). */
+const START_GRACE_MS = 15_000;
+const LOOK_MS = 1000;
+/** One for all nodes: a key may not stand on the command line. */
+const CONFIG = 'nodes.yml';
+
+export class Cluster {
+  readonly masterKey = `key-${randomBytes(24).toString('hex')}`;
+  private readonly network: DemoNetwork;
+  private graceEnd = 0;
+  private peakBytes = 0;
+
+  private constructor(
+    folder: string,
+    private readonly signal: AbortSignal,
+  ) {
+    const nodeArguments = ['--config', join(folder, CONFIG)];
+    this.network = new DemoNetwork({ folder, logLevel: 'info', port: 0, publicUrls: false, nodeArguments });
+  }
+
+  /** Leaves no process and no file behind, however `work` ends. */
+  static async run<T>(signal: AbortSignal, work: (cluster: Cluster) => Promise<T>): Promise<T> {
+    signal.throwIfAborted();
+    const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-thousand-'));
+    const interrupt = () => void endAllPrograms();
+    signal.addEventListener('abort', interrupt);
+    try {
+      await mkdir(join(folder, 'tools'));
+      await writeFile(join(folder, 'tools', `${TOOL}.xml`), WRAPPER);
+      const cluster = new Cluster(folder, signal);
+      const tools = { folders: [join(folder, 'tools')] };
+      const config = { masterApiKey: cluster.masterKey, passwordHashing: CHEAP_HASHING, tools };
+      await writeFile(join(folder, CONFIG), JSON.stringify(config), { mode: 0o600 });
+      await cluster.network.startCoordinator();
+      cluster.graceEnd = systemClock.monotonic() + START_GRACE_MS;
+      for (const name of NODES) {
+        await cluster.start(name);
+        await cluster.network.join(name);
+      }
+      return await work(cluster);
+    } catch (error) {
+      throw signal.aborted ? signal.reason : error;
+    } finally {
+      signal.removeEventListener('abort', interrupt);
+      await endAllPrograms();
+      // A run that outlives its node may still write its last file.
+      await rm(folder, { recursive: true, force: true, maxRetries: 5 });
+    }
+  }
+
+  get url(): string {
+    return this.network.networkUrl;
+  }
+
+  urlOf(name: NodeName): string {
+    return this.network.node(name).ready.url;
+  }
+
+  /** Anew, or again on the folder that it had. */
+  async start(name: NodeName): Promise<void> {
+    this.signal.throwIfAborted();
+    await this.network.startNode(name, { name, at: '0,0', address: `127.0.4.${NODES.indexOf(name) + 11}` });
+  }
+
+  /** The node and its handlers, by SIGKILL. */
+  async kill(name: NodeName): Promise<void> {
+    const { program, ready } = this.network.node(name);
+    this.peakBytes = Math.max(this.peakBytes, peakOf(ready.pid));
+    await program.killGroup();
+  }
+
+  /** The most memory that a node's process has had, of those that were killed. */
+  get rssBytes(): number {
+    return this.peakBytes;
+  }
+
+  killHandler(name: NodeName): void {
+    const handler = childrenByParent().get(this.network.node(name).ready.pid)?.find(isHandler);
+    if (handler === undefined) throw new Error(`no handler of ${name} was found in /proc, which this case needs`);
+    process.kill(handler, 'SIGKILL');
+  }
+
+  untilHomesMayMove(): Promise<void> {
+    return sleep(systemClock, Math.max(0, this.graceEnd - systemClock.monotonic()), this.signal);
+  }
+
+  /** Whether, within that time, all nodes are registered and others have every entry of their logs. */
+  async settle(withinMs: number): Promise<boolean> {
+    const end = systemClock.monotonic() + withinMs;
+    while (systemClock.monotonic() < end) {
+      const statuses = await Promise.all(NODES.map((name) => this.network.node(name).status()));
+      if (statuses.every(({ network, copies }) => network?.registered && copies.logEntriesAtRisk === 0)) return true;
+      await sleep(systemClock, LOOK_MS, this.signal);
+    }
+    return false;
+  }
+}
+
+function isHandler(pid: number): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('handler-main');
+  } catch {
+    // It has ended meanwhile.
+    return false;
+  }
+}

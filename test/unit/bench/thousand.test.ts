@@ -1,0 +1,66 @@
+import { describe, expect, it } from 'vitest';
+import { gatewayErrors } from '../../../coordinator/errors.js';
+import { refusalOf } from '../../../coordinator/http/answers.js';
+import { replyOf } from '../../bench/thousand/client.js';
+import { JobBook, jain, tally } from '../../bench/thousand/tally.js';
+
+const job = (id: string, state: string, update_time = 'noon') => ({ id, state, update_time });
+
+/** A user whose jobs were all sent at 1000, and ended well after these waits. */
+function served(...waits: number[]): JobBook {
+  const book = new JobBook();
+  for (const [number, wait] of waits.entries()) {
+    book.accepted.set(`j${number}`, 1000);
+    book.lastWords.set(`j${number}`, { startedAt: 1000 + wait, hasOutput: true });
+  }
+  book.saw(waits.map((_, number) => job(`j${number}`, 'ok')));
+  return book;
+}
+
+describe('the tally of many users', () => {
+  it('takes the Jain index over the mean wait of each user, and percentiles over all jobs', () => {
+    expect(tally([served(10, 90), served(50, 50)])).toMatchObject({ finished: 4, jain: 1, waitP99Ms: 90 });
+    expect(tally([served(10, 10), served(30, 30)]).jain).toBeCloseTo(0.8);
+    expect([jain([7, 0, 0, 0]), jain([0, 0]), jain([])]).toEqual([0.25, 1, 0]);
+  });
+
+  it('counts an end once as changed when it becomes another, comes again, is taken back or is gone', () => {
+    const book = served(1, 1, 1, 1, 1);
+    const later = [job('j0', 'ok'), job('j1', 'error'), job('j2', 'ok', 'night'), job('j3', 'queued')];
+    book.saw(later);
+    book.saw(later);
+    book.saw(['j0', 'j1', 'j2', 'j3', 'j4'].map((id) => job(id, 'ok')));
+    expect(tally([book]).doubleEnds).toEqual([
+      'j1 was ok at noon, then error at noon',
+      'j2 was ok at noon, then ok at night',
+      'j3 was ok at noon, then queued',
+      'j4 was ok at noon, then not listed',
+    ]);
+  });
+
+  it('tells finished, failed, lost and surplus jobs apart', () => {
+    const book = new JobBook();
+    for (const id of ['good', 'empty', 'bad', 'stuck', 'gone']) book.accepted.set(id, 0);
+    book.lastWords.set('good', { startedAt: 5, hasOutput: true }).set('empty', { startedAt: 5, hasOutput: false });
+    book.saw([job('good', 'running')]);
+    book.saw([job('good', 'ok'), job('empty', 'ok'), job('bad', 'error'), job('stuck', 'queued'), job('more', 'ok')]);
+    expect(tally([book])).toMatchObject({
+      accepted: 5,
+      finished: 1,
+      failed: ['empty is ok without its output or its start', 'bad ended as error'],
+      lost: ['gone is not listed', 'stuck is still queued'],
+      doubleEnds: [],
+      surplus: 1,
+    });
+  });
+});
+
+it('a submission that broke off at the node counts as unanswered, and one that never got there as refused', () => {
+  const replyTo = (error: Error) => {
+    const { status, body, retryAfter } = refusalOf(error, 3000);
+    return replyOf(status, JSON.stringify(body), String(retryAfter));
+  };
+  expect(replyTo(gatewayErrors('node-failed')).kind).toBe('unanswered');
+  expect(replyTo(gatewayErrors('no-node'))).toMatchObject({ kind: 'refused', againMs: 3000 });
+  expect(replyTo(gatewayErrors('key-revoked')).kind).toBe('wrong');
+});
