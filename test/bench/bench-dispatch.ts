@@ -225,7 +225,6 @@ async function withJobs<T>(
 /** Lets the dispatcher see free slots only in the moment after a timer has read the queue from the store. */
 class PollingExecutor implements Executor {
   private readonly listeners = new Set<() => void>();
-  private readonly seen = new Set<string>();
   private open = false;
   private stopTimer: () => void = () => {};
   private reading: Promise<void> | undefined;
@@ -271,12 +270,10 @@ class PollingExecutor implements Executor {
   }
 
   private async poll(): Promise<void> {
-    let isNew = false;
-    for await (const [job] of this.store.iterate(JOB_NAMESPACES.queue)) {
-      if (!this.seen.has(job)) isNew = true;
-      this.seen.add(job);
-    }
-    if (!isNew) return;
+    // Every row is read at every poll, as Galaxy does: a job that found no free slot gets its turn at the next.
+    let rows = 0;
+    for await (const _ of this.store.iterate(JOB_NAMESPACES.queue)) rows++;
+    if (rows === 0) return;
     this.open = true;
     for (const listener of this.listeners) listener();
     this.open = false;
