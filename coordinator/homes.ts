@@ -9,9 +9,10 @@ import { type Account, type Directory, preferredHome } from './directory.js';
 import { decideHomecoming, type Homecoming } from './homecoming.js';
 import type { LatLon } from './location.js';
 import type { Peer } from './peer.js';
+import { RecentVisitors } from './recent-visitors.js';
 import type { Registry } from './registry.js';
 import { decideRehome, type RehomeQuestion } from './rehome.js';
-import { nearest, type Route } from './routing.js';
+import { nearest, type Route, type RoutingNode } from './routing.js';
 import type { Witnesses } from './witnesses.js';
 
 export interface Resolved {
@@ -34,6 +35,8 @@ export interface HomesOptions {
 }
 
 export class Homes {
+  private readonly visitors: RecentVisitors;
+
   constructor(
     private readonly deps: {
       directory: Directory;
@@ -47,7 +50,9 @@ export class Homes {
       log: Logger;
     },
     private readonly options: HomesOptions,
-  ) {}
+  ) {
+    this.visitors = new RecentVisitors(deps.clock);
+  }
 
   /** `mayMove` is asked when everything else says that the account has to move: whoever asks may ask too often. */
   async resolve(account: Account, client?: LatLon, mayMove: () => boolean = () => true): Promise<Resolved> {
@@ -71,7 +76,7 @@ export class Homes {
         awaySinceMs: home?.awaySinceMs,
         ...(home?.lostAtMs !== undefined ? { lostAtMs: home.lostAtMs } : {}),
       },
-      nodes: registry.routingNodes(account.home),
+      nodes: this.nodes(account.home),
       servers: registry
         .list()
         .filter((peer) => peer.record.state === 'serving' || peer.record.state === 'draining')
@@ -130,11 +135,17 @@ export class Homes {
   /** A drain: the home itself gives the account up. Error: `handover/no-new-home`. */
   async handOver(account: Account): Promise<{ account: Account; route: Route }> {
     const { registry, directory } = this.deps;
-    const location = registry.get(account.home)?.location;
+    const home = registry.get(account.home);
+    const location = home?.location;
     const logEntries = await this.deps.logEntries(account.account);
     const route = nearest(
-      { ...(location ? { client: location } : {}), exclude: [account.home], logEntries },
-      registry.routingNodes(account.home),
+      {
+        ...(location ? { client: location } : {}),
+        institution: home?.record.name,
+        exclude: [account.home],
+        logEntries,
+      },
+      this.nodes(account.home),
     );
     if (route.node === undefined) throw handoverErrors('no-new-home', { account: account.account });
     const moved = await directory.rehome(account.account, account.home, route.node);
@@ -144,6 +155,18 @@ export class Homes {
 
   /** For somebody without an account. */
   nearest(client: LatLon | undefined, exclude: readonly string[] = []): Route {
-    return nearest({ ...(client ? { client } : {}), exclude }, this.deps.registry.routingNodes());
+    return nearest({ ...(client ? { client } : {}), exclude }, this.nodes());
+  }
+
+  /** Somebody without an account was sent to that node. */
+  visitorSent(peer: string): void {
+    this.visitors.add(peer);
+  }
+
+  private nodes(partnersOf?: string): RoutingNode[] {
+    const { registry, directory } = this.deps;
+    const nodes = registry.routingNodes(partnersOf);
+    for (const node of nodes) node.users = directory.homes(node.peerId) + this.visitors.at(node.peerId);
+    return nodes;
   }
 }

@@ -15,7 +15,7 @@ import type { Presence } from './presence.js';
 import { nearest, type RoutingNode, type RoutingQuestion } from './routing.js';
 import type { Testimony } from './witnesses.js';
 
-export interface RehomeQuestion extends Omit<RoutingQuestion, 'home' | 'exclude'> {
+export interface RehomeQuestion extends Omit<RoutingQuestion, 'home' | 'exclude' | 'institution'> {
   /** Monotonic, like the other times here. */
   nowMs: number;
   home: {
@@ -92,7 +92,7 @@ export function decideRehome(question: RehomeQuestion): RehomeDecision {
   }
   const { peerId } = home;
   const route = nearest(
-    { client: question.client, exclude: [peerId], logEntries: question.logEntries },
+    { client: question.client, institution: home.name, exclude: [peerId], logEntries: question.logEntries },
     question.nodes,
   );
   if (route.node === undefined) {

@@ -5,6 +5,9 @@
  * there and have not shown up in its digest yet count as load: without that, all users of a dead node would be sent to
  * the one nearest neighbour within a second. Rejected: drawing among the best few by chance, because then the same
  * question has two answers and nobody can explain either.
+ *
+ * Nodes with the same name are siblings: machines of one institution. Who has to leave her home goes to a sibling of it before
+ * any other node. Among siblings the number of their users counts too, since idle ones would otherwise all cost the same.
  */
 
 import type { LatLon } from './location.js';
@@ -26,6 +29,8 @@ export interface RoutingNode {
   running: number;
   /** Users sent there whose arrival the node has not reported. */
   assigned: number;
+  /** Accounts at home there, and visitors who were sent there lately. Weighed between siblings only. */
+  users?: number;
   /** Measured from this client's network, where known. */
   measuredRttMs?: number;
   /** This node follows the account's log and so need not fetch it first. */
@@ -55,6 +60,8 @@ export interface RoutingQuestion {
   client?: LatLon;
   /** The account's home: first choice while it can take her. */
   home?: string;
+  /** The name of the home that she has to leave: its siblings come first. */
+  institution?: string | undefined;
   /** Never one of these. */
   exclude?: readonly string[];
   /** The length of the account's log, which a node that does not follow it has to fetch first. */
@@ -90,6 +97,8 @@ const PENALTY_WAITING_MS = 60;
  */
 const PENALTY_NO_LOG_MS = 40;
 const ENTRIES_PER_PENALTY_MS = 100;
+/** For the sibling with the most users per slot, as much as for busy slots: jobs that wait soon outweigh users who may be asleep. */
+const PENALTY_USERS_MS = 30;
 /** Older nodes do not say how much room they have, and count as having it. */
 const ROOM_MIN_BYTES = 2 ** 20;
 /** Jobs waiting per slot at which a node takes nobody new. */
@@ -141,11 +150,45 @@ export function nearest(question: RoutingQuestion, nodes: readonly RoutingNode[]
   }
   if (home !== undefined) reasons.push(`${home.name}: the home, and overloaded`);
   // Nobody has room: the least bad one is still better than no Galaxy at all.
-  const ranked = rank(question, free.length > 0 ? free : able);
+  const candidates = free.length > 0 ? free : able;
+  const ranked = siblingsFirst(question, candidates);
   const best = ranked[0];
   if (best === undefined) return { node: undefined, reasons: ['no node serves', ...reasons], ranked };
   if (free.length === 0) reasons.push('every node is overloaded');
+  const { institution, exclude } = question;
+  if (best.name === institution) reasons.unshift(`${best.peerId} is a node of the same institution, which comes first`);
+  else if (
+    nodes.some(({ name, state, peerId }) => name === institution && state === 'serving' && !exclude?.includes(peerId))
+  ) {
+    reasons.unshift(`no other node of ${institution} answers, has room and is not overloaded`);
+  }
   return { node: best.peerId, reasons: [`${best.name}: ${best.why}`, ...reasons], ranked };
+}
+
+/**
+ * The institution is chosen first: her own, or that of the cheapest node. Then its nodes are weighed against each other, so that
+ * their users never send anybody to another institution.
+ */
+function siblingsFirst(question: RoutingQuestion, nodes: readonly RoutingNode[]): Ranked[] {
+  const ranked = rank(question, nodes);
+  const institution = nodes.some(({ name }) => name === question.institution) ? question.institution : ranked[0]?.name;
+  const siblings = new Map(nodes.filter(({ name }) => name === institution).map((node) => [node.peerId, node]));
+  const others = ranked.filter(({ peerId }) => !siblings.has(peerId));
+  const own = ranked.filter(({ peerId }) => siblings.has(peerId));
+  if (own.length < 2) return [...own, ...others];
+  const perSlot = (node: RoutingNode | undefined) => (node?.users ?? 0) / Math.max(1, node?.slots ?? 1);
+  const most = Math.max(...[...siblings.values()].map(perSlot));
+  const weighed = own.map((one) => {
+    const node = siblings.get(one.peerId);
+    const usersMs = most === 0 ? 0 : (PENALTY_USERS_MS * perSlot(node)) / most;
+    const users = `${usersMs.toFixed(0)} ms for its users (${node?.users ?? 0}) as one of ${own.length} nodes of its institution`;
+    return { ...one, costMs: one.costMs + usersMs, why: `${one.why}, ${users}` };
+  });
+  return [...weighed.sort(byCost), ...others];
+}
+
+function byCost(a: Ranked, b: Ranked): number {
+  return a.costMs - b.costMs || (a.peerId < b.peerId ? -1 : 1);
 }
 
 function refusalOf(node: RoutingNode, question: RoutingQuestion): string | undefined {
@@ -168,7 +211,7 @@ function rank(question: RoutingQuestion, nodes: readonly RoutingNode[]): Ranked[
       const why = `${how}, ${loadMs.toFixed(0)} ms for its load${log}`;
       return { peerId: node.peerId, name: node.name, costMs, why };
     })
-    .sort((a, b) => a.costMs - b.costMs || (a.peerId < b.peerId ? -1 : 1));
+    .sort(byCost);
 }
 
 /** A client of unknown place is as far from every node, so only load decides. */

@@ -225,7 +225,10 @@ export class Gateway {
     }
     const node = affinity ?? this.nearest(visit);
     if (node === undefined) throw gatewayErrors('no-node');
-    if (node.url.verified) return redirect(reply, `${node.record.publicUrl?.replace(/\/$/, '')}${to}`);
+    if (node.url.verified) {
+      this.deps.homes.visitorSent(node.record.peerId);
+      return redirect(reply, `${node.record.publicUrl?.replace(/\/$/, '')}${to}`);
+    }
     if (to !== visit.facts.url) return redirect(reply, to);
     return this.program(request, reply, visit);
   }
@@ -243,7 +246,8 @@ export class Gateway {
       const { ranked } = this.deps.homes.nearest(visit.location);
       const others = ranked.map(({ peerId }) => this.deps.registry.get(peerId)).filter((peer) => peer !== undefined);
       const nodes = affinity ? [affinity, ...others.filter((peer) => peer !== affinity)] : others;
-      if (nodes.length === 0) throw gatewayErrors('no-node');
+      if (nodes[0] === undefined) throw gatewayErrors('no-node');
+      if (affinity === undefined) this.deps.homes.visitorSent(nodes[0].record.peerId);
       return this.attempt(request, reply, visit, nodes, true);
     }
     const resolved = await this.home(visit);
