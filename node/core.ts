@@ -5,6 +5,7 @@
 
 import type { BlobStore } from '../protocol/blobs/blob.js';
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
+import { settleBlobFolder } from '../protocol/blobs/shared-folder.js';
 import type { AccountLog } from '../protocol/log/account-log.js';
 import { createSegmentTrust } from '../protocol/log/segment-trust.js';
 import { openAccountLog } from '../protocol/log/store-account-log.js';
@@ -135,6 +136,9 @@ export async function openNodeCore(
     // What may refuse this start comes before the first change.
     stores.refuseDamaged(storeFolder, { mustExist: folder.info.boot > 0, tables: false });
     const sealer = await openSealer(folder.file('sealing.key'), { random });
+    const sharedFolder = options['storage.sharedFolder'];
+    const places = { dataFolder: folder.path, sharedFolder, peerId: key.peerId };
+    const blobFolder = await settleBlobFolder({ log: logger, random }, places);
     const opened = await stores.open(storeFolder);
     lifecycle.add('store', { stop: () => opened.close() });
     const lineage = lifecycle.add('lineage', await Lineage.open(opened, clock, randomHex(random, 16)));
@@ -194,7 +198,8 @@ export async function openNodeCore(
       await runtime.openBlobs(
         { store, clock, log: logger, random },
         {
-          folder: folder.file('blobs'),
+          folder: blobFolder,
+          shared: sharedFolder === null ? undefined : { workFolder: folder.path },
           minFreeBytes: options['storage.minFreeBytes'],
           capacityBytes: options['storage.capacityBytes'],
         },

@@ -71,6 +71,8 @@ const BLOB_PUSH_MS = 24 * 3600 * 1000;
 /** From this size on a blob has a provider record of its own in the DHT. */
 export const DHT_BLOB_BYTES_MIN = 64 * 2 ** 20;
 const LOG_PARTNERS_MIN = 2;
+/** With two, the users of a node that dies are shared out, and one of them may be down as well. */
+const LOG_SIBLINGS = 2;
 /** Somebody waits for the prompt, or a supervisor for the process. */
 const BRING_AWAY_MS = 10_000;
 /** And then their users: nobody serves them while the last changes leave. */
@@ -104,6 +106,7 @@ export class Joined implements NetworkNeighbours, Part {
   static async create(deps: JoinedDeps): Promise<Joined> {
     const { core, record } = deps;
     const { options, runtime, key, store, log, blobs, leases, info } = core;
+    const heldFrom = options['replication.mayHoldFrom'];
     let joined: Joined | undefined;
     const self = () => {
       if (joined === undefined) throw new Error('the network was used before it was built');
@@ -152,7 +155,8 @@ export class Joined implements NetworkNeighbours, Part {
         publicUrl: options.publicUrl,
         heartbeatMs: options['network.heartbeatMs'],
         capacityBytes: options['storage.capacityBytes'] ?? blobs.usage().freeBytes,
-        mayHoldFrom: options['replication.mayHoldFrom'],
+        // Nodes that share a folder follow each other's logs.
+        mayHoldFrom: heldFrom && options['storage.sharedFolder'] !== null ? [...heldFrom, record.name] : heldFrom,
         maySendTo: options['replication.maySendTo'],
       },
     );
@@ -177,6 +181,7 @@ export class Joined implements NetworkNeighbours, Part {
         maySendTo,
         peerId: core.key.peerId,
         partners: logPartners(options['replication.copies']),
+        siblings: options['storage.sharedFolder'] === null ? 0 : LOG_SIBLINGS,
         paused: options['replication.paused'],
       },
     );

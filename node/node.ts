@@ -152,6 +152,8 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
   const { options, folder, key, store, ids, log, blobs, accounts, lifecycle, membership, neighbours } = core;
   const { clock, random, logger } = core.runtime;
   await refuseOwnData(options['uploads.fileSources'], folder.path);
+  const sharedFolder = options['storage.sharedFolder'];
+  if (sharedFolder !== null) await refuseOwnData(options['uploads.fileSources'], sharedFolder);
   let finish: () => void = () => {};
   let fail: (error: Error) => void = () => {};
   const done = new Promise<void>((resolve, reject) => {

@@ -1,5 +1,6 @@
 /** Every option of a node, with its default and documentation. `galaxy-node config show` prints this table. */
 
+import { isAbsolute } from 'node:path';
 import { z } from 'zod';
 import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
 import { addressRange } from '../protocol/runtime/addresses.js';
@@ -113,6 +114,11 @@ export const NODE_OPTIONS = {
     bytes.nullable(),
     null,
     'How much this node offers for copies of other nodes, bytes. null: what the disk has.',
+  ),
+  'storage.sharedFolder': option(
+    z.string().refine(isAbsolute, 'must be an absolute path, for example /mnt/storage/galaxy').nullable(),
+    null,
+    'A folder that the nodes of this institution share (NFS, Lustre). The node keeps its files in a subfolder of it, and takes\nthose of its siblings from there. Files are moved at the next start. null: they are in the data folder.',
   ),
   'storage.graceDays': option(
     z.number().min(GRACE_DAYS_MIN).max(3650),

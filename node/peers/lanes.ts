@@ -104,11 +104,12 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
   /**
    * A large blob from whom the DHT names, and from likely holders beside them: several sources share the work, and one
    * that lies or stalls is dropped. A small blob, which has no record there, from likely holders, and by DHT only when
-   * none of them has it: looking up every small file would be slow.
+   * none of them has it: looking up every small file would be slow. Before all of them comes the shared folder, if there is one.
    */
   async fetch(blob: string, signal: AbortSignal, onComing?: OnComing, spared?: ReadonlySet<string>): Promise<void> {
     const { blobs, host, clock, log } = this.deps;
     if (blobs.has(blob)) return;
+    if (blobs.takeFromSibling && (await blobs.takeFromSibling(blob, signal, onComing))) return;
     const fetchFrom = (all: readonly BlobSource[]) => {
       if (all.length === 0) throw laneErrors('no-holder', { blob });
       const sources = [...all].sort((a, b) => Number(host.isConnected(b.peer)) - Number(host.isConnected(a.peer)));

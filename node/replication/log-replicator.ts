@@ -19,12 +19,14 @@ import type { HeldLeases } from '../accounts/held-leases.js';
 import { ForeignSegments } from './foreign-segments.js';
 import { canReach, type Holders, type LogLane, type LogPush, type SegmentLane } from './holders.js';
 import type { Ledger } from './ledger.js';
-import { place } from './placement.js';
+import { place, siblingsFor } from './placement.js';
 
 export interface LogReplicatorOptions {
   peerId: string;
   /** Partners besides the repository. */
   partners: number;
+  /** Nodes of the own institution that follow as well, to be the next home. What they have counts as no copy. */
+  siblings?: number;
   maySendTo: readonly string[] | null;
   paused: boolean;
 }
@@ -164,7 +166,8 @@ export class LogReplicator implements Part {
       },
       holders.filter((holder) => holder.kind === 'node'),
     );
-    const wanted = new Set([...repositories, ...chosen].map((holder) => holder.peer));
+    const siblings = siblingsFor(this.options.peerId, this.deps.holders.domain, holders, this.options.siblings ?? 0);
+    const wanted = new Set([...repositories, ...chosen, ...siblings].map((holder) => holder.peer));
     for (const [peer, worker] of this.workers) {
       if (wanted.has(peer)) continue;
       worker.controller.abort(new Error('no longer a log partner'));

@@ -68,6 +68,12 @@ export function likelyHolders(key: string, holders: readonly Holder[], count: nu
     .map(({ holder }) => holder);
 }
 
+/** The nodes of the own institution that follow what is placed under a key. */
+export function siblingsFor(key: string, own: string | undefined, holders: readonly Holder[], count: number): Holder[] {
+  const siblings = holders.filter(({ kind, domain, serving }) => kind === 'node' && domain === own && serving);
+  return likelyHolders(key, siblings, count);
+}
+
 function unfit(request: PlacementRequest, candidate: Holder): string | undefined {
   const reason = whyNoHolder(candidate, request.ownDomain);
   if (reason) return reason;

@@ -26,6 +26,7 @@ import type {
   KeptBlob,
   Manifest,
   OnNamed,
+  OnComing,
   PartialBlob,
   Reinstated,
 } from './blob.js';
@@ -39,6 +40,7 @@ import { type Bucket, Offsite } from './offsite.js';
 import { PartialFile, type PartialPaths, presentBytes, readProgress } from './partial.js';
 import { type HashedFile, HashList, hashHandle, readFully, recover, reinstate } from './recover.js';
 import { Shelf } from './shelf.js';
+import { Siblings } from './siblings.js';
 import { type Reservation, Space, type SpaceOptions } from './space.js';
 
 const READ_BYTES = 256 * 1024;
@@ -61,6 +63,8 @@ export interface BlobStoreOptions extends SpaceOptions {
   folder: string;
   /** With a bucket: what may stay in the folder, bytes. */
   cacheBytes?: number;
+  /** `folder` is this node's subfolder of a shared one. Uploads and outputs are written in `workFolder` before they come here. */
+  shared?: { workFolder: string } | undefined;
 }
 
 /** Creates the folder when it is new; brings files and records together after a crash before it resolves. */
@@ -80,7 +84,9 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
     offsite.start([...index.ids()].filter((id) => !elsewhere.has(id)));
     shelf.onAdded(({ blob }) => offsite.added(blob));
   }
-  return new FileBlobStore({ ...deps, disk, index, keeping, shelf, offsite }, { ...options, folder });
+  const blobs = new FileBlobStore({ ...deps, disk, index, keeping, shelf, offsite }, { ...options, folder });
+  await blobs.siblings?.start();
+  return blobs;
 }
 
 class FileBlobStore implements BlobStore {
@@ -91,6 +97,8 @@ class FileBlobStore implements BlobStore {
   readonly open?: (id: BlobId) => Promise<BlobFile>;
   readonly problem?: () => string | null;
   readonly comparison?: () => { isUnderWay: boolean; missing: number };
+  readonly siblings?: Siblings;
+  readonly takeFromSibling?: (id: BlobId, signal: AbortSignal, onComing?: OnComing) => Promise<boolean>;
   private stopped = false;
   private readonly running = new Set<Promise<unknown>>();
 
@@ -109,6 +117,15 @@ class FileBlobStore implements BlobStore {
       this.open = (id) => this.openBlob(id);
       this.problem = () => offsite.problem;
       this.comparison = () => offsite.comparison;
+    }
+    if (options.shared !== undefined) {
+      const siblings = new Siblings(
+        { ...deps, tempFile: () => this.tempFile(), copy: (...given) => this.copyAside(...given) },
+        options.folder,
+      );
+      this.siblings = siblings;
+      this.takeFromSibling = (...given) => siblings.take(...given);
+      deps.shelf.onAdded((ref) => void this.track(siblings.added(ref)));
     }
     this.space = new Space(
       { freeBytes: () => disk.freeBytes(options.folder), storedBytes: () => index.bytes },
@@ -161,7 +178,9 @@ class FileBlobStore implements BlobStore {
   }
 
   room(): number {
-    return this.space.room();
+    const { shared, minFreeBytes } = this.options;
+    if (shared === undefined) return this.space.room();
+    return Math.max(0, Math.min(this.space.room(), this.deps.disk.freeBytes(shared.workFolder) - minFreeBytes));
   }
 
   onAdded(listener: (ref: BlobRef) => void): () => void {
@@ -223,6 +242,7 @@ class FileBlobStore implements BlobStore {
       });
     }
     await this.deps.offsite?.stop();
+    await this.siblings?.stop();
     await Promise.allSettled(this.running);
     await this.deps.shelf.idle();
   }
@@ -254,6 +274,13 @@ class FileBlobStore implements BlobStore {
       this.uploads.delete(upload);
       reservation.release();
     }
+  }
+
+  private async copyAside(from: FileHandle, to: string, signal: AbortSignal): Promise<HashedFile> {
+    const { size } = await from.stat();
+    if (size > this.space.room()) throw blobErrors('no-space', { needed: size });
+    const reservation = this.space.reserve(0, 'own');
+    return this.writeTemp(to, contentOf(from), reservation, signal).finally(() => reservation.release());
   }
 
   /** Hashes and writes; fsynced when it resolves. What fits one chunk takes a file handle only once it is complete. */
@@ -426,6 +453,7 @@ class FileBlobStore implements BlobStore {
   }
 
   private async deleteFile(id: BlobId, size: number): Promise<void> {
+    await this.siblings?.removed(id);
     await this.deps.offsite
       ?.remove(id, size)
       .catch((error: unknown) => this.deps.log.warn({ blob: id, err: error }, 'a deleted blob is still in the bucket'));

@@ -85,6 +85,11 @@ export interface BlobStore extends Part {
   problem?(): string | null;
   /** Only there: whether records and bucket are being compared, and how many blobs that has found missing since the start. */
   comparison?(): { isUnderWay: boolean; missing: number };
+  /**
+   * Only in a shared folder: makes a sibling's file of the blob this store's own, once it is verified. False: no sibling has a
+   * whole one. Errors: the signal's reason.
+   */
+  takeFromSibling?(id: BlobId, signal: AbortSignal, onComing?: OnComing): Promise<boolean>;
   manifest(id: BlobId): Promise<Manifest>;
   /** Streams into the store; fsynced when it resolves. Errors: `blobs/no-space`, `blobs/too-large`. Half-written never shows. */
   put(source: AsyncIterable<Uint8Array>, options?: { sizeMax?: number; signal?: AbortSignal }): Promise<BlobRef>;

@@ -16,6 +16,8 @@ export interface Disk {
   write(file: FileHandle, bytes: Bytes, position: number): Promise<void>;
   /** After it a rename inside the folder survives a power cut. */
   syncFolder(folder: string): Promise<void>;
+  /** Gives a file a second name. Absent: the system's own call. */
+  link?(file: string, name: string): Promise<void>;
 }
 
 export const systemDisk: Disk = {

@@ -1,5 +1,5 @@
 /** A blob store on real files in a folder of its own, reopened at will, with a disk that can be told to fail. */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { link, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -36,6 +36,13 @@ export class BlobFixture {
   capacityBytes: number | null = null;
   bucket: Bucket | undefined;
   cacheBytes = 0;
+  /** Its subfolder of a shared folder, when its files are there. */
+  subfolder: string | undefined;
+  /** Undefined: as much as where the files are. */
+  workFreeBytes: number | undefined;
+  linkError: Error | undefined;
+  /** Awaited before a sibling's file is linked. */
+  beforeLink: () => Promise<void> = async () => {};
   clock: Clock = systemClock;
   private store: Store | undefined;
   private opened: BlobStore | undefined;
@@ -48,7 +55,7 @@ export class BlobFixture {
   }
 
   get folder(): string {
-    return join(this.root, 'blobs');
+    return this.subfolder ?? join(this.root, 'blobs');
   }
 
   get blobs(): BlobStore {
@@ -73,7 +80,13 @@ export class BlobFixture {
         disk: this.disk(),
         bucket: this.bucket,
       },
-      { folder: this.folder, cacheBytes: this.cacheBytes, minFreeBytes: 1000, capacityBytes: this.capacityBytes },
+      {
+        folder: this.folder,
+        cacheBytes: this.cacheBytes,
+        minFreeBytes: 1000,
+        capacityBytes: this.capacityBytes,
+        shared: this.subfolder === undefined ? undefined : { workFolder: this.root },
+      },
     );
     return this.opened;
   }
@@ -113,7 +126,13 @@ export class BlobFixture {
 
   private disk(): Disk {
     return {
-      freeBytes: (folder) => this.freeBytes ?? systemDisk.freeBytes(folder),
+      freeBytes: (folder) =>
+        (folder === this.root ? this.workFreeBytes : undefined) ?? this.freeBytes ?? systemDisk.freeBytes(folder),
+      link: async (file, name) => {
+        await this.beforeLink();
+        if (this.linkError) throw this.linkError;
+        await link(file, name);
+      },
       syncFolder: async (folder) => {
         await this.beforeSync();
         await systemDisk.syncFolder(folder);

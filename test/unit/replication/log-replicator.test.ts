@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import { servingDomains } from '../../../node/replication/holders.js';
 import { Ledger } from '../../../node/replication/ledger.js';
 import { LogReplicator } from '../../../node/replication/log-replicator.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
@@ -25,6 +26,7 @@ const OTHER = '00000000000000a2';
 
 async function world(
   all = [new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b'), new FakeHolder('c')],
+  more: { siblings?: number } = {},
 ) {
   const clock = new ManualClock();
   const store = new MemoryStore();
@@ -44,7 +46,7 @@ async function world(
   const make = () =>
     new LogReplicator(
       { log: mine.log, ledger, leases, lane: lanes, holders, clock, random: evenRandom, logger: silentLogger },
-      { peerId: 'me', partners: 2, maySendTo: null, paused: false },
+      { peerId: 'me', partners: 2, maySendTo: null, paused: false, ...more },
     );
   const replicator = make();
   const position = (peer: string) => holders.of(peer).journals.get(mine.log.writer) ?? 0;
@@ -72,6 +74,20 @@ describe('sending the journal', () => {
     await drive(clock, replicator.flushed(new AbortController().signal));
     expect(replicator.partners().every((peer) => position(peer) === 2)).toBe(true);
     expect(lanes.pushed.some(({ peer }) => peer === 'sister')).toBe(false);
+    await replicator.stop();
+  });
+
+  it('goes to siblings as well where they are asked for, to the next when one dies, and is no safer for it', async () => {
+    const sisters = ['s1', 's2', 's3'].map((peer) => new FakeHolder(peer, 'own'));
+    const { clock, mine, replicator, position, ledger, holders } = await world(sisters, { siblings: 2 });
+    await replicator.start();
+    expect(replicator.partners()).toHaveLength(2);
+    await mine.log.append(ACCOUNT, () => [historyCreated()]);
+    await drive(clock, replicator.flushed(new AbortController().signal));
+    holders.of(replicator.partners()[0] as string).connected = false;
+    holders.changed();
+    await driveUntil(clock, () => sisters.every(({ peer }) => position(peer) === 1));
+    expect(ledger.safeLogPosition(mine.log.writer, 1, servingDomains(holders))).toBe(0);
     await replicator.stop();
   });
 
