@@ -1,0 +1,94 @@
+/** Three nodes of one institution on a shared folder, and a nearer one of another: real processes behind the network's address. */
+import { mkdirSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import { Visitor } from '../../bin/demo/visitor.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
+
+const SIBLINGS = ['one', 'two', 'three'];
+const TEXT = 'GATTACA\n'.repeat(50_000);
+const scratch = scratchFolder('galaxy-institution-');
+const share = join(scratch.path, 'share');
+const network = new DemoNetwork({
+  ...{ folder: scratch.path, logLevel: 'warn', port: 0, publicUrls: false },
+  nodeArguments: ['--set', CHEAP_PASSWORDS],
+  // Everybody is next door to the other institution.
+  coordinatorArguments: ['--set', `locations=${JSON.stringify({ '127.0.0.0/8': PLACES.freiburg.at })}`],
+});
+
+afterAll(async () => {
+  await endAllPrograms();
+  scratch.remove();
+});
+
+async function homes(): Promise<string[]> {
+  const peers = (await network.peers()).filter(({ accounts }) => accounts > 0);
+  return [...network.nodes]
+    .filter(([, { ready }]) => peers.some(({ peerId }) => peerId === ready.peerId))
+    .map(([id]) => id);
+}
+
+/** How many names the files of her data have in the shared folder. */
+function namesOfHerFiles(): number[] {
+  const files = readdirSync(share, { recursive: true, encoding: 'utf8' }).map((name) => statSync(join(share, name)));
+  return files.filter(({ size }) => size === TEXT.length).map(({ nlink }) => nlink);
+}
+
+it('one of three nodes is killed, and its user notices nothing: a sibling serves her from the shared folder', async () => {
+  mkdirSync(share);
+  // Copies may leave in the other half of the day only, so her bytes are in the shared folder and nowhere else.
+  const hour = String((new Date().getHours() + 12) % 24).padStart(2, '0');
+  const options = ['--set', `storage.sharedFolder=${share}`, '--set', `replication.hours="${hour}:00-${hour}:01"`];
+  await Promise.all([
+    // A coordinator that has just started would wait for the node to come back.
+    network.startCoordinator(['--set', 'liveness.startGraceMs=1000']),
+    network.startNode('other', PLACES.freiburg),
+    ...SIBLINGS.map((id, at) => network.startNode(id, { ...PLACES.uppsala, address: `127.0.1.${21 + at}` }, options)),
+  ]);
+  await Promise.all(SIBLINGS.map((id) => network.join(id)));
+
+  const greeters = new Set<string | null>();
+  for (const _ of SIBLINGS)
+    greeters.add((await fetch(`${network.networkUrl}/api/version`)).headers.getSetCookie()[0] ?? null);
+  expect(greeters.size).toBe(SIBLINGS.length);
+
+  const ada = new Visitor(network.networkUrl);
+  await ada.signUp('ada@example.org', 'ada', passwordOf('ada'));
+  await network.join('other');
+  const history = await ada.currentHistory();
+  const untilOk = (count: number) =>
+    eventually(`${count} datasets are ok`, async () => {
+      const items = await ada.contents(history.id);
+      return (
+        items.filter(({ state }) => state === 'ok').length === count && items.map(({ id, name }) => ({ id, name }))
+      );
+    });
+  const { id } = await ada.paste(history.id, TEXT, { name: 'reads', ext: 'txt' });
+  const before = await untilOk(1);
+  const bytes = await ada.download(id);
+  const [home = ''] = await homes();
+  expect(SIBLINGS).toContain(home);
+  expect((await network.node(home).status()).copies.atRisk.bytes).toBeGreaterThanOrEqual(TEXT.length);
+  await eventually(
+    'her changes have left her node',
+    async () => (await network.node(home).status()).copies.logEntriesAtRisk === 0,
+  );
+
+  await network.node(home).program.killGroup();
+
+  // No request is repeated: each has to succeed as it is.
+  expect((await ada.contents(history.id)).map(({ id, name }) => ({ id, name }))).toEqual(before);
+  expect((await ada.currentHistory()).id).toBe(history.id);
+  expect(await ada.download(id)).toEqual(bytes);
+  const { outputs } = await ada.runTool(history.id, 'cat1', { input1: { src: 'hda', id } });
+  await untilOk(2);
+  expect(await ada.download(outputs[0]?.id ?? '')).toEqual(bytes);
+
+  const [next = ''] = await homes();
+  expect(SIBLINGS.filter((one) => one !== home)).toContain(next);
+  expect(await callControl(network.folderOf(next), 'status', {})).toMatchObject({ fetched: { asked: 0, dht: 0 } });
+  expect(namesOfHerFiles()).toEqual([2, 2]);
+});
