@@ -31,21 +31,20 @@ async function homes(): Promise<string[]> {
     .map(([id]) => id);
 }
 
-/** How many names the files of her data have in the shared folder. */
-function namesOfHerFiles(): number[] {
-  const files = readdirSync(share, { recursive: true, encoding: 'utf8' }).map((name) => statSync(join(share, name)));
+/** How many names the files of her data have in that folder. */
+function namesOfHerFiles(folder: string): number[] {
+  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).map((name) => statSync(join(folder, name)));
   return files.filter(({ size }) => size === TEXT.length).map(({ nlink }) => nlink);
 }
 
 it('one of three nodes is killed, and its user notices nothing: a sibling serves her from the shared folder', async () => {
   mkdirSync(share);
-  // Copies may leave in the other half of the day only, so her bytes are in the shared folder and nowhere else.
-  const hour = String((new Date().getHours() + 12) % 24).padStart(2, '0');
-  const options = ['--set', `storage.sharedFolder=${share}`, '--set', `replication.hours="${hour}:00-${hour}:01"`];
+  const options = ['--set', `storage.sharedFolder=${share}`];
+  // Nobody else has room for a copy, so her bytes are in the shared folder alone.
   await Promise.all([
     // A coordinator that has just started would wait for the node to come back.
-    network.startCoordinator(['--set', 'liveness.startGraceMs=1000']),
-    network.startNode('other', PLACES.freiburg),
+    network.startCoordinator(['--set', 'liveness.startGraceMs=1000', '--set', 'repository.capacityBytes=1']),
+    network.startNode('other', PLACES.freiburg, ['--set', 'storage.capacityBytes=1']),
     ...SIBLINGS.map((id, at) => network.startNode(id, { ...PLACES.uppsala, address: `127.0.1.${21 + at}` }, options)),
   ]);
   await Promise.all(SIBLINGS.map((id) => network.join(id)));
@@ -90,5 +89,7 @@ it('one of three nodes is killed, and its user notices nothing: a sibling serves
   const [next = ''] = await homes();
   expect(SIBLINGS.filter((one) => one !== home)).toContain(next);
   expect(await callControl(network.folderOf(next), 'status', {})).toMatchObject({ fetched: { asked: 0, dht: 0 } });
-  expect(namesOfHerFiles()).toEqual([2, 2]);
+  expect(namesOfHerFiles(share)).toEqual([2, 2]);
+  for (const holder of ['coordinator', 'other'])
+    expect(namesOfHerFiles(join(network.folderOf(holder), 'blobs'))).toEqual([]);
 });

@@ -717,6 +717,35 @@ describe('the registry', () => {
     },
   );
 
+  it('hands the accounts of a leaving home to its siblings in turn, and none to another institution', async () => {
+    const { issueCredential } = await import('../../../protocol/trust/credential.js');
+    const { registry, members } = await build(store);
+    const directory = await directoryOn(store);
+    const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 15_000 };
+    const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
+    const known = { missing: async () => undefined, logEntries: async () => 0 };
+    const homes = new Homes(
+      { directory, registry, witnesses, ...known, clock, log: silentLogger },
+      { thresholds, wellMs: 60_000 },
+    );
+    const peers: string[] = [];
+    for (const [nodeNumber, name] of ['Uppsala', 'Uppsala', 'Uppsala', 'Freiburg'].entries()) {
+      const { peerId } = await NodeKey.generate();
+      const subject = { network: 'testnet', peerId, name, nodeNumber, location: null };
+      await members.merge([issueCredential(key, subject, clock.now()).token]);
+      await registry.admitted(peerId, hello(1), false);
+      registry.heard(peerId, load(1), more);
+      peers.push(peerId);
+    }
+    const [home = ''] = peers;
+    for (const number of [1, 2, 3, 4]) {
+      const account = await directory.byId((await directory.claim(claim(number), home)).account);
+      if (account === undefined) throw new Error('the account is gone');
+      await homes.handOver(account);
+    }
+    expect(peers.map((peer) => directory.homes(peer))).toEqual([0, 2, 2, 0]);
+  });
+
   it('gives up a peer whose redial is refused at once, and not one that answers it', async () => {
     const { registry, peerId, presence } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
