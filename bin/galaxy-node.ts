@@ -14,6 +14,7 @@ import { initFolder } from '../protocol/trust/init-folder.js';
 import { lengthOfTime, wholeNumber } from './arguments.js';
 import { addValidateCommand } from './config-validate.js';
 import { addDataCommands } from './data-commands.js';
+import { addJobCommands } from './job-commands.js';
 import { NODE_SOURCE } from './node-source.js';
 import {
   type CommonFlags,
@@ -468,5 +469,6 @@ addValidateCommand(config, optionsOf);
 addToolCommands(program, optionsOf);
 addDataCommands(program, optionsOf);
 addWorkflowCommands(program, optionsOf);
+addJobCommands(program, optionsOf);
 
 await program.parseAsync();

@@ -30,6 +30,8 @@ import { HANDLER_DEFAULTS } from './jobs/handler-pool.js';
 import { jobPath } from './jobs/job-path.js';
 import { JOB_DEFAULTS, JobManager } from './jobs/manager.js';
 import { JobNotices } from './jobs/notices.js';
+import { loadRouting } from './jobs/routing/load.js';
+import { problemText } from './jobs/routing/problems.js';
 import { ToolRequests } from './jobs/tool-requests.js';
 import { UnwantedJobs } from './jobs/unwanted.js';
 import { Landings } from './landings/landings.js';
@@ -55,6 +57,8 @@ import { SavedVisualizations } from './visualizations/saved.js';
 import { ownVisualizationFolders, Visualizations } from './visualizations/visualizations.js';
 import { definitionOf } from './workflows/versions.js';
 import { Workflows } from './workflows/workflows.js';
+
+const PROBLEMS_LOGGED_MAX = 20;
 
 export interface DomainDeps {
   core: NodeCore;
@@ -105,6 +109,19 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   );
   const bringBlob = (_account: string, blob: string, signal: AbortSignal, onComing?: OnComing) =>
     neighbours.now.bringBlob(blob, signal, onComing);
+  const walltimeMinutes = options['jobs.walltimeMinutes'];
+  const perJob = {
+    cores: options['jobs.cores'] ?? 1,
+    memoryMb: options['jobs.memoryMb'],
+    walltimeMs: walltimeMinutes === null ? null : Math.ceil(walltimeMinutes * 60_000),
+  };
+  const routing = await loadRouting({ jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] }, perJob);
+  for (const problem of routing.problems.filter(({ level }) => level !== 'note').slice(0, PROBLEMS_LOGGED_MAX)) {
+    logger.warn(
+      { problem: problemText(problem) },
+      'a rule for jobs cannot be followed: see `galaxy-node config validate`',
+    );
+  }
   const jobs = lifecycle.add(
     'jobs',
     new JobManager(
@@ -117,6 +134,9 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
         tables,
         programs,
         executor: pool,
+        routing,
+        belongsTo: (account) => accounts.roles.namesOf(account),
+        nodeName: () => membership.record?.name ?? options.name,
         home: {
           deliver: (...word) => neighbours.now.jobCalls.deliver(...word),
           gaveUp: (...word) => neighbours.now.jobCalls.gaveUp(...word),
@@ -133,7 +153,13 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
         dataFolder: folder.path,
         peerId: key.peerId,
         queueMax: options['jobs.queueMax'],
-        memoryMbPerJob: Math.floor(totalmem() / 2 ** 20 / options['jobs.slots']),
+        coresPerJob: perJob.cores,
+        coresMax: options['jobs.cores'] ?? undefined,
+        memoryMbPerJob: perJob.memoryMb ?? Math.floor(totalmem() / 2 ** 20 / options['jobs.slots']),
+        memoryMbMax: perJob.memoryMb ?? undefined,
+        walltimeMs: perJob.walltimeMs,
+        processesMax: options['jobs.processesMax'],
+        batchSlots: options['jobs.batchSlots'],
         fetchBytesMax: options['uploads.sizeMaxBytes'],
         minFreeBytes: options['storage.minFreeBytes'],
         privateHosts: options['uploads.privateHosts'],

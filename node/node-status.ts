@@ -22,7 +22,7 @@ export interface NodeStatusDeps {
   version: string;
   /** Where browsers reach this node. */
   url: () => string;
-  jobs: { counts(): { queued: number; running: number; slots: number } };
+  jobs: { counts(): { queued: number; running: number; slots: number }; readonly bounds?: string };
   blobs: { usage(): { blobs: number; bytes: number; freeBytes: number } };
   deletion?: { status(): DeletionStatus };
   scrub?: { status(): ScrubStatus };
@@ -122,7 +122,8 @@ export interface NodeReport {
     guests?: number;
   } | null;
   peers: PeerReport[];
-  jobs: { queued: number; running: number; slots: number };
+  /** `bounds`: what holds them to their memory, cores and processes. */
+  jobs: { queued: number; running: number; slots: number; bounds?: string };
   copies: {
     /** Confirmed holders besides this node that make data safe. */
     wanted: number;
@@ -197,7 +198,7 @@ export class NodeStatus {
               ...(network.guests ? { guests: network.guests } : {}),
             },
       peers: network === undefined ? [] : peerReports(network, admin),
-      jobs: jobs.counts(),
+      jobs: { ...jobs.counts(), ...(jobs.bounds === undefined ? {} : { bounds: jobs.bounds }) },
       copies: {
         wanted: copies.copies,
         paused: copies.paused,

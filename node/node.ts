@@ -33,6 +33,7 @@ import { untilQuiet } from './drain/quiet.js';
 import { RECEIPT_FILE, ReceiptFile } from './drain/receipt-file.js';
 import { Drain } from './drain.js';
 import type { Histories } from './histories/histories.js';
+import { jobCommands } from './job-commands.js';
 import type { JobManager } from './jobs/manager.js';
 import { join, joinCommand } from './join-command.js';
 import { Mail } from './mail/mail.js';
@@ -352,6 +353,7 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
       ...userCommands(accounts),
       ...linkCommands(accounts, passwords),
       ...workflowCommands(accounts, toolbox, () => url),
+      ...jobCommands({ jobs, viewWith: (job) => domain.histories.viewWithJob(job) }),
       drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),
       away: awayCommand({
         absence: () => neighbours.now.absence,

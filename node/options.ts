@@ -153,6 +153,11 @@ export const NODE_OPTIONS = {
     'cgroup v2',
     'What holds jobs to their memory, cores and processes: this, or the next best that is there of "cgroup v2", "cgroup v1", "prlimit", "none". `status` says which.',
   ),
+  'jobs.batchSlots': option(
+    z.number().int().min(1).max(10_000),
+    200,
+    'Jobs that Slurm has of this node at a time, waiting or running there. Further ones take their turns here.',
+  ),
   'jobs.queueMax': option(
     z.number().int().min(1),
     100_000,

@@ -44,6 +44,9 @@ export function statusText(report: NodeReport, problems: readonly { file: string
   }
   lines.push(
     `Jobs: ${jobs.running} of ${counted(jobs.slots, 'slot')} ${jobs.slots === 1 ? 'runs' : 'run'}, ${jobs.queued} ${jobs.queued === 1 ? 'waits' : 'wait'}`,
+    ...(jobs.bounds === undefined
+      ? []
+      : [`Jobs are bounded by: ${jobs.bounds === 'none' ? 'their walltime alone' : jobs.bounds}`]),
   );
   lines.push(
     `Disk: ${counted(report.disk.objects, 'file')}, ${inBytes(report.disk.bytes)}; ${inBytes(report.disk.freeBytes)} free`,

@@ -63,6 +63,12 @@ export class Roles {
     return found;
   }
 
+  /** As rules for jobs name them. */
+  namesOf(account: string): { roles: string[]; groups: string[] } {
+    const roles = [...this.of(account)].flatMap((id) => this.roles.get(id)?.name ?? []);
+    return { roles, groups: this.groupsOf(account).map(({ name }) => name) };
+  }
+
   groupsOf(account: string): Group[] {
     return [...this.groups.values()].filter(({ deleted, users }) => !deleted && users.includes(account));
   }

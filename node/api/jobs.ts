@@ -9,6 +9,7 @@ import { toolContext } from '../datasets/tool-context.js';
 import { errorReport } from '../jobs/error-report.js';
 import { TERMINAL } from '../jobs/job.js';
 import { replacementOffered } from '../jobs/replacement.js';
+import { partOfText } from '../jobs/run-log.js';
 import { shortToolId } from '../toolbox/tool-address.js';
 import { requireHistory, requireSomebody } from './auth.js';
 import type { Routes } from './context.js';
@@ -25,10 +26,20 @@ import {
   shownStderr,
   stateOf,
   toolOf,
+  waitingOf,
 } from './serializers/job.js';
 import { entityId, entityIdParam, flag, parse } from './validation.js';
 
 const showQuery = z.object({ full: flag.optional() });
+const count = z.coerce.number().int().min(0).optional();
+const consoleQuery = z.object({
+  stdout_position: count,
+  stdout_length: count,
+  stderr_position: count,
+  stderr_length: count,
+});
+/** Of a log in one answer, in characters. */
+const PART_MAX = 2 ** 20;
 const searchBody = z.object({
   tool_id: z.string().max(1000),
   inputs: z.unknown(),
@@ -95,7 +106,10 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/jobs/:id', async (request) => {
     const { full } = parse(showQuery, request.query);
     const found = await facts(request);
-    const shown = full ? jobFull(found) : jobDetails(found);
+    const shown = {
+      ...(full ? jobFull(found) : jobDetails(found)),
+      ...waitingOf(found, jobs.prospect?.(found.record.id)),
+    };
     const { account, admin } = request.caller;
     // Paths and addresses are nobody else's.
     return found.view.account === account || admin ? shown : { ...shown, command_line: null, user_email: null };
@@ -135,9 +149,12 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/jobs/:id/destination_params', async (request) => {
     const { record, local } = await facts(request);
     const attempt = Object.entries(record.attempts).at(-1);
+    const { runner = 'local', external_id: id = record.id, environment, node } = record.outcome?.metrics ?? {};
     return {
-      Runner: 'local',
-      'Runner Job ID': record.id,
+      Runner: runner,
+      'Runner Job ID': id,
+      ...(environment === undefined ? {} : { Environment: environment }),
+      ...(node === undefined ? {} : { Node: node }),
       Handler: record.outcome?.executor ?? attempt?.[1].executor ?? null,
       Attempt: record.outcome?.attempt ?? (attempt ? Number(attempt[0]) : 0),
       ...(local ? { Waiting: local.reason } : {}),
@@ -153,10 +170,22 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     };
   });
 
-  app.get('/api/jobs/:id/console_output', async (request) => {
+  app.get('/api/jobs/:id/console_output', async (request, reply) => {
+    const query = parse(consoleQuery, request.query);
     const found = await facts(request);
-    const { outcome } = found.record;
-    return { state: stateOf(found), stdout: outcome?.stdout ?? '', stderr: shownStderr(outcome) };
+    const { id, outcome } = found.record;
+    const partOf = async (log: 'stdout' | 'stderr') => {
+      const position = query[`${log}_position`];
+      const range = { position: position ?? 0, length: Math.min(query[`${log}_length`] ?? PART_MAX, PART_MAX) };
+      if (outcome === undefined) return (await jobs.liveLog?.(id, log, range)) ?? '';
+      // Who has not followed the run gets what the job's details have.
+      if (position === undefined) return log === 'stdout' ? outcome.stdout : shownStderr(outcome);
+      const blob = outcome[`${log}Blob`];
+      if (blob === undefined) return outcome[log].slice(position, position + range.length);
+      await datasets.bring(found.view.account, blob, `${log} of the job`, closedSignal(reply));
+      return partOfText(deps.blobs.read(blob), range);
+    };
+    return { state: stateOf(found), stdout: await partOf('stdout'), stderr: await partOf('stderr') };
   });
 
   // Whole, where the job's details have the beginning.
@@ -166,7 +195,9 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
       const blob = record.outcome?.[`${name}Blob`];
       if (blob !== undefined) await datasets.bring(view.account, blob, `${name} of the job`, closedSignal(reply));
       reply.type('text/plain; charset=utf-8');
-      return reply.send(blob === undefined ? (record.outcome?.[name] ?? '') : Readable.from(deps.blobs.read(blob)));
+      if (blob !== undefined) return reply.send(Readable.from(deps.blobs.read(blob)));
+      const all = { position: 0, length: Number.POSITIVE_INFINITY };
+      return reply.send(record.outcome?.[name] ?? (await jobs.liveLog?.(record.id, name, all)) ?? '');
     });
   }
 

@@ -327,6 +327,11 @@ export class Histories {
     throw jobErrors('not-accessible');
   }
 
+  /** For the node's operator, who may see all. */
+  viewWithJob(job: string): Promise<AccountView | undefined> {
+    return this.owners.viewWith(job);
+  }
+
   /** The view to read an invocation from: the caller's, for an administrator that of its owner. Undefined: there is none. */
   async invocationHolder(reader: Reader, invocation: string): Promise<AccountView | undefined> {
     if (!reader.admin || reader.view?.get('invocation', invocation)) return reader.view;

@@ -19,6 +19,7 @@ import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
 import type { LinkedFiles } from '../remote/linked-files.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
+import { RunTimes } from './estimate.js';
 import { HeldJobs } from './held-jobs.js';
 import { Intake } from './intake.js';
 import { NO_ROOM, next, type StartRecord, type Step } from './next.js';
@@ -27,16 +28,19 @@ import type { EndWithout } from './outcome.js';
 import { isLacking, prepareRun } from './prepared-run.js';
 import type { JobQueue } from './queue.js';
 import { freeBytesAt, isNoRoom, RoomClaims } from './room.js';
+import { Router, type RouterDeps } from './router.js';
+import type { Resubmission } from './routing/routing.js';
 import { type Ran, type ReadyRun, RunEnd } from './run-end.js';
 import type { Programs } from './run-place.js';
 import type { Executor, RunEvents, RunLimits, RunResult, RunSpec } from './run-spec.js';
 import { type KeptRun, removeRun } from './run-state.js';
+import { Slots } from './slots.js';
 import { takingOnce } from './taking.js';
 import { type TrackedJob, UNWANTED, type Unwanted } from './tracked.js';
 
 export { crashedTooOften } from './tracked.js';
 
-export interface DispatcherDeps {
+export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   queue: JobQueue<TrackedJob>;
   executor: Executor;
   log: AccountLog;
@@ -51,6 +55,8 @@ export interface DispatcherDeps {
   freeBytes?: (folder: string) => Promise<number>;
   outbox: Outbox;
   store: Pick<Store, 'commit'>;
+  /** What people call this node. */
+  nodeName?: () => string;
   clock: Clock;
   logger: Logger;
   background: Background;
@@ -64,6 +70,8 @@ export interface DispatcherOptions {
   cores: number;
   memoryMb: number;
   limits: RunLimits;
+  /** Jobs that batch systems have of this node at a time. */
+  batchSlots?: number | undefined;
   /** Nothing starts before `open`. */
   startsClosed: boolean;
   /** Pause before a start that could not be recorded is tried again; doubles up to the second. */
@@ -78,13 +86,14 @@ export interface DispatcherEvents {
   /** May it run at this moment? */
   mayRun(item: TrackedJob, view: AccountView): boolean;
   /** It may not: the owner puts it where it belongs. */
-  refused(item: TrackedJob, view: AccountView): void;
+  refused(item: TrackedJob, view: AccountView, why?: string): void;
   /** Its outcome is durable, or it needs none. */
   ended(item: TrackedJob): void;
   /** It will not be run to its end here, and its account is at home elsewhere. Followed by `ended`. */
   gaveUp(item: TrackedJob, reason: string): void;
 }
 
+export const BATCH_SLOTS = 200;
 /** Somebody may cancel it meanwhile. */
 const ROOM_PAUSE_DOUBLED_MAX = 3;
 /** The pause between tries has long reached its longest then. */
@@ -92,10 +101,13 @@ const START_FAILURES_COUNTED_MAX = 30;
 
 export class Dispatcher {
   readonly intake: Intake;
-  private readonly held = new HeldJobs();
+  readonly router: Router;
+  /** Of the runs on this machine since the node started. */
+  readonly runTimes = new RunTimes();
+  private readonly slots: Slots;
+  private readonly held = new HeldJobs((item) => this.slots.release(item));
   private readonly runEnd: RunEnd;
   private readonly room: RoomClaims;
-  private preparing = 0;
   private stopped = false;
 
   constructor(
@@ -104,24 +116,23 @@ export class Dispatcher {
     private readonly events: DispatcherEvents,
   ) {
     this.intake = new Intake(options.startsClosed, () => this.pump());
+    this.router = new Router(deps, options);
+    this.slots = new Slots(deps, { batchSlots: options.batchSlots ?? BATCH_SLOTS });
     this.runEnd = new RunEnd(deps, options);
     this.room = new RoomClaims(
       () => (deps.freeBytes ?? freeBytesAt)(options.jobsFolder),
-      (job) => this.held.has(job) || deps.queue.position(job) !== undefined,
+      (job) => this.held.has(job) || deps.queue.has(job),
     );
     deps.executor.onFree(() => this.pump());
   }
 
   /** Gives jobs to handlers while there are both. */
   pump(): void {
-    const { queue, executor } = this.deps;
-    while (!this.stopped && queue.size > 0 && executor.free() > this.preparing) {
-      const { takes } = this.intake;
-      const item = takes === 'none' ? undefined : queue.take(takes === 'uploads' ? isUpload : undefined);
+    while (!this.stopped) {
+      const item = this.slots.take(this.intake.takes);
       if (item === undefined) return;
       this.held.add(item);
       item.takenAt = this.deps.clock.now();
-      this.preparing += 1;
       this.deps.background.run('starting a job', () => this.begin(item));
     }
   }
@@ -130,6 +141,9 @@ export class Dispatcher {
   follow(item: TrackedJob, { spec, givenAt }: KeptRun): void {
     const { commandLine = '', inputBlobs = {}, epoch = item.note.epoch } = spec.facts ?? {};
     this.held.add(item);
+    // The rules may have changed since it was given.
+    Object.assign(item, { lane: spec.batch ? 'batch' : 'local', cost: spec.batch ? spec.cores : spec.slots });
+    this.slots.occupy(item);
     item.takenAt = givenAt;
     // It was counted as an attempt without an end.
     item.crashes = Math.max(0, item.crashes - 1);
@@ -189,8 +203,9 @@ export class Dispatcher {
 
   private async begin(item: TrackedJob): Promise<void> {
     let isPreparing = true;
+    // Once: it may have been taken again by the time this ends.
     const prepared = () => {
-      if (isPreparing) this.preparing -= 1;
+      if (isPreparing) this.slots.prepared(item);
       isPreparing = false;
     };
     try {
@@ -206,10 +221,9 @@ export class Dispatcher {
       item.attempt += 1;
       let ready: ReadyRun;
       try {
-        const { cores, memoryMb, limits } = this.options;
-        const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), cores, memoryMb, limits };
+        const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
         const sharedHome = join(this.options.jobsFolder, 'home');
-        const asked = { job, view, fetch: item.note.fetch, run, sharedHome };
+        const asked = { job, view, fetch: item.note.fetch, run, sharedHome, destination: item.destination };
         ready = { ...(await prepareRun(this.deps, asked)), epoch: this.runEnd.epochOf(item) };
       } catch (error) {
         prepared();
@@ -233,7 +247,10 @@ export class Dispatcher {
 
   private give(item: TrackedJob, ready: ReadyRun, why: string): void {
     const { commandLine, inputBlobs, epoch } = ready;
-    const spec = { ...ready.spec, facts: { commandLine, inputBlobs, epoch } };
+    const spec = {
+      ...ready.spec,
+      facts: { commandLine, inputBlobs, epoch, environment: item.destination?.environment },
+    };
     this.events.moved(item, 'starting', why);
     if (this.deps.executor.run(spec, this.eventsOf(item, { ...ready, spec }))) return;
     // The slot was gone: the attempt is in the log, and its number is not used again.
@@ -309,6 +326,8 @@ export class Dispatcher {
   private async putBack(item: TrackedJob, reason: string, mayTry?: () => Promise<boolean>): Promise<void> {
     this.events.moved(item, 'queued', reason, reason.startsWith(NO_ROOM));
     this.held.release(item);
+    // A limit that it counted against has room again.
+    if (mayTry !== undefined) this.pump();
     if (mayTry !== undefined) {
       const failures = item.startFailures;
       item.startFailures = Math.min(failures + 1, START_FAILURES_COUNTED_MAX);
@@ -326,10 +345,14 @@ export class Dispatcher {
 
   private async finish(item: TrackedJob, ready: ReadyRun, result: RunResult): Promise<void> {
     const blobs = takingOnce(this.deps.blobs, ready.spec);
+    const again = await this.resubmission(item, result);
+    if (result.state === 'ok' && item.lane !== 'batch')
+      this.runTimes.record(item.tool, result.endedAt - result.startedAt);
     let outcome: JobOutcome | undefined;
     for (let tries = 0; outcome === undefined; tries++) {
-      const step = next(item, { is: 'finished', result });
+      const step = next(item, { is: 'finished', result, resubmit: again?.reason });
       if (step.do === 'wait for room') return this.waitForRoom(item, result);
+      if (step.do === 'resubmit' && again !== undefined) return this.resubmit(item, again);
       if (step.do !== 'take in') return this.leave(item, step);
       try {
         outcome = await this.runEnd.outcomeOf(item, ready, result, blobs);
@@ -350,6 +373,28 @@ export class Dispatcher {
     }
     await this.runEnd.record(item, outcome);
     this.letGo(item);
+  }
+
+  /** Only its account's home can start it again. */
+  private async resubmission(item: TrackedJob, result: RunResult): Promise<Resubmission | undefined> {
+    if (result.failure === undefined || this.deps.leases.current(item.account) === undefined) return undefined;
+    return this.router.resubmission(await this.deps.log.view(item.account), item, result);
+  }
+
+  private async resubmit(item: TrackedJob, { resubmitted, reason, delayMs }: Resubmission): Promise<void> {
+    const { clock, background, log, logger } = this.deps;
+    logger.info({ job: item.job, attempt: item.attempt, reason }, 'a job is resubmitted');
+    // In this order a crash runs it again as it was, and does not count the same failure twice.
+    await removeRun(this.runEnd.folderOf(item));
+    item.note = { ...item.note, resubmitted };
+    await this.forgive(item);
+    if (item.unwanted !== undefined) return this.leave(item, next(item, { is: 'noted', start: 'refused' }));
+    this.events.moved(item, 'queued', reason);
+    this.held.release(item);
+    this.pump();
+    if (delayMs > 0) await sleep(clock, delayMs, background.signal);
+    const view = await log.view(item.account);
+    if (!this.stopped) this.events.refused(item, view, reason);
   }
 
   /** Its run failed for want of room alone, and nothing of it stays. It starts again when there is what it needs. */
@@ -407,8 +452,4 @@ export class Dispatcher {
     this.held.release(item);
     this.pump();
   }
-}
-
-function isUpload({ note }: TrackedJob): boolean {
-  return note.fetch !== undefined;
 }

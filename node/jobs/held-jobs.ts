@@ -7,6 +7,8 @@ export class HeldJobs {
   private readonly held = new Map<string, TrackedJob>();
   private readonly less = new Listeners();
 
+  constructor(private readonly onRelease: (item: TrackedJob) => void) {}
+
   has(job: string): boolean {
     return this.held.has(job);
   }
@@ -25,7 +27,10 @@ export class HeldJobs {
   }
 
   release(item: TrackedJob): void {
-    if (this.holds(item)) this.held.delete(item.job);
+    if (this.holds(item)) {
+      this.held.delete(item.job);
+      this.onRelease(item);
+    }
     this.less.tell();
   }
 

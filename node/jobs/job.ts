@@ -9,6 +9,8 @@ import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protoc
 import type { JobRecord } from '../../protocol/account/records.js';
 import type { Draft, JsonObject } from '../../protocol/log/entry.js';
 import type { Remote } from '../remote/download.js';
+import type { Prospect } from './prospects.js';
+import type { TextRange } from './run-log.js';
 
 export type JobState =
   | 'new'
@@ -55,6 +57,10 @@ export interface JobService {
   /** Looks again at the inputs of a paused job. Does nothing to a job in another state. */
   resume?(account: string, job: string): Promise<void>;
   local(job: string): LocalJobState | undefined;
+  /** Undefined: it is not in this node's queue. */
+  prospect?(job: string): Prospect | undefined;
+  /** What a tool has written so far; undefined when it does not run here. */
+  liveLog?(job: string, log: 'stdout' | 'stderr', range: TextRange): Promise<string | undefined>;
   counts(): { queued: number; running: number; slots: number };
   /** An administrator's word: jobs are accepted and do not start. Uploads do. Forgotten at the next start. */
   lock(active: boolean): void;

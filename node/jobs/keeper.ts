@@ -20,9 +20,10 @@ import { outcomeEpoch, withStandIn } from './guest-jobs.js';
 import { type JobState, jobState, type LocalJobState } from './job.js';
 import { withNewAccess } from './new-access.js';
 import { type Place, placeOf } from './placement.js';
+import { Prospects } from './prospects.js';
 import type { JobNote } from './queue.js';
 import type { KeptRun } from './run-state.js';
-import { describeTracked, newTracked, type Phase, stateOf, type TrackedJob } from './tracked.js';
+import { newTracked, type Phase, stateOf, type TrackedJob } from './tracked.js';
 import { Waiters } from './waiters.js';
 
 export interface KeeperDeps extends DispatcherDeps {
@@ -50,6 +51,7 @@ export interface JobChange {
 
 export class Keeper {
   readonly dispatcher: Dispatcher;
+  readonly prospects: Prospects;
   private readonly table = new Map<string, TrackedJob>();
   /** With the node that has the run, or the bytes. */
   private readonly elsewhere = new Map<TrackedJob, string>();
@@ -71,11 +73,17 @@ export class Keeper {
     this.dispatcher = new Dispatcher(deps, options, {
       moved: (...change) => this.move(...change),
       mayRun: (item, view) => this.placeOf(item, view).in === 'queue',
-      refused: (item, view) => this.consider(item, view),
+      refused: (item, view, why) => this.consider(item, view, why),
       ended: (item) => this.forget(item),
       gaveUp: ({ account, job }, reason) => {
         if (!this.isHome(account)) this.deps.onGaveUp(account, job, reason);
       },
+    });
+    this.prospects = new Prospects({
+      ...{ queue: deps.queue, clock: deps.clock, runTimes: this.dispatcher.runTimes },
+      running: () => this.dispatcher.running(),
+      slots: () => deps.executor.slots(),
+      hindrance: () => this.hindrance(),
     });
   }
 
@@ -102,7 +110,7 @@ export class Keeper {
 
   local(job: string): LocalJobState | undefined {
     const item = this.table.get(job);
-    return item && describeTracked(item, this.deps.queue, { ...this.counts(), hindrance: this.hindrance() });
+    return item && this.prospects.describe(item);
   }
 
   /** Jobs that another node runs, or whose uploaded bytes it has. */
@@ -153,7 +161,12 @@ export class Keeper {
   }
 
   /** A run that an earlier start has left. Its job may have been cancelled since, or ended by another node. */
-  follow(item: TrackedJob, run: KeptRun, { cancelled, outcome }: JobRecord): void {
+  follow(item: TrackedJob, run: KeptRun, view: AccountView, record: JobRecord): void {
+    const { cancelled, outcome } = record;
+    const { router } = this.dispatcher;
+    const route = router.route(view, record, item.note);
+    if (route.is === 'placed') router.place(item, route.destination);
+    item.tool = record.tool;
     item.attempt = run.spec.attempt;
     this.dispatcher.follow(item, run);
     if (outcome !== undefined && !isUnable(outcome)) this.dispatcher.overtake(item);
@@ -166,9 +179,7 @@ export class Keeper {
     this.waiters.leave(item.job);
     const place = this.placeOf(item, view);
     if (place.in === 'queue') {
-      this.deps.queue.push(item);
-      this.move(item, 'queued', why);
-      this.dispatcher.pump();
+      this.enqueue(item, view, why);
       return;
     }
     this.deps.queue.remove(item.job);
@@ -189,6 +200,29 @@ export class Keeper {
       this.move(item, place.in, place.reason);
       for (const blob of new Set(place.blobs)) this.bring(item.account, blob);
     }
+  }
+
+  /** Its inputs are there, so the rules can say where it goes. */
+  private enqueue(item: TrackedJob, view: AccountView, why: string): void {
+    const { queue, background } = this.deps;
+    const { router } = this.dispatcher;
+    const record = view.get('job', item.job) as JobRecord;
+    if (!queue.has(item.job)) {
+      const route = item.note.fetch === undefined ? router.route(view, record, item.note) : undefined;
+      if (route?.is === 'waits') {
+        this.move(item, 'waiting', route.reason.replace(/\.$/, ''), true);
+        return;
+      }
+      if (route?.is === 'fails') {
+        background.run('ending a job', () => this.dispatcher.endWithout(item, 'error', route.reason));
+        return;
+      }
+      item.tool = record.tool;
+      router.place(item, route?.destination);
+      queue.push(item);
+    }
+    this.move(item, 'queued', why);
+    this.dispatcher.pump();
   }
 
   private placeOf(item: TrackedJob, view: AccountView): Place {

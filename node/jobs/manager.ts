@@ -36,16 +36,20 @@ import { type JobChange, Keeper } from './keeper.js';
 import { type HomeLine, Outbox } from './outbox.js';
 import { withoutRun } from './outcome.js';
 import { sweep } from './process-sweep.js';
+import type { Prospect } from './prospects.js';
 import { type JobNote, JobQueue } from './queue.js';
+import type { RouterDeps } from './router.js';
+import type { Route } from './routing/routing.js';
+import { partOfLog, type TextRange } from './run-log.js';
 import type { Programs } from './run-place.js';
-import type { Executor } from './run-spec.js';
+import { type Bounds, type Executor, runPaths } from './run-spec.js';
 import { type KeptRun, keptRunsIn, stateFolder } from './run-state.js';
 import { removeFence } from './runners/bounds.js';
 import { filesHere, Spool, uploadedPaths } from './spool.js';
 import { Submitter } from './submitter.js';
 import type { Phase, TrackedJob } from './tracked.js';
 
-export interface JobManagerDeps {
+export interface JobManagerDeps extends Omit<RouterDeps, 'executor'> {
   log: AccountLog;
   store: Store;
   leases: LeaseSource;
@@ -62,6 +66,8 @@ export interface JobManagerDeps {
   bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
   /** The room on the disk that a folder is on; a test may fill it. */
   freeBytes?: (folder: string) => Promise<number>;
+  /** What people call this node. */
+  nodeName?: () => string;
   clock: Clock;
   logger: Logger;
   ids: { next(): string };
@@ -80,6 +86,8 @@ export interface JobManagerOptions {
   coresMax?: number | undefined;
   memoryMbMax?: number | undefined;
   processesMax?: number;
+  /** Jobs that batch systems have of this node at a time. */
+  batchSlots?: number;
   walltimeMs: number | null;
   logBytesMax: number;
   killGraceMs: number;
@@ -136,7 +144,7 @@ export class JobManager implements JobService, Part {
     const { log, store, leases, blobs, clock, logger, home } = deps;
     const { queueMax, retryMs, retryMaxMs, walltimeMs, logBytesMax, killGraceMs, fetchBytesMax, startsClosed } =
       options;
-    const { minFreeBytes = 0, privateHosts = [], fileSources = [] } = options;
+    const { minFreeBytes = 0, privateHosts = [], fileSources = [], coresMax, memoryMbMax, processesMax } = options;
     this.jobsFolder = join(resolve(options.dataFolder), 'jobs');
     this.spool = new Spool(join(this.jobsFolder, 'spool'));
     this.background = new Background({ log: logger });
@@ -158,7 +166,11 @@ export class JobManager implements JobService, Part {
         executor: options.peerId,
         cores: options.coresPerJob,
         memoryMb: options.memoryMbPerJob,
-        limits: { walltimeMs, logBytesMax, killGraceMs, fetchBytesMax, minFreeBytes, privateHosts, fileSources },
+        limits: {
+          ...{ walltimeMs, logBytesMax, killGraceMs, fetchBytesMax, minFreeBytes, privateHosts, fileSources },
+          ...{ coresMax, memoryMbMax, processesMax },
+        },
+        batchSlots: options.batchSlots,
         retryMs,
         retryMaxMs,
         startsClosed,
@@ -186,7 +198,7 @@ export class JobManager implements JobService, Part {
       const record = view.get('job', note.job);
       const item = this.keeper.track(withElsewhereNamed(note, record), record);
       const run = runs.get(note.job);
-      if (run !== undefined && record !== undefined) this.keeper.follow(item, run, record);
+      if (run !== undefined && record !== undefined) this.keeper.follow(item, run, view, record);
       else this.keeper.consider(item, view);
     }
     if (runs.size > 0)
@@ -284,6 +296,26 @@ export class JobManager implements JobService, Part {
 
   counts(): { queued: number; running: number; slots: number } {
     return this.keeper.counts();
+  }
+
+  prospect(job: string): Prospect | undefined {
+    const item = this.keeper.get(job);
+    return item && this.keeper.prospects.of(item);
+  }
+
+  routeOf(view: AccountView, job: JobRecord): Route {
+    return this.keeper.dispatcher.router.route(view, job, this.keeper.get(job.id)?.note);
+  }
+
+  async liveLog(job: string, log: 'stdout' | 'stderr', range: TextRange): Promise<string | undefined> {
+    const item = this.keeper.get(job);
+    if (item === undefined || !this.keeper.dispatcher.holds(job)) return undefined;
+    return partOfLog(runPaths(join(this.jobsFolder, `${job}-${item.attempt}`))[log], range);
+  }
+
+  /** What holds runs on this machine to their limits. */
+  get bounds(): Bounds['by'] {
+    return this.deps.executor.bounds?.() ?? 'none';
   }
 
   lock(active: boolean): void {

@@ -3,7 +3,7 @@
  * says, and decides nothing by itself.
  *
  *   taken → prepare → noted → give → finished → take in
- *                       ↘ put back      ↘ wait for room
+ *                       ↘ put back      ↘ wait for room, resubmit
  *                                 lost → again
  *
  * A job that nobody wants any more leaves this way at the next event, whichever it is.
@@ -20,12 +20,13 @@ export type JobEvent =
   | { is: 'taken'; isKnown: boolean; mayRun: boolean }
   /** Its start is in the log, or is not. */
   | { is: 'noted'; start: StartRecord }
-  | { is: 'finished'; result: Pick<RunResult, 'state' | 'noRoom'> }
+  /** `resubmit`: why the rules have it run again. */
+  | { is: 'finished'; result: Pick<RunResult, 'state' | 'noRoom'>; resubmit?: string | undefined }
   /** Every process of its run is gone, and has left no word. `crashes` counts this one already. */
   | { is: 'lost'; reason: string; isHome: boolean };
 
 export type Step = { why: string } & (
-  | { do: 'prepare' | 'give' | 'take in' | 'wait for room' | 'again' | 'forget' }
+  | { do: 'prepare' | 'give' | 'take in' | 'wait for room' | 'resubmit' | 'again' | 'forget' }
   /** To where it belongs; with `pause`, not at once. */
   | { do: 'put back'; pause: boolean }
   /** Its account's home runs it again. */
@@ -57,9 +58,9 @@ export function next(job: Held, event: JobEvent): Step {
         ? { do: 'give', why: 'given to a handler' }
         : { do: 'put back', pause: event.start === 'failed', why: NOT_RECORDED };
     case 'finished':
-      return event.result.noRoom
-        ? { do: 'wait for room', why: NO_ROOM }
-        : { do: 'take in', why: 'its outputs are taken in' };
+      if (event.result.noRoom) return { do: 'wait for room', why: NO_ROOM };
+      if (event.resubmit !== undefined) return { do: 'resubmit', why: event.resubmit };
+      return { do: 'take in', why: 'its outputs are taken in' };
     case 'lost':
       return afterLoss(job, event);
   }

@@ -46,6 +46,8 @@ export interface RunFacts {
   runner?: string;
   /** The administrator's name for where it went. */
   environment?: string | undefined;
+  /** The name of the node that ran it. */
+  node?: string | undefined;
 }
 
 /** How a job ended that did not run; `unable`: only because this node lacks what it needs. */
@@ -112,6 +114,7 @@ export function fromRun(base: OutcomeBase, result: RunResult, facts: RunFacts): 
     start_epoch: Math.floor(result.startedAt / 1000),
     end_epoch: Math.floor(result.endedAt / 1000),
     runtime_seconds: Math.max(0, result.endedAt - result.startedAt) / 1000,
+    ...(facts.node === undefined ? {} : { node: clip(facts.node, 255) }),
     ...(facts.environment === undefined ? {} : { environment: clip(facts.environment, 255) }),
     ...(facts.runner === undefined ? {} : { runner: facts.runner }),
     ...(result.externalId === undefined ? {} : { external_id: result.externalId }),

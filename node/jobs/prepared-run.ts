@@ -11,6 +11,7 @@ import type { LinkedFiles } from '../remote/linked-files.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import { filesFolder } from './collect.js';
 import { asConverted, conversionsFor, insteadOf, toolOf } from './conversions.js';
+import type { Destination } from './destination.js';
 import { fetchWork } from './fetch-work.js';
 import { inputDatasets } from './readiness.js';
 import { type Programs, runPlace } from './run-place.js';
@@ -32,6 +33,7 @@ export interface ToPrepare {
   fetch: readonly FetchFile[] | undefined;
   sharedHome: string;
   run: Omit<RunSpec, 'job' | 'work'>;
+  destination?: Pick<Destination, 'env' | 'setUp'> | undefined;
 }
 
 class ToolMissing extends Error {}
@@ -54,7 +56,7 @@ export async function prepareRun(
     programs?: Programs | undefined;
     links: Pick<LinkedFiles, 'path'>;
   },
-  { job, view, fetch, run, sharedHome }: ToPrepare,
+  { job, view, fetch, run, sharedHome, destination }: ToPrepare,
 ): Promise<PreparedRun> {
   const { toolbox } = deps;
   const reads = new Set<string>();
@@ -145,6 +147,8 @@ export async function prepareRun(
     .filter(({ discover, name }) => discover.length > 0 && job.outputCollections?.[name] !== undefined)
     .map(({ name, collectionType, discover }) => ({ name, collectionType, discover }));
   const commandLine = command.commandLine ?? command.script;
+  const { place, setUp: ofPrograms } = runPlace(deps.programs, tool, command, [...reads]);
+  const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
   const work: RunWork = {
     kind: 'command',
     command,
@@ -152,7 +156,9 @@ export async function prepareRun(
     ...(collections.length > 0 ? { collections } : {}),
     ...(links.length > 0 ? { links } : {}),
     ...(command.home === 'shared' ? { sharedHome } : {}),
-    ...runPlace(deps.programs, tool, command, [...reads]),
+    ...(place ? { place } : {}),
+    ...(setUp ? { setUp } : {}),
+    ...(destination && Object.keys(destination.env).length > 0 ? { environment: destination.env } : {}),
   };
   return { spec: { ...base, work }, commandLine, inputBlobs };
 }

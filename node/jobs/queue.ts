@@ -10,6 +10,7 @@ import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store
 import { jobErrors } from './errors.js';
 import { FairShare, type Queued } from './fair-share.js';
 import { JOB_NAMESPACES } from './namespaces.js';
+import type { Resubmitted } from './routing/routing.js';
 import type { FetchFile } from './spool.js';
 
 /** What this node remembers of a job until its outcome is recorded. */
@@ -28,6 +29,8 @@ export interface JobNote {
   elsewhereBoot?: number;
   /** When it began there, ms since 1970, and whether that node was out of reach when this one took the job up. */
   elsewhereRun?: { startedAt: number; wasSilent: boolean };
+  /** The rules had it run again, after so many failures. */
+  resubmitted?: Resubmitted;
   /** An upload: every source is a file of this node. */
   fetch?: FetchFile[];
 }

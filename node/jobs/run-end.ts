@@ -27,6 +27,7 @@ export interface RunEndDeps {
   log: Pick<AccountLog, 'view'>;
   leases: Pick<LeaseSource, 'current'>;
   outbox: Pick<Outbox, 'post'>;
+  nodeName?: () => string;
   clock: Pick<Clock, 'now'>;
   logger: Logger;
 }
@@ -68,6 +69,7 @@ export class RunEnd {
       ...(await takeLogs(ready, result, blobs)),
       ...(spec.batch ? { runner: spec.batch.system } : {}),
       environment: spec.facts?.environment,
+      node: this.deps.nodeName?.(),
       createdFrom: new Map(names),
       found,
     });

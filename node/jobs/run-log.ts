@@ -1,5 +1,5 @@
 /** What a tool wrote to standard output or standard error: a file of the run, of which the beginning travels as text. */
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { open, readFile } from 'node:fs/promises';
 import type { RunLog } from './run-spec.js';
 
@@ -22,6 +22,37 @@ export async function readLog(file: string, bytes: number): Promise<RunLog> {
 
 export async function wholeLog({ head, file }: RunLog): Promise<string> {
   return file === undefined ? head : readFile(file, 'utf8');
+}
+
+/** In UTF-16 units, as Galaxy's client counts what it has got already. */
+export interface TextRange {
+  position: number;
+  length: number;
+}
+
+/** A character of which only the first bytes are written yet is left for the next look. */
+export async function partOfText(bytes: AsyncIterable<Uint8Array>, { position, length }: TextRange): Promise<string> {
+  const decoder = new TextDecoder();
+  let part = '';
+  let passed = 0;
+  for await (const chunk of bytes) {
+    const text = decoder.decode(chunk, { stream: true });
+    part += text.slice(Math.max(0, position - passed));
+    passed += text.length;
+    if (part.length >= length) break;
+  }
+  return part.slice(0, length);
+}
+
+/** Empty while there is none. The tool may have put a link or a pipe in its place. */
+export async function partOfLog(file: string, range: TextRange): Promise<string> {
+  const handle = await open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK).catch(() => {});
+  try {
+    if (!handle || !(await handle.stat()).isFile()) return '';
+    return await partOfText(handle.createReadStream({ autoClose: false }), range);
+  } finally {
+    await handle?.close();
+  }
 }
 
 /** Its last lines: what a program says before it gives up comes at the end. */

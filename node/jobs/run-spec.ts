@@ -150,7 +150,7 @@ export interface RunSpec {
   /** Absent: nothing holds it to its memory, cores and processes. */
   bounds?: Bounds;
   /** Kept with the run for the node, which needs it for the outcome, perhaps in a later start. */
-  facts?: { commandLine: string; inputBlobs: Record<string, string>; epoch: number; environment?: string };
+  facts?: { commandLine: string; inputBlobs: Record<string, string>; epoch: number; environment?: string | undefined };
 }
 
 /** What holds runs on this machine to their limits, and where. */
@@ -162,10 +162,10 @@ export type Bounds =
 
 export interface RunLimits {
   /** Absent: most of the machine's. */
-  memoryMbMax?: number;
+  memoryMbMax?: number | undefined;
   /** Absent: it shares the machine's with the other jobs. */
-  coresMax?: number;
-  processesMax?: number;
+  coresMax?: number | undefined;
+  processesMax?: number | undefined;
   /** What each output may grow to. */
   outputBytesMax?: number;
   /** null: none. */

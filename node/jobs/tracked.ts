@@ -5,6 +5,7 @@
  *        ↘ paused (an input failed)        ↖ its run was lost ↙
  * elsewhere: the run, or the uploaded bytes, are at another node, which will report.
  */
+import type { Destination } from './destination.js';
 import type { JobState, LocalJobState } from './job.js';
 import { describePosition, type JobNote, type JobQueue, type Queued } from './queue.js';
 
@@ -31,6 +32,10 @@ export interface TrackedJob extends Queued {
   /** Why its run is to end before its time. */
   unwanted?: Unwanted;
   note: JobNote;
+  /** Empty when the log does not have the job. */
+  tool: string;
+  /** Where the rules sent it when it came into the queue. An upload has none. */
+  destination?: Destination | undefined;
   /** When the dispatcher took it up last, ms since 1970. */
   takenAt?: number;
 }
@@ -42,10 +47,10 @@ export function crashedTooOften(crashes: number, reason: string): string {
   return `The job was started ${crashes} times and each time its run was lost; it was given up. The last time ${reason}.`;
 }
 
-export function newTracked(note: JobNote, history: { attempt: number; crashes: number }): TrackedJob {
+export function newTracked(note: JobNote, history: { attempt: number; crashes: number; tool?: string }): TrackedJob {
   const { account, job, order } = note;
   const fresh = { phase: 'waiting', reason: 'new', isHindered: false } as const;
-  return { account, job, order, note, startFailures: 0, ...fresh, ...history };
+  return { account, job, order, note, tool: '', startFailures: 0, ...fresh, ...history };
 }
 
 const STATES: Record<Phase, LocalJobState['state']> = {

@@ -25,8 +25,8 @@ import type {
   DamagedBlob,
   KeptBlob,
   Manifest,
-  OnNamed,
   OnComing,
+  OnNamed,
   PartialBlob,
   Reinstated,
 } from './blob.js';

@@ -3,6 +3,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import { type AccountView, hidOf, type JobRecord, lastChange } from '../../../protocol/account/records.js';
 import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
 import { type JobState, jobState, type LocalJobState } from '../../jobs/job.js';
+import type { Prospect } from '../../jobs/prospects.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { galaxyTime } from './time.js';
@@ -56,9 +57,9 @@ export function adminJob(facts: JobFacts) {
   return {
     ...jobSummary(facts),
     command_line: outcome?.commandLine ?? null,
-    external_id: facts.record.id,
+    external_id: String(outcome?.metrics?.external_id ?? facts.record.id),
     handler: outcome?.executor ?? Object.values(attempts).at(-1)?.executor ?? null,
-    job_runner_name: 'local',
+    job_runner_name: String(outcome?.metrics?.runner ?? 'local'),
     info: outcome?.message ?? facts.local?.reason ?? null,
     session_id: null,
   };
@@ -99,6 +100,14 @@ export function jobFull(facts: JobFacts): ShowFullJob {
     job_metrics: jobMetrics(facts.record),
     handler: outcome?.executor ?? null,
   };
+}
+
+/** Beyond Galaxy's fields, for a job that has not begun to run. */
+export function waitingOf({ record, local }: JobFacts, prospect: Prospect | undefined) {
+  if (record.outcome !== undefined || local === undefined || local.state === 'running') return {};
+  const waitMs = prospect?.waitMs;
+  const seconds = waitMs === undefined ? null : Math.ceil(waitMs / 1000);
+  return { waiting: { reason: local.reason, position: prospect?.position ?? null, expected_start_seconds: seconds } };
 }
 
 /** What the node says of the end stands before what the tool said, as Galaxy's users see it. */
@@ -216,6 +225,10 @@ function isObject(value: JsonValue | undefined): value is JsonObject {
 const METRIC_TITLES: Record<string, string> = {
   galaxy_slots: 'Cores Allocated',
   galaxy_memory_mb: 'Memory Allocated (MB)',
+  node: 'Ran At',
+  environment: 'Environment',
+  runner: 'Batch System',
+  external_id: 'Job in the Batch System',
 };
 
 export function jobMetrics(record: JobRecord): components['schemas']['JobMetricCollection'] {

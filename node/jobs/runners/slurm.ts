@@ -51,11 +51,11 @@ export function sbatchArguments(job: BatchJob): string[] {
   const { cores, memoryMb, gpus, walltimeMs } = job;
   const has = (option: RegExp) => job.arguments.some((word) => option.test(word));
   return [
-    ...(has(/^(-n|-c|--ntasks|--cpus-per)/) ? [] : ['--ntasks=1', `--cpus-per-task=${Math.ceil(cores)}`]),
+    ...['--ntasks=1', `--cpus-per-task=${Math.ceil(cores)}`],
     ...(memoryMb === undefined || has(/^--mem/) ? [] : [`--mem=${Math.ceil(memoryMb)}M`]),
     ...(gpus === 0 || has(/^(-G|--gpus|--gres)/) ? [] : [`--gres=gpu:${gpus}`]),
-    // The supervisor ends the tool on time, and has a minute to say so.
-    ...(walltimeMs === null ? [] : [`--time=${Math.ceil(walltimeMs / 60_000) + 1}`]),
+    // Not a minute more: an administrator often asks for exactly what a partition allows.
+    ...(walltimeMs === null ? [] : [`--time=${Math.ceil(walltimeMs / 60_000)}`]),
     ...job.arguments,
     ...['--parsable', '--no-requeue', `--job-name=${job.name}`, '--chdir=/'],
     ...['output', 'error'].map((stream) => `--${stream}=${job.messages.replaceAll('%', '%%')}`),

@@ -77,7 +77,7 @@ export function notStarted(
   }
   if (work.setUp !== undefined && existsSync(paths.setUpFailed)) {
     const said = lastLine(lastWords());
-    return `The programs of this tool could not be set up on this node (tools.environment)${said === '' ? '' : `: ${said.replace(/\.$/, '')}`}.`;
+    return `The programs of this tool could not be set up on this node${said === '' ? '' : `: ${said.replace(/\.$/, '')}`}.`;
   }
   return undefined;
 }

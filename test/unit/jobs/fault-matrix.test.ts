@@ -249,13 +249,16 @@ describe('a tool', () => {
     expect(world.blobs.size(outcome.stdoutBlob ?? '')).toBe(10_000);
   });
 
-  it.each(['cgroup v2', 'prlimit'] as const)('that eats memory is told so, under %s or the next best', async (bounds) => {
-    world.options.memoryMbMax = 64;
-    await node.start({ bounds });
-    const outcome = await ended('head -c 400000000 /dev/zero | tail > /dev/null');
-    expect(outcome).toMatchObject({ state: 'error', message: expect.stringContaining('ran out of memory') });
-    expect(await ended('head -c 4000000 /dev/zero | tail > /dev/null')).toMatchObject({ state: 'ok' });
-  });
+  it.each(['cgroup v2', 'prlimit'] as const)(
+    'that eats memory is told so, under %s or the next best',
+    async (bounds) => {
+      world.options.memoryMbMax = 64;
+      await node.start({ bounds });
+      const outcome = await ended('head -c 400000000 /dev/zero | tail > /dev/null');
+      expect(outcome).toMatchObject({ state: 'error', message: expect.stringContaining('ran out of memory') });
+      expect(await ended('head -c 4000000 /dev/zero | tail > /dev/null')).toMatchObject({ state: 'ok' });
+    },
+  );
 
   it('whose outputs cannot be collected keeps its logs', async () => {
     await node.start();

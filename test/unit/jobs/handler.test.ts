@@ -251,9 +251,7 @@ describe('programs that could not be set up', () => {
     give(command('true', { setUp }));
     const { state, message, stderr } = await finished;
     expect(state).toBe('error');
-    expect(message).toBe(
-      'The programs of this tool could not be set up on this node (tools.environment): no module samtools.',
-    );
+    expect(message).toBe('The programs of this tool could not be set up on this node: no module samtools.');
     expect(stderr.file).toBe(runPaths(folder).stderr);
   });
 });

@@ -193,7 +193,7 @@ describe("the administrator's set-up", () => {
     expect(outcome).toMatchObject({
       state: 'error',
       message: expect.stringContaining(
-        'The programs of this tool could not be set up on this node (tools.environment): no module galaxy-test-aligner.',
+        'The programs of this tool could not be set up on this node: no module galaxy-test-aligner.',
       ),
     });
     expect(() => readFileSync(ran)).toThrow('ENOENT');

@@ -32,7 +32,10 @@ export class Running {
 
   async start(options: Partial<HandlerPoolOptions> = {}): Promise<void> {
     const usual = { ...HANDLER_DEFAULTS, handlers: 1, slots: 2, restartMs: 5, restartMaxMs: 50, entry: this.entry };
-    this.pool = new HandlerPool({ clock: systemClock, log: silentLogger }, { ...usual, logLevel: 'silent', ...options });
+    this.pool = new HandlerPool(
+      { clock: systemClock, log: silentLogger },
+      { ...usual, logLevel: 'silent', ...options },
+    );
     this.world.executor = this.pool;
     await this.pool.start();
     await this.world.open();
