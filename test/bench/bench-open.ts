@@ -20,6 +20,7 @@ export interface OpenOptions {
 }
 
 const ENTRIES_PER_APPEND = 1000;
+const ENTRIES_PER_WORD = 50_000;
 const RUN_BYTES = 2 ** 20;
 
 export async function benchOpen({ entries, seed, runs, stranger, say, signal }: OpenOptions): Promise<Row[]> {
@@ -28,7 +29,7 @@ export async function benchOpen({ entries, seed, runs, stranger, say, signal }: 
   try {
     say(`writing ${entries} entries, and giving them to a log partner`);
     const partner = await world.node('partner');
-    await fill(world, partner, { entries, seed, signal });
+    await fill(world, partner, { entries, seed, say, signal });
     let epoch = 2;
     for (let run = 0; run < runs; run++) {
       await partner.restart();
@@ -51,7 +52,7 @@ export async function benchOpen({ entries, seed, runs, stranger, say, signal }: 
 async function fill(
   world: World,
   partner: TestNode,
-  { entries, seed, signal }: Pick<OpenOptions, 'entries' | 'seed' | 'signal'>,
+  { entries, seed, say, signal }: Pick<OpenOptions, 'entries' | 'seed' | 'say' | 'signal'>,
 ): Promise<void> {
   const home = await world.node('home');
   const { epoch, token } = world.lease(ACCOUNT, 1, home);
@@ -72,7 +73,9 @@ async function fill(
   };
   for (const draft of longUsedAccount(ACCOUNT, { seed, entries })) {
     drafts.push(draft);
-    if (drafts.length === ENTRIES_PER_APPEND) await give();
+    if (drafts.length < ENTRIES_PER_APPEND) continue;
+    await give();
+    if (given % ENTRIES_PER_WORD === 0) say(`${given} entries written`);
   }
   if (drafts.length > 0) await give();
   await home.stop();
