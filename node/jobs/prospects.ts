@@ -58,8 +58,9 @@ export class Prospects {
     return expectedWaitMs({ ahead, running, slots: this.deps.slots(), cost }, this.deps.runTimes);
   }
 
+  /** What has a slot of this machine. */
   private here(): TrackedJob[] {
-    return this.deps.running().filter(({ lane }) => lane !== 'batch');
+    return this.deps.running().filter(({ lane, phase }) => lane !== 'batch' && phase !== 'ending');
   }
 
   private inWords(item: TrackedJob): LocalJobState {

@@ -102,7 +102,8 @@ export function appendLine(folder: string, name: string, line: unknown): void {
 }
 
 export function readLines<T>(folder: string, name: string, schema: z.ZodType<T>): T[] {
-  return (readState(folder, name) ?? '').split('\n').flatMap((line) => parsed(line, schema) ?? []);
+  const lines = (readState(folder, name) ?? '').split('\n');
+  return lines.map((line) => parsed(line, schema)).filter((line) => line !== undefined);
 }
 
 export function parsed<T>(text: string | undefined, schema: z.ZodType<T>): T | undefined {

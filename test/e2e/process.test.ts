@@ -70,7 +70,7 @@ describe('a node that is killed', () => {
     expect((await second.program.stop()).code).toBe(0);
   });
 
-  it.each(KILLS)('%s while a job runs leaves no process behind, and the job ends once', async (_how, kill) => {
+  it.each(KILLS)('%s while a job runs leaves that alone behind, and it runs and ends once', async (_how, kill) => {
     const folder = newFolder();
     const witness = join(scratch.path, `witness-${folders}`);
     const gate = join(scratch.path, `gate-${folders}`);
@@ -87,14 +87,14 @@ describe('a node that is killed', () => {
       'the job is shown as running',
       async () => (await visitor.api(`/api/jobs/${job}`)).state === 'running',
     );
-    const before = [...descendantsOf(first.program.child.pid as number), ...processesOf(folder)];
-    expect(before.length).toBeGreaterThanOrEqual(2);
+    const handlers = descendantsOf(first.program.child.pid as number).filter(isHandler);
+    expect(handlers).toHaveLength(1);
     await kill(first.program);
 
     const second = await start(folder, options, first.url);
-    await eventually('no process of the killed node is left', () => before.every((pid) => !isAlive(pid)));
-    await eventually('the job runs again', () => lines(witness) === 2);
-    expect((await visitor.api(`/api/jobs/${job}`)).state).not.toBe('error');
+    await eventually('the handler of the killed node is gone', () => handlers.every((pid) => !isAlive(pid)));
+    expect(processesOf(folder)).not.toEqual([]);
+    expect((await visitor.api(`/api/jobs/${job}`)).state).toBe('running');
     writeFileSync(gate, '');
     expect((await visitor.waitForDataset(output)).state).toBe('ok');
     expect((await visitor.download(output)).sha256).toBe(sha256('through the tool\n'));
@@ -105,8 +105,7 @@ describe('a node that is killed', () => {
       [2, 'ok'],
     ]);
     expect((await second.program.stop()).code).toBe(0);
-    // Two attempts at the work, one end: nothing of it started after the end either.
-    expect(lines(witness)).toBe(2);
+    expect(lines(witness)).toBe(1);
     await eventually('nothing of the jobs is left', () => processesOf(folder).length === 0);
   });
 
@@ -355,4 +354,12 @@ function descendantsOf(pid: number): number[] {
   const found = [pid];
   for (const parent of found) for (const [child, of] of parents) if (of === parent) found.push(child);
   return found.slice(1);
+}
+
+function isHandler(pid: number): boolean {
+  try {
+    return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('handler-main');
+  } catch {
+    return false;
+  }
 }

@@ -36,6 +36,7 @@ cd ${quoted(stateFolder(spec.folder))} && [ ! -e stopped ] && mkfifo stdout stde
 exec 3>said
 stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
 signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null
+finish() { ${start.end === undefined ? ':' : `(${exportsOf(start)}; exec ${words(start.end)}) >/dev/null 2>&1`}; }
 keep() {
   trap '' TERM
   (ulimit -c 0; ulimit -f ${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}; exec cat >${quoted(spec.folder)}/"$1")
@@ -54,7 +55,7 @@ ${watchText(spec)} &
 watch=$!
 while wait "$tool" 2>&3; code=$?; kill -0 "$tool" 2>/dev/null; do :; done
 kill -KILL -"$tool" 2>/dev/null
-${start.end === undefined ? '' : `[ ! -e stopped ] || (${exportsOf(start)}; exec ${words(start.end)}) >/dev/null 2>&1 &`}
+[ ! -e stopped ] || { finish & logs="$logs $!"; }
 ${fence.after}
 true >"exit.$code"
 true >ended
@@ -103,7 +104,7 @@ function watchText({ folder, limits }: RunSpec): string {
     [ "$asked" -gt 0 ] || signal TERM
     [ $((asked += 1)) -le ${ticks(killGraceMs)} ] || signal KILL
   done
-  [ -e ended ] || signal KILL
+  [ -e ended ] || { signal KILL; finish; }
   kill -USR1 $$
 ) 2>/dev/null 3>&-`;
 }

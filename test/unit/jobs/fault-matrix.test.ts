@@ -95,8 +95,8 @@ describe('a handler that is killed', () => {
     expect(readdirSync(`${folder}/working`)).toEqual([]);
     node.killHandler();
     await endsOnce(job);
-    const view = await world.view();
-    expect([...view.list('dataset')].map(({ name }) => name)).toContainEqual(expect.stringContaining('beside'));
+    const { found } = await world.ended(job.job);
+    expect(readFileSync(world.blobs.path(found?.blob ?? ''), 'utf8')).toContain('out/beside');
   });
 });
 

@@ -509,14 +509,14 @@ describe('a tool in a container', () => {
     expect(await opened.containers()).toEqual([]);
   });
 
-  itWith('podman', 'busybox')('is ended when its handler dies, before its job starts again', async () => {
+  itWith('podman', 'busybox')('is ended when its supervisor dies, before its job starts again', async () => {
     const opened = await inPodman({
       command: `echo "\\$HOME" > '$out'; case "\\$HOME" in *-1/home) sleep 1000;; esac`,
     });
     const { job, out } = await submit();
     await entered(job, 1);
-    const [handler] = pool.pids();
-    process.kill(handler as number, 'SIGKILL');
+    const [supervisor] = readFileSync(join(world.folder, 'jobs', `${job}-1.run`, 'id'), 'utf8').split(':');
+    process.kill(Number(supervisor), 'SIGKILL');
     expect(await world.ended(job)).toMatchObject({ state: 'ok', attempt: 2 });
     expect((await world.bytes(out)).toString()).toBe(`${join(world.folder, 'jobs', `${job}-2`, 'home')}\n`);
     expect(processesOf(join(world.folder, 'jobs'))).toEqual([]);

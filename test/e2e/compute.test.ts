@@ -1,0 +1,94 @@
+/** What a user and an administrator see of jobs at a real node: rules, places, live logs, a job that fills the disk. */
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Visitor } from '../../bin/demo/visitor.js';
+import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
+
+const scratch = scratchFolder();
+const at = (name: string) => join(scratch.path, name);
+const folder = at('data');
+let hasSmallDisk = false;
+let visitor: Visitor;
+let history: string;
+
+const until = (name: string) => `for n in \\$(seq 1200); do test -e ${at(name)} &amp;&amp; break; sleep 0.05; done`;
+const TOOLS = {
+  talk: `echo "first é"; ${until('go')}; echo second; echo \\$GALAXY_MEMORY_MB \\$SITE > $out`,
+  beside: `${until('filled')}; echo fine > $out`,
+  fill: 'echo filling; cat /dev/zero > large',
+};
+
+beforeAll(async () => {
+  for (const name of ['tools', 'data']) mkdirSync(at(name));
+  hasSmallDisk = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=128m', 'tmpfs', folder]).status === 0;
+  for (const [id, command] of Object.entries(TOOLS)) {
+    const body = `<command>${command}</command><inputs/><outputs><data name="out" format="txt"/></outputs>`;
+    writeFileSync(at(`tools/${id}.xml`), `<tool id="${id}" name="${id}" version="1" profile="22.05">${body}</tool>`);
+  }
+  const rules = {
+    tools: { talk: { cores: 2, mem: 'cores * 0.25', env: { SITE: 'with {cores} cores' } } },
+    destinations: { here: { runner: 'local' } },
+  };
+  writeFileSync(at('tpv.yml'), JSON.stringify(rules));
+  const options = { 'tools.folders': [at('tools')], 'jobs.tpv': [at('tpv.yml')], 'storage.minFreeBytes': 2 ** 20 };
+  const more = Object.entries(options).flatMap(([name, value]) => ['--set', `${name}=${JSON.stringify(value)}`]);
+  ({ visitor, history } = await newVisitor((await startStandAlone({ folder, listen: '127.0.3.61', more })).url, 'ada'));
+});
+
+afterAll(async () => {
+  await endAllPrograms();
+  if (hasSmallDisk) spawnSync('umount', ['--lazy', folder]);
+  scratch.remove();
+});
+
+async function run(tool: keyof typeof TOOLS) {
+  const { jobs, outputs } = await visitor.runTool(history, tool, {});
+  return { job: jobs[0]?.id as string, output: outputs[0]?.id as string };
+}
+
+it('a job goes by its rules, shows what it writes while it runs, and the next one is told its place', async () => {
+  const [first, second] = [await run('talk'), await run('talk')];
+  const said = (position: number) =>
+    visitor.api(
+      `/api/jobs/${first.job}/console_output?stdout_position=${position}&stdout_length=100&stderr_position=0&stderr_length=100`,
+    );
+  await eventually('its first line', async () => (await said(0)).stdout === 'first é\n');
+  expect(await visitor.api(`/api/jobs/${second.job}`)).toMatchObject({
+    state: 'queued',
+    waiting: { position: 1, expected_start_seconds: null, reason: expect.stringContaining('first in the queue') },
+  });
+  const explained = await runToEnd('galaxy-node', ['job', 'explain', second.job, '--data', folder]);
+  expect(explained.stdout).toMatch(
+    /queued \(first in the queue[\s\S]*tpv\.yml[\s\S]*Environment here, runner local: 2 cores, 512 MB\./,
+  );
+  writeFileSync(at('go'), '');
+  expect((await visitor.waitForDataset(second.output)).state).toBe('ok');
+  expect(await said('first é\n'.length)).toEqual({ state: 'ok', stdout: 'second\n', stderr: '' });
+  expect((await visitor.fetch(`/api/datasets/${first.output}/display`)).body.toString()).toBe('512 with 2 cores\n');
+  expect(await visitor.api(`/api/jobs/${first.job}/metrics`)).toContainEqual(
+    expect.objectContaining({ title: 'Environment', value: 'here' }),
+  );
+  expect((await runToEnd('galaxy-node', ['status', '--data', folder])).stdout).toMatch(
+    /Jobs are bounded by: (cgroup v[12]|prlimit)/,
+  );
+  expect(await runToEnd('galaxy-node', ['job', 'explain', 'f'.repeat(16), '--data', folder])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('There is no job'),
+  });
+});
+
+it('a job that fills the disk ends, and it alone', async ({ skip }) => {
+  skip(!hasSmallDisk && process.env.CI !== 'true');
+  expect(hasSmallDisk).toBe(true);
+  const [beside, fill] = [await run('beside'), await run('fill')];
+  expect(await visitor.waitForDataset(fill.output)).toMatchObject({
+    state: 'error',
+    misc_info: expect.stringContaining('filled the disk'),
+  });
+  expect((await visitor.api(`/api/jobs/${fill.job}?full=true`)).tool_stdout).toBe('filling\n');
+  writeFileSync(at('filled'), '');
+  expect((await visitor.waitForDataset(beside.output)).state).toBe('ok');
+});
