@@ -23,6 +23,8 @@ import { lookInThread } from './datasets/look-thread.js';
 import { Uploads } from './datasets/uploads.js';
 import { NodeJudges } from './deletion/node-judges.js';
 import { Histories } from './histories/histories.js';
+import { ContainerConnector } from './interactive/connector.js';
+import { InteractiveTools } from './interactive/interactive-tools.js';
 import { Invocations } from './invocations/invocations.js';
 import { Scheduler } from './invocations/scheduler.js';
 import { StepRun } from './invocations/step-run.js';
@@ -133,6 +135,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
         toolbox,
         tables,
         programs,
+        interactiveWalltimeMs: Math.ceil(options['interactive.walltimeMinutes'] * 60_000),
         executor: pool,
         routing,
         belongsTo: (account) => accounts.roles.namesOf(account),
@@ -168,6 +171,17 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
       },
     ),
   );
+  const interactive = options['interactive.enabled']
+    ? lifecycle.add(
+        'interactive tools',
+        new InteractiveTools({
+          jobs,
+          toolbox,
+          clock,
+          connector: (run) => new ContainerConnector({ ...run, path: machine.path }),
+        }),
+      )
+    : undefined;
   const steps = new StepRun({
     ...{ log, jobs, toolbox, blobs, bringBlob, tables, clock },
     notices: { drafts: (account, ids) => notices.drafts(account, ids) },
@@ -289,7 +303,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   await tours.load();
   return {
     ...{ datatypes, toolbox, userTools, dynamicTools, tables, tours },
-    ...{ jobs, scheduler, notices, toolRequests: new ToolRequests({ log, ids, clock }) },
+    ...{ jobs, interactive, scheduler, notices, toolRequests: new ToolRequests({ log, ids, clock }) },
     invocations: new Invocations({ log, ids, clock, definition: definitionOf }),
     ...{ mail, passwords, notifications, broadcasts, landings, identities, entrance, tickets, homes: neighbours.homes },
     impersonations: new Impersonations({ accounts, accountLog: log, notifications, ids, clock, log: logger }),

@@ -204,6 +204,16 @@ export const NODE_OPTIONS = {
     'admins',
     'Who may add tools of their own (GalaxyUserTool) and run them, always confined: by a container, or by bubblewrap.\nWhere registration is open, "everyone" lets any visitor run programs of this machine.',
   ),
+  'interactive.enabled': option(
+    z.boolean(),
+    false,
+    'Whether interactive tools (Jupyter and the like) run, in podman. Their pages are served under the address of this node\nand can act as the user who opens them: install only those that you trust.',
+  ),
+  'interactive.walltimeMinutes': option(
+    z.number().positive(),
+    480,
+    'How long an interactive tool may run. A shorter time that holds for its job goes first.',
+  ),
   'mail.server': option(
     hostPort.nullable(),
     null,

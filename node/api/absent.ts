@@ -6,7 +6,6 @@ import type { FastifyInstance } from 'fastify';
 
 export const EMPTY_LISTS: readonly string[] = [
   '/api/webhooks',
-  '/api/entry_points',
   '/api/object_stores',
   '/api/object_store_templates',
   '/api/object_store_instances',

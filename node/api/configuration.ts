@@ -169,7 +169,7 @@ export function configurationOf(
     enable_beta_markdown_export: false,
     enable_mulled_containers: false,
     enable_webhooks: false,
-    interactivetools_enable: false,
+    interactivetools_enable: options['interactive.enabled'],
     visualizations_visible: true,
     aws_estimate: false,
     carbon_emission_estimates: false,

@@ -19,6 +19,7 @@ import type { Datatypes } from '../datasets/datatypes.js';
 import type { GenomeBuilds } from '../datasets/genome-builds.js';
 import type { Uploads } from '../datasets/uploads.js';
 import type { Histories } from '../histories/histories.js';
+import type { InteractiveTools } from '../interactive/interactive-tools.js';
 import type { Invocations } from '../invocations/invocations.js';
 import type { JobService } from '../jobs/job.js';
 import type { JobNotices } from '../jobs/notices.js';
@@ -69,6 +70,8 @@ export interface ApiDeps {
   dynamicTools: Pick<DynamicTools, 'list' | 'get' | 'create' | 'deactivate'>;
   tables: DataTables;
   jobs: JobService;
+  /** Absent while they are switched off. */
+  interactive?: InteractiveTools | undefined;
   toolRequests: ToolRequests;
   landings: Landings;
   invocations: Invocations;

@@ -17,6 +17,7 @@ import { datatypeRoutes } from './datatypes.js';
 import { displayRoutes } from './display.js';
 import { drsRoutes } from './drs.js';
 import { dynamicToolRoutes } from './dynamic-tools.js';
+import { entryPointRoutes } from './entry-points.js';
 import { favoriteRoutes } from './favorites.js';
 import { genomeRoutes } from './genomes.js';
 import { handOffRoutes } from './hand-off.js';
@@ -26,6 +27,7 @@ import { historyGraphRoutes } from './history-graph.js';
 import { historyLegacyRoutes } from './history-legacy.js';
 import { historySummaryRoutes } from './history-summaries.js';
 import { impersonationRoutes } from './impersonation.js';
+import { interactiveProxyRoutes } from './interactive-proxy.js';
 import { invocationArchiveRoutes } from './invocation-archives.js';
 import { invocationReportRoutes } from './invocation-reports.js';
 import { invocationRoutes } from './invocations.js';
@@ -134,6 +136,8 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   invocationArchiveRoutes,
   jobListRoutes,
   jobRoutes,
+  entryPointRoutes,
+  interactiveProxyRoutes,
   pageRoutes,
   libraryRoutes,
   libraryContentsRoutes,

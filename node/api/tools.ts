@@ -298,11 +298,12 @@ function inputsOf(fields: Record<string, unknown>): JsonObject {
 }
 
 function runAnswer(
-  { datasets, collections, datatypes, jobs }: Pick<ApiDeps, Uses>,
+  { datasets, collections, datatypes, jobs, toolbox }: Pick<ApiDeps, Uses>,
   account: string,
   view: AccountView,
   { jobs: submitted, implicit }: Ran,
 ) {
+  const first = submitted[0] && view.get('job', submitted[0].job);
   const collectionsOf = (named: Record<string, string> | undefined) =>
     Object.entries(named ?? {}).flatMap(([name, id]) => {
       // What one of many jobs makes is part of what they make together.
@@ -322,7 +323,8 @@ function runAnswer(
       return record === undefined ? [] : [jobSummary({ view, record, local: jobs.local(job) })];
     }),
     implicit_collections: collectionsOf(implicit),
-    produces_entry_points: false,
+    produces_entry_points:
+      first !== undefined && toolbox.tool(first.tool, first.toolVersion)?.entryPoints !== undefined,
     errors: [],
   };
 }

@@ -49,6 +49,7 @@ export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   tables: Pick<DataTables, 'table'>;
   /** What decides where tools run; absent where none needs anything. */
   programs?: Programs;
+  interactiveWalltimeMs?: number;
   blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put'>;
   links: Pick<LinkedFiles, 'path'>;
   /** The room on the disk that a folder is on; a test may fill it. */

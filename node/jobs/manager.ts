@@ -58,6 +58,8 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'> {
   tables: Pick<DataTables, 'table'>;
   /** What decides where tools run, and refuses those whose programs are not here. */
   programs?: Programs;
+  /** How long an interactive tool may run. */
+  interactiveWalltimeMs?: number;
   executor: Executor;
   home: HomeLine;
   /** Throws for an account that may not keep more: whatever is begun for it would. */
@@ -311,6 +313,12 @@ export class JobManager implements JobService, Part {
     const item = this.keeper.get(job);
     if (item === undefined || !this.keeper.dispatcher.holds(job)) return undefined;
     return partOfLog(runPaths(join(this.jobsFolder, `${job}-${item.attempt}`))[log], range);
+  }
+
+  /** Undefined unless this node has a run of the job. */
+  runFolder(job: string): string | undefined {
+    const item = this.keeper.get(job);
+    return item && this.keeper.dispatcher.holds(job) ? join(this.jobsFolder, `${job}-${item.attempt}`) : undefined;
   }
 
   /** What holds runs on this machine to their limits. */

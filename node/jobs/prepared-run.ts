@@ -7,6 +7,7 @@ import { type AccountView, contentOf, type JobRecord } from '../../protocol/acco
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { type ToolContextDeps, toolContext } from '../datasets/tool-context.js';
+import { asInteractive } from '../interactive/interactive-run.js';
 import type { LinkedFiles } from '../remote/linked-files.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import { filesFolder } from './collect.js';
@@ -43,6 +44,7 @@ export function isLacking(error: unknown): boolean {
   return (
     error instanceof ToolMissing ||
     isDomainError(error, 'toolbox/programs') ||
+    isDomainError(error, 'toolbox/interactive') ||
     isDomainError(error, 'toolbox/unconfined')
   );
 }
@@ -54,6 +56,7 @@ export async function prepareRun(
     blobs: Pick<BlobStore, 'path'>;
     tables: ToolContextDeps['tables'];
     programs?: Programs | undefined;
+    interactiveWalltimeMs?: number;
     links: Pick<LinkedFiles, 'path'>;
   },
   { job, view, fetch, run, sharedHome, destination }: ToPrepare,
@@ -160,7 +163,7 @@ export async function prepareRun(
     ...(setUp ? { setUp } : {}),
     ...(destination && Object.keys(destination.env).length > 0 ? { environment: destination.env } : {}),
   };
-  return { spec: { ...base, work }, commandLine, inputBlobs };
+  return { spec: asInteractive({ ...base, work }, tool.id, deps.interactiveWalltimeMs), commandLine, inputBlobs };
 }
 
 export function outputsOf({ work }: RunSpec): RunOutput[] {

@@ -22,7 +22,8 @@ export function runPlace(
     if (confine !== undefined) throw toolErrors('unconfined', { tool: tool.id });
     return {};
   }
-  const needs = { id: tool.id, requirements: tool.requirements ?? [], ...(confine ? { confine } : {}) };
+  const { id, requirements = [], entryPoints } = tool;
+  const needs = { id, requirements, ...(entryPoints ? { entryPoints } : {}), ...(confine ? { confine } : {}) };
   const { place, container, setUp, packages } = programs.refuse(needs);
   const before = setUp === '' ? {} : { setUp };
   if (place === 'here') return before;

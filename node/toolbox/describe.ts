@@ -10,7 +10,7 @@ export function describeTool(
   options: { ioDetails: boolean; linkDetails: boolean },
 ): JsonObject {
   const description: JsonObject = {
-    model_class: tool.dataSource ? 'DataSourceTool' : 'Tool',
+    model_class: tool.dataSource ? 'DataSourceTool' : tool.entryPoints ? 'InteractiveTool' : 'Tool',
     id: tool.id,
     name: tool.name,
     version: tool.version,

@@ -118,6 +118,11 @@ export const toolErrors = defineErrors('toolbox', {
     say: 'The tool {tool} cannot run on this node: {missing} is not installed here.',
     mend: 'Ask the administrator to install it, or to configure tools.environment or tools.container (docs/TOOLS.md).',
   },
+  interactive: {
+    kind: 'bad-request',
+    say: 'The tool {tool} cannot run on this node: {reason}.',
+    mend: 'Ask the administrator (docs/TOOLS.md, interactive tools).',
+  },
   unconfined: {
     kind: 'bad-request',
     say: 'The tool {tool} only runs confined, and this node has nothing to confine it with.',

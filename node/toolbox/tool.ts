@@ -141,6 +141,22 @@ export interface SiteWord {
   appended?: { first: string; separator: string; join: string; values: [string, string][] };
 }
 
+/** A web server in the container of an interactive tool. In a `Tool` name and url are templates. */
+export interface EntryPoint {
+  name: string;
+  label?: string;
+  port: number;
+  /** The first page, below the entry point's path. */
+  url: string;
+  /** The server is asked with the whole path, and not with what follows the entry point's. */
+  keepsPath: boolean;
+  /** The header that tells the server the entry point's path. */
+  pathHeader?: string;
+  /** Variables of the tool that hold the path of the first page. */
+  variables: string[];
+  spot: { file: string; line: number };
+}
+
 export interface Tool {
   id: string;
   version: string;
@@ -168,6 +184,8 @@ export interface Tool {
    */
   action: 'command' | 'internal' | 'operation' | 'source';
   dataSource?: DataSource;
+  /** Only an interactive tool has them. It runs on the machine of its user's node, and nowhere else. */
+  entryPoints?: EntryPoint[];
   /** Written by somebody whom the node does not trust: its processes run confined (jobs/run-spec.ts), or it is refused. */
   confine?: 'sandbox';
   /** The wrapper's text, for GET /api/tools/{id}/raw_tool_source. */
@@ -320,6 +338,7 @@ export interface PreparedCommand {
   home?: 'job' | 'shared';
   /** File in the working folder in which the tool says what it made. */
   providedMetadataFile?: string;
+  entryPoints?: EntryPoint[];
   /** As the tool's own; either is enough. */
   confine?: 'sandbox';
 }

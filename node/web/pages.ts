@@ -15,6 +15,7 @@ export interface ClientPage {
   options: object;
   /** Paths of further scripts, loaded before Galaxy's. */
   scripts?: readonly string[];
+  hasInteractiveTools?: boolean | undefined;
   /** For follow.js, which is loaded in a network only. */
   network?: { url: string; account: string | null } | undefined;
 }
@@ -28,11 +29,11 @@ export const LANDING_SCRIPT = '/static/galaxy-node/landing.js';
 const ABSENT_ADMIN_PAGES = ['data_manager', 'forms', 'reset_metadata', 'sanitize_allow'];
 /** Nor for these, which would lead to something empty or to nothing. */
 const ABSENT_PARTS = [
-  // Interactive tools, in the activity bar.
-  'li:has(>#activity-interactivetools)',
   // The job of an export of a history: it is made while it is fetched.
   'i:has(>.show-job-link)',
 ];
+/** Their place in the activity bar, while they are switched off. */
+const NO_INTERACTIVE_TOOLS = 'li:has(>#activity-interactivetools){display:none}';
 const hidden = [
   ...ABSENT_PARTS,
   ...ABSENT_ADMIN_PAGES.flatMap((page) => [
@@ -44,7 +45,7 @@ const hidden = [
   .join('');
 
 /** The one page of every client route. The client reads its root from the `index` link. */
-export function clientPage({ title, options, scripts = [], network }: ClientPage): string {
+export function clientPage({ title, options, scripts = [], network, hasInteractiveTools }: ClientPage): string {
   const config = embedJson({ options, bootstrapped: {}, form_input_auto_focus: false });
   const asset = (name: string) => `/static/dist/${name}?v=${CLIENT_ASSET.version}`;
   const started = network === undefined ? '' : `<script>window.galaxyNetwork=${embedJson(network)};</script>`;
@@ -60,7 +61,7 @@ export function clientPage({ title, options, scripts = [], network }: ClientPage
 <link rel="index" href="/">
 <link rel="icon" href="/static/favicon.svg" type="image/svg+xml">
 <link rel="stylesheet" href="${asset('base.css')}">
-<style>${hidden}</style>
+<style>${hasInteractiveTools ? '' : NO_INTERACTIVE_TOOLS}${hidden}</style>
 </head>
 <body scroll="no" class="full-content">
 <main><div id="app"></div></main>

@@ -27,7 +27,8 @@ export interface WebDeps {
   clock: Clock;
   log: Logger;
   identity: { name: string; peerId: string };
-  options: Pick<NodeOptions, 'client.folder' | 'dataFolder' | 'brand'>;
+  options: Pick<NodeOptions, 'client.folder' | 'dataFolder' | 'brand'> &
+    Partial<Pick<NodeOptions, 'interactive.enabled'>>;
   /** Where the files of one are. */
   visualizations?: { files(name: string): string | undefined };
   /** Tests hand in their own. */
@@ -99,7 +100,8 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
       reply.redirect(`/login/start${wish}`, 302);
       return;
     }
-    html(reply, clientPage({ title, options: started, scripts: options.scripts ?? [], network }));
+    const hasInteractiveTools = deps.options['interactive.enabled'];
+    html(reply, clientPage({ title, options: started, scripts: options.scripts ?? [], network, hasInteractiveTools }));
   };
 
   return {

@@ -127,7 +127,7 @@ function refusals(root: XmlElement, findings: Findings, file: string): void {
   if (command) attempt(findings, file, () => templateIn(command, rendering));
   for (const [name, parse] of [
     ['configfiles', parseConfigFiles],
-    ['environment_variables', parseEnvironment],
+    ['environment_variables', (one: XmlElement) => parseEnvironment(one, rendering, root.attributes.tool_type)],
   ] as const) {
     const parent = element(root, name);
     for (const child of elements(parent)) {

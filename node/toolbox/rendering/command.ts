@@ -9,6 +9,7 @@ import { toolErrors, translated } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
 import { type PlanDeps, planOutputs } from '../outputs/outputs.js';
 import type { ExpandedJob, OutputPlan, PreparedCommand, ToolContext } from '../tool.js';
+import { templateAt } from '../wrapper/source-template.js';
 import { inputsJson } from './inputs-json.js';
 import { datasetsOf, namesOf } from './names.js';
 import { OutputCollectionValue, type OutputNode } from './output-values.js';
@@ -76,6 +77,11 @@ export function prepareCommand(
     const value = render(template, names, around);
     environment[name] = strip ? value.trim() : value;
   }
+  const entryPoints = tool.entryPoints?.map((point) => {
+    const filled = (text: string) =>
+      render(templateAt(text, point.spot, { check: false, python: tool.rules.python }), names, around).trim();
+    return { ...point, name: filled(point.name), url: filled(point.url) };
+  });
   const line = oneLine(render(command.template, names, around));
   const full = command.interpreter ? interpreted(line, command.interpreter, dirname(tool.file)) : line;
   const folders = [...scratch.folders].map((folder) => `mkdir -p '${safePath(folder)}'\n`).join('');
@@ -86,6 +92,7 @@ export function prepareCommand(
     environment,
     failureRules: tool.failureRules,
     home: tool.home,
+    ...(entryPoints ? { entryPoints } : {}),
     ...(tool.confine ? { confine: tool.confine } : {}),
     providedMetadataFile: tool.providedMetadataFile,
     ...(tool.versionCommand ? { versionScript: versionScript(tool.versionCommand, tool.file) } : {}),

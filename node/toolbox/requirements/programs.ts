@@ -7,6 +7,7 @@ export interface ProgramOptions {
   'tools.environment': string | null;
   'tools.container': ContainerChoice | null;
   'tools.conda'?: string | null;
+  'interactive.enabled'?: boolean;
 }
 
 /** `path`: of jobs. The stock has to be started, or asked to look, before the resolver finds anything in it. */
@@ -20,6 +21,7 @@ export function createPrograms(
     environment: options['tools.environment'],
     container: options['tools.container'],
     conda: options['tools.conda'] ?? null,
+    interactive: options['interactive.enabled'] ?? false,
     engineEnvironment: engineEnvironment(environment),
   };
   const stock = new ProgramStock(deps, settings);

@@ -32,6 +32,7 @@ import {
   onlyImage,
 } from './image-choice.js';
 import type { Package } from './image-names.js';
+import { ENTER_PROGRAM, whyNotInteractive } from './interactive-needs.js';
 import type { Engine } from './requirement-engine.js';
 import {
   LIBRARIES,
@@ -62,6 +63,8 @@ export interface RequirementOptions {
   container: ContainerChoice | null;
   /** A conda installation: the folder that has `envs`. */
   conda?: string | null;
+  /** Whether interactive tools may run. */
+  interactive?: boolean;
   /** Variables for the engine's own program. */
   engineEnvironment?: Readonly<Record<string, string>>;
 }
@@ -110,7 +113,7 @@ export interface ContainerUse extends Omit<ContainerChoice, 'images' | 'folder' 
   engineEnvironment: Readonly<Record<string, string>>;
 }
 
-export type NeedsPrograms = Pick<Tool, 'id' | 'requirements' | 'confine'>;
+export type NeedsPrograms = Pick<Tool, 'id' | 'requirements' | 'confine' | 'entryPoints'>;
 
 /** Whether a folder of PATH has changed. */
 const LOOK_AGAIN_MS = 5000;
@@ -148,7 +151,7 @@ export class RequirementResolver {
     const named = { packages, setUp: '', container: undefined, missing: [], missingEngine: undefined };
     const hasLibrary = packages.some(isLanguageLibrary);
     const isShort = lacking.length > 0 || (hasLibrary && container?.folder !== undefined);
-    const wantsImage = packages.length === 0 || (isShort && environment === null);
+    const wantsImage = packages.length === 0 || (isShort && environment === null) || tool.entryPoints !== undefined;
     const { chosen, passed } = wantsImage ? this.image(tool, lacking) : { chosen: undefined, passed: [] };
     if (container !== null && chosen !== undefined && this.has(container.engine)) {
       const inside = packages.map((one) => ({ ...one, by: 'container' as const }));
@@ -187,7 +190,8 @@ export class RequirementResolver {
     const resolution = this.resolve(tool);
     const words = lackingWords(resolution);
     if (words !== '') return `${words} is not installed`;
-    return resolution.place === 'nowhere' ? `${SANDBOX_PROGRAM} (to confine it) is not installed` : undefined;
+    if (resolution.place === 'nowhere') return `${SANDBOX_PROGRAM} (to confine it) is not installed`;
+    return this.notInteractive(tool, resolution);
   }
 
   /** Throws `toolbox/programs` when something of the tool is not there, `toolbox/unconfined` when it would run unconfined. */
@@ -196,7 +200,20 @@ export class RequirementResolver {
     const missing = lackingWords(resolution);
     if (missing !== '') throw toolErrors('programs', { tool: tool.id, missing });
     if (resolution.place === 'nowhere') throw toolErrors('unconfined', { tool: tool.id });
+    const reason = this.notInteractive(tool, resolution);
+    if (reason !== undefined) throw toolErrors('interactive', { tool: tool.id, reason });
     return resolution;
+  }
+
+  private notInteractive(tool: NeedsPrograms, { container }: Resolution): string | undefined {
+    if (tool.entryPoints === undefined) return undefined;
+    return whyNotInteractive({
+      isOn: this.options.interactive ?? false,
+      isConfined: tool.confine !== undefined,
+      engine: this.options.container?.engine,
+      isInContainer: container !== undefined,
+      canEnter: this.has(ENTER_PROGRAM),
+    });
   }
 
   /** Without a container. */

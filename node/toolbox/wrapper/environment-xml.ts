@@ -1,17 +1,25 @@
 /** `<environment_variables>` and `<configfiles>`: what a tool finds beside its command line. */
 import { malformed, unsupported } from '../errors.js';
 import type { ConfigFile, EnvironmentVariable } from '../loaded.js';
+import { INJECT_PATH, INTERACTIVE } from './entry-point-xml.js';
 import { type Rendering, templateIn } from './source-template.js';
 import { elements, flag, textOf, type XmlElement } from './wrapper-xml.js';
 
-export function parseEnvironment(parent: XmlElement | undefined, rendering: Rendering): EnvironmentVariable[] {
-  return elements(parent, 'environment_variable').map((child) => {
+export function parseEnvironment(
+  parent: XmlElement | undefined,
+  rendering: Rendering,
+  toolType?: string,
+): EnvironmentVariable[] {
+  return elements(parent, 'environment_variable').flatMap((child) => {
     const { name, inject } = child.attributes;
-    if (inject !== undefined && inject !== '') {
+    // Its entry point knows of it.
+    const isPath = inject === INJECT_PATH && toolType === INTERACTIVE;
+    if (inject !== undefined && inject !== '' && !isPath) {
       // An API key or a token of the person in a job's environment: a job could act in her name, on any node.
       throw unsupported(`inject="${inject}", which would give the job a secret or an address of its user`, child);
     }
     if (!name || !/^[A-Za-z_]\w*$/.test(name)) throw malformed(`"${name ?? ''}" cannot be a variable's name`, child);
+    if (isPath) return [];
     return { name, template: templateIn(child, rendering), strip: flag(child.attributes.strip, false) };
   });
 }

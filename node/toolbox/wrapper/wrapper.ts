@@ -11,6 +11,7 @@ import { parseInputs } from '../parameters/parameter-xml.js';
 import { parseRequirements } from '../requirements/requirement-xml.js';
 import { parseCitations, parseCreators, parseXrefs } from './about-xml.js';
 import { parseDataSource } from './data-source-xml.js';
+import { INTERACTIVE, parseEntryPoints } from './entry-point-xml.js';
 import { parseConfigFiles, parseEnvironment } from './environment-xml.js';
 import { failureRules } from './failure-rules.js';
 import type { Expanded } from './macros.js';
@@ -80,7 +81,11 @@ export function readTool(expanded: Expanded, options: WrapperOptions): { head: T
   checkRequiredFiles(element(root, 'required_files'));
   if (!command && !internal && !isSource) throw malformed('the tool has no <command>', root);
   const body = bodyOf(expanded, command, rules, notes, options.check);
-  return { head: headOf(root, action, rules, notes, options.file), body };
+  const head = headOf(root, action, rules, notes, options.file);
+  if (root.attributes.tool_type === INTERACTIVE) {
+    head.entryPoints = parseEntryPoints(root, { check: options.check, python: rules.python }, notes);
+  }
+  return { head, body };
 }
 
 function headOf(
@@ -144,7 +149,7 @@ function bodyOf(
       spot: { file: command.file, line: command.line },
     },
     configFiles: parseConfigFiles(element(root, 'configfiles'), rendering),
-    environment: parseEnvironment(element(root, 'environment_variables'), rendering),
+    environment: parseEnvironment(element(root, 'environment_variables'), rendering, root.attributes.tool_type),
     failureRules: failureRules(command, elements(root, 'stdio'), rules, notes),
     rules,
     home: (sharedHome === undefined ? rules.jobHome : !flag(sharedHome, false)) ? 'job' : 'shared',
@@ -166,6 +171,7 @@ function checkElements({ root, fillsLists }: Expanded, notes: Note[]): void {
       continue;
     }
     if (child.name === 'request_param_translation' && root.attributes.tool_type === DATA_SOURCE) continue;
+    if (child.name === 'entry_points' && root.attributes.tool_type === INTERACTIVE) continue;
     if (REFUSED.has(child.name)) throw unsupported(`<${child.name}>`, child);
     if (KNOWN.has(child.name)) continue;
     const { file, line } = child;
@@ -186,7 +192,7 @@ function checkKind(root: XmlElement, internal: boolean, rules: ProfileRules): vo
   }
   if (internal && !INTERNAL.has(id) && !isOperationId(id))
     throw unsupported('tool_type="node" for a tool that is not the node\'s own', root);
-  if (toolType !== undefined && toolType !== 'default' && toolType !== DATA_SOURCE && !internal) {
+  if (toolType !== undefined && !['default', DATA_SOURCE, INTERACTIVE].includes(toolType) && !internal) {
     throw unsupported(`tool_type="${toolType}"`, root);
   }
 }

@@ -10,6 +10,7 @@ import { LocalLeases } from '../../../node/accounts/local-leases.js';
 import type { ApiServerOptions } from '../../../node/api/route-file.js';
 import { type ApiServer, createApiServer } from '../../../node/api/server.js';
 import type { Datatype, Datatypes } from '../../../node/datasets/datatypes.js';
+import type { InteractiveTools } from '../../../node/interactive/interactive-tools.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import { createWeb } from '../../../node/web/web.js';
 import { createSegmentTrust } from '../../../protocol/log/segment-trust.js';
@@ -44,6 +45,7 @@ export interface Door {
 export interface DoorSettings {
   options?: Partial<NodeOptions>;
   server?: Partial<ApiServerOptions>;
+  interactive?: InteractiveTools;
   /** Folder of a web client; left out: there is none, and none can be fetched. */
   clientFolder?: string;
 }
@@ -108,6 +110,7 @@ export async function openDoor(settings: DoorSettings = {}): Promise<Door> {
       accounts,
       datatypes: fewDatatypes,
       web,
+      interactive: settings.interactive,
     },
     { listen: '127.0.0.1:0', ...settings.server },
   );

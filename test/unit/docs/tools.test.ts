@@ -232,13 +232,13 @@ describe('elements and attributes that are refused', () => {
     '<action>': 'the same',
     '<type>': 'the same',
     '<expression>': 'JavaScript of a wrapper (an expression tool)',
-    '<entry_points>': 'interactive tools: a node passes nobody on to a job',
+    '<entry_points>': 'outside an [interactive tool](#interactive-tools): a way in to a job',
     '<request_param_translation>': 'outside a data source: what another site says in its own words',
     '<credentials>': 'secrets for tools; optional ones are left out with a note',
     'tool_type="manage_data"':
-      'and every other type than the default and `data_source`: data managers, interactive and expression tools',
+      'and every other type than the default, `data_source` and `interactive`: data managers and expression tools',
     'detect_errors="other"': 'anything but `default`, `exit_code`, `aggressive`',
-    'inject=': 'a secret or an address of the user in the environment of a job',
+    'inject=': 'a secret of the user in the environment of a job; only an interactive tool is told its own path',
   };
   const whole = (attributes: string, inside: string, command = '<command>x</command>') =>
     readTool(

@@ -60,6 +60,7 @@ const WORLDS: [name: string, places: string[]][] = [
   [
     'node:child_process',
     [
+      'node/interactive/connector.ts',
       'node/jobs/handler-pool.ts',
       'node/jobs/runners/local.ts',
       'node/tool-test/sam.ts',

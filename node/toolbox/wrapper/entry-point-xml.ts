@@ -1,0 +1,65 @@
+/** `<entry_points>` of an interactive tool: the web servers in its container, and the variables that tell it their paths. */
+import { malformed } from '../errors.js';
+import type { Note } from '../loaded.js';
+import type { EntryPoint } from '../tool.js';
+import { type Rendering, templateAt } from './source-template.js';
+import { element, elements, flag, textOf, type XmlElement } from './wrapper-xml.js';
+
+export const INTERACTIVE = 'interactive';
+export const INJECT_PATH = 'entry_point_path_for_label';
+
+const ENTRY_POINTS_MAX = 16;
+const HEADER_NAME = /^[A-Za-z][A-Za-z0-9-]{0,99}$/;
+/** These say where a request goes and where it ends. */
+const RESERVED_HEADER = /^(host|connection|upgrade|content-length|transfer-encoding|cookie)$/i;
+
+export function parseEntryPoints(root: XmlElement, rendering: Rendering, notes: Note[]): EntryPoint[] {
+  const given = elements(element(root, 'entry_points'), 'entry_point');
+  if (given.length === 0 || given.length > ENTRY_POINTS_MAX) {
+    const reason = `tool_type="${INTERACTIVE}" needs 1 to ${ENTRY_POINTS_MAX} <entry_point> in <entry_points>`;
+    throw malformed(reason, root);
+  }
+  const points = given.map((one) => entryPointOf(one, root.attributes.name ?? '', rendering, notes));
+  for (const variable of elements(element(root, 'environment_variables'), 'environment_variable')) {
+    if (variable.attributes.inject !== INJECT_PATH) continue;
+    const wanted = textOf(variable).trim();
+    const point = points.find(({ label }) => label === wanted);
+    if (point === undefined) throw malformed(`no <entry_point> has the label "${wanted}"`, variable);
+    point.variables.push(variable.attributes.name ?? '');
+  }
+  return points;
+}
+
+function entryPointOf(given: XmlElement, toolName: string, rendering: Rendering, notes: Note[]): EntryPoint {
+  const { attributes, file, line } = given;
+  const port = textOf(element(given, 'port')).trim();
+  if (!/^[1-9]\d{0,4}$/.test(port) || Number(port) > 65_535) {
+    throw malformed(`the <port> of an <entry_point> is a number from 1 to 65535, and not "${port}"`, given);
+  }
+  const pathHeader = attributes.requires_path_in_header_named?.trim();
+  if (pathHeader && (!HEADER_NAME.test(pathHeader) || RESERVED_HEADER.test(pathHeader))) {
+    throw malformed(`"${pathHeader}" cannot be the name of the header that tells the path`, given);
+  }
+  if (flag(attributes.requires_domain, true)) {
+    notes.push({
+      file,
+      line,
+      message: 'the entry point asks for a host name of its own and gets a path: links that begin with / lead nowhere',
+      mend: 'Have the tool serve under its path, and say requires_domain="False".',
+    });
+  }
+  const name = attributes.name?.trim() || toolName;
+  const url = textOf(element(given, 'url')).trim();
+  for (const text of [name, url]) templateAt(text, given, rendering);
+  const label = attributes.label?.trim();
+  return {
+    name,
+    ...(label ? { label } : {}),
+    port: Number(port),
+    url,
+    keepsPath: flag(attributes.requires_path_in_url, false),
+    ...(pathHeader ? { pathHeader } : {}),
+    variables: [],
+    spot: { file, line },
+  };
+}
