@@ -171,8 +171,8 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.get('/api/jobs/:id/console_output', async (request, reply) => {
-    const query = parse(consoleQuery, request.query);
     const found = await facts(request);
+    const query = parse(consoleQuery, request.query);
     const { id, outcome } = found.record;
     const partOf = async (log: 'stdout' | 'stderr') => {
       const position = query[`${log}_position`];

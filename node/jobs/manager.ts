@@ -310,9 +310,8 @@ export class JobManager implements JobService, Part {
   }
 
   async liveLog(job: string, log: 'stdout' | 'stderr', range: TextRange): Promise<string | undefined> {
-    const item = this.keeper.get(job);
-    if (item === undefined || !this.keeper.dispatcher.holds(job)) return undefined;
-    return partOfLog(runPaths(join(this.jobsFolder, `${job}-${item.attempt}`))[log], range);
+    const folder = this.runFolder(job);
+    return folder && partOfLog(runPaths(folder)[log], range);
   }
 
   /** Undefined unless this node has a run of the job. */
