@@ -15,13 +15,13 @@ import type { Datatypes } from '../datasets/datatypes.js';
 import { collectOutputs, explain, failedOutput, isUndecided } from './collect.js';
 import type { Failure } from './destination.js';
 import { type Discovered, discover } from './discover.js';
-import { hasFilled, isDiskFull } from './full-disk.js';
+import { type Filler, fillerOf, isDiskFull } from './full-disk.js';
 import type { Indexer } from './index-files.js';
 import { changedWhileRead } from './linked-inputs.js';
 import { type Provided, readProvided } from './provided-metadata.js';
 import { type InRoom, isNoRoom, RoomLacking, saysDiskFull } from './room.js';
 import { environmentOf } from './run-environment.js';
-import { endOfLog, readLog, wholeLog } from './run-log.js';
+import { endOfLog, logsIn, wholeLog } from './run-log.js';
 import {
   type RunLog,
   type RunOutput,
@@ -44,6 +44,7 @@ import {
   stateFile,
 } from './run-state.js';
 import { type CommandWork, notStarted, startOf } from './runners/start.js';
+import { machineBoot } from './runners/this-machine.js';
 import { type EndFacts, FILLED, type ToolEnd, toolEnd } from './tool-end.js';
 import { ToolVersions } from './tool-versions.js';
 import { judge, OUT_OF_MEMORY } from './verdict.js';
@@ -71,6 +72,8 @@ export interface Around {
 
 type Logs = Pick<RunResult, 'stdout' | 'stderr'>;
 
+type Made = Omit<RunResult, keyof Logs | 'exitCode' | 'startedAt' | 'endedAt'>;
+
 interface Judged {
   state: 'ok' | 'error';
   message?: string;
@@ -79,6 +82,10 @@ interface Judged {
 
 export class Collector {
   private readonly versions: ToolVersions;
+  /** By the folder of a run that is being collected: how often that has begun. */
+  private readonly begun = new Map<string, number>();
+  /** When a run was last found to have filled the disk. */
+  private filledAt = 0;
 
   constructor(
     private readonly deps: CollectorDeps,
@@ -89,6 +96,19 @@ export class Collector {
 
   /** No process of the run is left. Throws `RoomLacking` when it is to run again for want of room. */
   async collect(
+    run: KeptRun,
+    work: CommandWork,
+    gone: EndFacts['gone'],
+    around: Around,
+  ): Promise<RunResult | { lost: string }> {
+    try {
+      return await this.result(run, work, gone, around);
+    } finally {
+      this.begun.delete(run.spec.folder);
+    }
+  }
+
+  private async result(
     run: KeptRun,
     work: CommandWork,
     gone: EndFacts['gone'],
@@ -105,19 +125,21 @@ export class Collector {
     const isSignalled = (marks.exitCode ?? 0) > 128 && sizeOf(stateFile(folder, 'said')) > 0;
     const end = toolEnd(spec, { marks, gone, isSignalled, logBytes, outputBytes });
     if ('lost' in end) return end;
-    // Once a log is cut, its size no longer shows that it was too long.
-    for (const log of ['stdout', 'stderr'] as const)
-      if (logBytes[log] > spec.limits.logBytesMax) markStopped(folder, log);
-    const logs: Logs = {
-      stdout: await logOf(paths.stdout, logBytes.stdout, spec),
-      stderr: await logOf(paths.stderr, logBytes.stderr, spec),
-    };
+    for (const log of ['stdout', 'stderr'] as const) {
+      // The supervisor bounds a log to the block. Once it is cut, only the mark shows that it was too long.
+      if (logBytes[log] <= spec.limits.logBytesMax) continue;
+      markStopped(folder, log);
+      truncateSync(paths[log], spec.limits.logBytesMax);
+    }
+    const logs = await logsIn(folder);
     const startedAt = (spec.batch && markedAt(folder, `started.${marks.group}`)) || run.givenAt;
     const endedAt = Math.max(startedAt, markedAt(folder, `exit.${marks.exitCode}`) ?? this.deps.clock.now());
     const base = { exitCode: end.exitCode, ...logs, startedAt, endedAt };
     let result: RunResult;
     try {
-      result = { ...base, ...(await this.judged(spec, work, end, logs, marks.collected, around)) };
+      const judged = await this.judged(run, work, end, logs, around);
+      if ('lost' in judged) return judged;
+      result = { ...base, ...judged };
     } catch (error) {
       if (around.signal.aborted || isNoRoom(error)) throw error;
       this.deps.log.warn({ job: spec.job, err: error }, 'what a run left could not be collected');
@@ -129,20 +151,43 @@ export class Collector {
     return result;
   }
 
-  private async judged(spec: RunSpec, work: CommandWork, end: ToolEnd, logs: Logs, collected: number, around: Around) {
+  /** Its handler ends in order, which says nothing against what the run has left. */
+  leave({ folder }: RunSpec): void {
+    const times = this.begun.get(folder);
+    try {
+      if (times !== undefined) mark(folder, `left.${times}`);
+    } catch {
+      // It counts as a death of the handler then.
+    }
+  }
+
+  private async judged(
+    run: KeptRun,
+    work: CommandWork,
+    end: ToolEnd,
+    logs: Logs,
+    around: Around,
+  ): Promise<Made | { lost: string }> {
+    const { spec } = run;
     const { folder } = spec;
     const verdict = await this.verdict(spec, work, end, logs);
-    if (verdict.state === 'error' && (await this.lackedRoom(spec, end, logs))) {
-      if (readMarks(folder).stopped !== 'filled' && !(await hasFilled(spec))) throw new RoomLacking(0);
+    const blame = verdict.state === 'error' ? await this.blame(run, end, logs) : undefined;
+    if (blame === 'nobody') throw new RoomLacking(0);
+    if (blame === 'another') return { lost: 'another job filled the disk' };
+    if (blame === 'itself') {
       // The mark outlasts what shows that it was this run.
       markStopped(folder, 'filled');
+      this.filledAt = this.deps.clock.now();
       const { working, outputs, temporary, home } = runPaths(folder);
       for (const path of [working, outputs, temporary, home]) await rm(path, { recursive: true, force: true });
       return withoutOutputs(work, FILLED);
     }
-    if (collected >= COLLECTED_MAX) throw new Error(`the process that read it ended ${collected} times.`);
-    await around.inRoom(async () => mark(folder, `collect.${collected + 1}`));
-    if (collected > 0) putBack(folder);
+    const { collectedIn, left } = readMarks(folder);
+    const deaths = collectedIn.length - left;
+    if (deaths >= COLLECTED_MAX) throw new Error(`the process that read it ended ${deaths} times.`);
+    await around.inRoom(async () => mark(folder, `collect.${collectedIn.length + 1}.${machineBoot()}`));
+    this.begun.set(folder, collectedIn.length + 1);
+    if (collectedIn.length > 0) putBack(folder);
     const toolVersion = await this.versionOf(spec, work, end);
     const made = await this.made(spec, work, around, verdict);
     // A job is ok only when all of its outputs are there to be had.
@@ -189,10 +234,13 @@ export class Collector {
     };
   }
 
-  /** Whether it failed because the disk was full: it has said so, and the disk is full indeed. */
-  private async lackedRoom(spec: RunSpec, { stopped }: ToolEnd, { stderr }: Logs): Promise<boolean> {
-    if (stopped !== undefined) return stopped.by === 'room';
-    return saysDiskFull(endOfLog(stderr)) && isDiskFull(await this.deps.freeBytes(spec.folder), spec);
+  /** Who filled the disk, when that is why it failed: it has said so, and the disk is full indeed, or has just been. */
+  private async blame({ spec, givenAt }: KeptRun, { stopped }: ToolEnd, { stderr }: Logs): Promise<Filler | undefined> {
+    if (stopped === undefined ? !saysDiskFull(endOfLog(stderr)) : stopped.by !== 'room') return undefined;
+    if (readMarks(spec.folder).stopped === 'filled') return 'itself';
+    const isFull = isDiskFull(await this.deps.freeBytes(spec.folder), spec);
+    const filler = isFull || stopped !== undefined ? await fillerOf(spec) : undefined;
+    return this.filledAt >= givenAt && (!isFull || filler !== 'itself') ? 'another' : filler;
   }
 
   /** A batch system's machines may have other programs than this one. */
@@ -240,12 +288,6 @@ export class Collector {
 function withoutOutputs({ outputs }: CommandWork, message: string) {
   const failed = outputs.map((output) => failedOutput(output, message));
   return { state: 'error' as const, message, failure: 'unknown_error' as const, outputs: failed };
-}
-
-/** The supervisor bounds a log to the block; the rest is cut here. */
-function logOf(file: string, bytes: number, { limits }: RunSpec): Promise<RunLog> {
-  if (bytes > limits.logBytesMax) truncateSync(file, limits.logBytesMax);
-  return readLog(file, Math.min(bytes, limits.logBytesMax));
 }
 
 function putBack(folder: string): void {

@@ -31,9 +31,10 @@ import { freeBytesAt, isNoRoom, RoomClaims } from './room.js';
 import { Router, type RouterDeps } from './router.js';
 import type { Resubmission } from './routing/routing.js';
 import { type Ran, type ReadyRun, RunEnd } from './run-end.js';
+import { logsIn } from './run-log.js';
 import type { Programs } from './run-place.js';
-import type { Executor, RunEvents, RunLimits, RunResult, RunSpec } from './run-spec.js';
-import { type KeptRun, removeRun } from './run-state.js';
+import type { Executor, RunEvents, RunLimits, RunResult } from './run-spec.js';
+import type { KeptRun } from './run-state.js';
 import { Slots } from './slots.js';
 import { takingOnce } from './taking.js';
 import { type TrackedJob, UNWANTED, type Unwanted } from './tracked.js';
@@ -255,8 +256,10 @@ export class Dispatcher {
     this.events.moved(item, 'starting', why);
     if (this.deps.executor.run(spec, this.eventsOf(item, { ...ready, spec }))) return;
     // The slot was gone: the attempt is in the log, and its number is not used again.
-    this.deps.background.run('taking up a job that no handler took', () => this.forgive(item));
-    this.again(item, '');
+    this.deps.background.run('taking up a job that no handler took', async () => {
+      await this.forgive(item);
+      await this.again(item, '');
+    });
   }
 
   private eventsOf(item: TrackedJob, ready: ReadyRun): RunEvents {
@@ -281,7 +284,7 @@ export class Dispatcher {
         this.deps.background.run('ending a job', () => this.finish(item, ready, result));
       },
       lost: (reason) => {
-        if (isCurrent()) this.deps.background.run('taking up a lost job', () => this.lost(item, spec, reason));
+        if (isCurrent()) this.deps.background.run('taking up a lost job', () => this.lost(item, ready, reason));
       },
     };
   }
@@ -315,10 +318,10 @@ export class Dispatcher {
   }
 
   /** Does a step that leads off the way to an outcome of its run. */
-  private async leave(item: TrackedJob, step: Step): Promise<void> {
+  private async leave(item: TrackedJob, step: Step, ran?: Ran): Promise<void> {
     if (step.do === 'give up') await this.giveUp(item, step.why);
-    else if (step.do === 'end') await this.endWithout(item, step.as, step.why);
-    else if (step.do === 'again') this.again(item, step.why);
+    else if (step.do === 'end') await this.endWithout(item, step.as, step.why, ran);
+    else if (step.do === 'again') await this.again(item, step.why);
     else if (step.do === 'put back') await this.putBack(item, step.why, step.pause ? async () => true : undefined);
     else this.letGo(item);
   }
@@ -354,7 +357,7 @@ export class Dispatcher {
       const step = next(item, { is: 'finished', result, resubmit: again?.reason });
       if (step.do === 'wait for room') return this.waitForRoom(item, result);
       if (step.do === 'resubmit' && again !== undefined) return this.resubmit(item, again);
-      if (step.do !== 'take in') return this.leave(item, step);
+      if (step.do !== 'take in') return this.leave(item, step, { ready, result, blobs });
       try {
         outcome = await this.runEnd.outcomeOf(item, ready, result, blobs);
       } catch (error) {
@@ -383,26 +386,19 @@ export class Dispatcher {
   }
 
   private async resubmit(item: TrackedJob, { resubmitted, reason, delayMs }: Resubmission): Promise<void> {
-    const { clock, background, log, logger } = this.deps;
-    logger.info({ job: item.job, attempt: item.attempt, reason }, 'a job is resubmitted');
+    this.deps.logger.info({ job: item.job, attempt: item.attempt, reason }, 'a job is resubmitted');
     // In this order a crash runs it again as it was, and does not count the same failure twice.
-    await removeRun(this.runEnd.folderOf(item));
+    await this.runEnd.discard(item);
     item.note = { ...item.note, resubmitted };
     await this.forgive(item);
-    if (item.unwanted !== undefined) return this.leave(item, next(item, { is: 'noted', start: 'refused' }));
-    this.events.moved(item, 'queued', reason);
-    this.held.release(item);
-    this.pump();
-    if (delayMs > 0) await sleep(clock, delayMs, background.signal);
-    const view = await log.view(item.account);
-    if (!this.stopped) this.events.refused(item, view, reason);
+    await this.again(item, reason, delayMs);
   }
 
   /** Its run failed for want of room alone, and nothing of it stays. It starts again when there is what it needs. */
   private async waitForRoom(item: TrackedJob, result: RunResult): Promise<void> {
     const { neededBytes = 0 } = result;
     await this.forgive(item);
-    await removeRun(this.runEnd.folderOf(item));
+    await this.runEnd.discard(item);
     const isMoreRoom = await this.room.lackedBy(item, neededBytes);
     const isOver = async () => {
       const job = (await this.deps.log.view(item.account)).get('job', item.job);
@@ -423,12 +419,13 @@ export class Dispatcher {
     return sleep(this.deps.clock, ms, this.deps.background.signal).catch(() => {});
   }
 
-  private async lost(item: TrackedJob, spec: RunSpec, reason: string): Promise<void> {
-    await removeRun(spec.folder);
+  private async lost(item: TrackedJob, ready: ReadyRun, reason: string): Promise<void> {
+    const { leases, logger, blobs, clock } = this.deps;
+    const result = { ...(await logsIn(ready.spec.folder)), exitCode: null, startedAt: item.takenAt ?? clock.now() };
     item.crashes += 1;
-    this.deps.logger.warn({ job: item.job, attempt: item.attempt, reason }, 'a run was lost');
-    const isHome = this.deps.leases.current(item.account) !== undefined;
-    await this.leave(item, next(item, { is: 'lost', reason, isHome }));
+    logger.warn({ job: item.job, attempt: item.attempt, reason }, 'a run was lost');
+    const step = next(item, { is: 'lost', reason, isHome: leases.current(item.account) !== undefined });
+    await this.leave(item, step, { ready, result, blobs });
   }
 
   /** Its note goes with it; the account's home runs it again. */
@@ -441,10 +438,19 @@ export class Dispatcher {
     this.letGo(item);
   }
 
-  private again(item: TrackedJob, reason: string): void {
-    this.held.release(item);
+  /** It is routed anew: the rules, and the machine's slots, may be others than when its run began. */
+  private async again(item: TrackedJob, reason: string, delayMs = 0): Promise<void> {
+    const { clock, background, log } = this.deps;
+    await this.runEnd.discard(item);
+    if (item.unwanted !== undefined) return this.leave(item, next(item, { is: 'noted', start: 'refused' }));
     this.events.moved(item, 'queued', reason);
-    this.deps.queue.push(item);
+    this.held.release(item);
+    if (delayMs > 0) {
+      this.pump();
+      await sleep(clock, delayMs, background.signal);
+    }
+    const view = await log.view(item.account);
+    if (!this.stopped) this.events.refused(item, view, reason);
     this.pump();
   }
 

@@ -37,7 +37,12 @@ export async function followRun(
   let doneAt: number | undefined;
   let gone: EndFacts['gone'];
   for (let isFirst = true; !active.isLeft; isFirst = false) {
-    const marks = readMarks(folder);
+    const marks = marksOf(folder);
+    if (marks === undefined) {
+      if (active.signal.aborted) break;
+      await sleep(clock, MARKS_LATE_MS);
+      continue;
+    }
     if (told !== 'started' && (batch === undefined || marks.group !== undefined)) {
       told = 'started';
       events.started();
@@ -64,6 +69,15 @@ export async function followRun(
   active.signal.removeEventListener('abort', onAbort);
   if (!active.isLeft) await runner.release(spec, id);
   return gone;
+}
+
+/** Undefined while they cannot be read: a shared disk that stumbles must not end a run of days. Its owner can still cancel it. */
+function marksOf(folder: string): Marks | undefined {
+  try {
+    return readMarks(folder);
+  } catch {
+    return undefined;
+  }
 }
 
 function isEndedFromOutside({ stopped, exitCode }: Marks): boolean {

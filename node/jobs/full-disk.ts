@@ -3,8 +3,9 @@
  * found it full waits for room (room.ts).
  */
 import { lstat, readdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { RunSpec } from './run-spec.js';
+import { keptRunsIn } from './run-state.js';
 
 /** With less than this free, a program that found no room is believed: others may have made some meanwhile. */
 const FULL_DISK_BYTES = 64 * 2 ** 20;
@@ -17,8 +18,15 @@ export function isDiskFull(freeBytes: number, { limits }: RunSpec): boolean {
   return freeBytes < Math.max(limits.minFreeBytes ?? 0, FULL_DISK_BYTES);
 }
 
-export async function hasFilled({ folder }: RunSpec): Promise<boolean> {
-  return (await bytesIn(folder)) >= FILLING_BYTES;
+export type Filler = 'itself' | 'another' | 'nobody';
+
+/** Of the runs beside each other, it is the largest. */
+export async function fillerOf({ folder }: RunSpec): Promise<Filler> {
+  const own = await bytesIn(folder);
+  for (const { spec } of keptRunsIn(dirname(folder))) {
+    if (spec.folder !== folder && (await bytesIn(spec.folder)) > Math.max(own, FILLING_BYTES)) return 'another';
+  }
+  return own >= FILLING_BYTES ? 'itself' : 'nobody';
 }
 
 /** Stops the tool that fills the disk before the last byte is gone, so that the node and other jobs can still write. */

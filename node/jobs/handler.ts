@@ -19,6 +19,7 @@ import { Indexer } from './index-files.js';
 import { sweep } from './process-sweep.js';
 import { freeBytesAt, type InRoom, isNoRoom, RoomLacking } from './room.js';
 import { environmentOf, makeRunFolder, makeToolFolder } from './run-environment.js';
+import { logsIn } from './run-log.js';
 import {
   type FromHandler,
   isConfined,
@@ -103,7 +104,10 @@ export class Handler {
     this.closed = true;
     this.stopBeat();
     for (const { active } of this.running.values()) active.kill();
-    for (const { spec } of this.running.values()) if (spec.work.kind === 'fetch') sweep(spec.folder);
+    for (const { spec } of this.running.values()) {
+      if (spec.work.kind === 'fetch') sweep(spec.folder);
+      else this.collector.leave(spec);
+    }
     for (const runner of Object.values(this.runners)) runner.close();
     this.running.clear();
   }
@@ -124,6 +128,7 @@ export class Handler {
       const outputs = work.kind === 'command' && !isNoRoom(error) ? work.outputs : [];
       ending = {
         ...emptyResult(startedAt, clock.now(), message),
+        ...(await logsIn(spec.folder)),
         outputs: outputs.map((one) => failedOutput(one, message)),
       };
       if (isNoRoom(error)) ending.noRoom = true;
@@ -153,9 +158,9 @@ export class Handler {
     const id = run && (await this.runnerOf(spec).find(run.spec, this.starting(spec, active)));
     if (run === undefined || id === undefined) return { lost: 'its handler ended before it had begun' };
     // After a power cut a file may be there and its bytes not.
-    const { isSynced, isDone, collected } = readMarks(spec.folder);
-    const isWhole = collected === 0 && (isSynced || (spec.batch !== undefined && !isDone));
-    if (run.machineBoot !== machineBoot() && !isWhole) {
+    const { isSynced, collectedIn } = readMarks(spec.folder);
+    const isWhole = run.machineBoot === machineBoot() || isSynced || spec.batch !== undefined;
+    if (!isWhole || collectedIn.some((boot) => boot !== machineBoot())) {
       await this.runnerOf(spec).release(run.spec, id);
       return { lost: 'the machine was started anew' };
     }

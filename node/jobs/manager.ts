@@ -431,7 +431,9 @@ export class JobManager implements JobService, Part {
     if (ended > 0) this.deps.logger.warn({ processes: ended }, 'processes of jobs of an earlier start were ended');
     for (const name of await readdir(this.jobsFolder)) {
       if (name === 'spool' || kept.has(name)) continue;
-      await rm(join(this.jobsFolder, name), { recursive: true, force: true, maxRetries: 3 });
+      await rm(join(this.jobsFolder, name), { recursive: true, force: true, maxRetries: 3 }).catch((err: unknown) => {
+        this.deps.logger.warn({ name, err }, 'what an earlier job left could not be removed');
+      });
     }
     await this.spool.open(new Set(notes.flatMap(({ fetch }) => uploadedPaths(fetch))));
   }

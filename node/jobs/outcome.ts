@@ -134,14 +134,17 @@ export function fromRun(base: OutcomeBase, result: RunResult, facts: RunFacts): 
   });
 }
 
+/** What a run has said, however it ended. */
+export type Said = Pick<RunResult, 'stdout' | 'stderr' | 'exitCode' | 'startedAt'>;
+
 type LogFacts = Pick<RunFacts, 'commandLine' | 'stdoutBlob' | 'stderrBlob'>;
 
 /** An end without outputs, of a job that did run. */
-export function withLogs(outcome: JobOutcome, result: RunResult, facts: LogFacts): JobOutcome {
+export function withLogs(outcome: JobOutcome, result: Said, facts: LogFacts): JobOutcome {
   return fitOutcome({ ...outcome, exitCode: result.exitCode, ...logsOf(result, facts) });
 }
 
-function logsOf(result: RunResult, facts: LogFacts) {
+function logsOf(result: Said, facts: LogFacts) {
   return {
     commandLine: clip(facts.commandLine, 16_384),
     stdout: clip(result.stdout.head, LOG_CHARS_MAX),

@@ -11,7 +11,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { outcomeEpoch } from './guest-jobs.js';
 import type { Outbox } from './outbox.js';
-import { type EndWithout, fromRun, type OutcomeBase, withLogs, withoutRun } from './outcome.js';
+import { type EndWithout, fromRun, type OutcomeBase, type Said, withLogs, withoutRun } from './outcome.js';
 import type { PreparedRun } from './prepared-run.js';
 import type { JobQueue } from './queue.js';
 import { type RunResult, runPaths } from './run-spec.js';
@@ -44,7 +44,7 @@ export type ReadyRun = PreparedRun & { epoch: number };
 
 export interface Ran {
   ready: ReadyRun;
-  result: RunResult;
+  result: Said;
   blobs: Taking;
 }
 
@@ -100,8 +100,16 @@ export class RunEnd {
     const sources = item.unwanted === 'abandoned' ? [] : uploadedPaths(item.note.fetch);
     const warn = (err: unknown) =>
       this.deps.logger.warn({ job: item.job, err }, 'what a job left could not be removed');
-    if (item.attempt > 0) await removeRun(this.folderOf(item)).catch(warn);
+    await this.discard(item);
     for (const path of sources) await rm(path, { recursive: true, force: true }).catch(warn);
+  }
+
+  /** What cannot be removed is in nobody's way: the next attempt has another folder. */
+  async discard(item: TrackedJob): Promise<void> {
+    if (item.attempt === 0) return;
+    await removeRun(this.folderOf(item)).catch((err: unknown) => {
+      this.deps.logger.warn({ job: item.job, err }, 'the folder of a run could not be removed');
+    });
   }
 
   folderOf(item: TrackedJob): string {
@@ -118,7 +126,7 @@ export class RunEnd {
 }
 
 /** Logs that are longer than what an outcome holds become blobs. */
-async function takeLogs({ spec }: ReadyRun, result: RunResult, blobs: Taking) {
+async function takeLogs({ spec }: ReadyRun, result: Said, blobs: Taking) {
   const paths = runPaths(spec.folder);
   const take = async (log: 'stdout' | 'stderr') =>
     result[log].file === undefined ? undefined : (await blobs.adopt(paths[log])).blob;

@@ -1,7 +1,7 @@
 /** What a tool wrote to standard output or standard error: a file of the run, of which the beginning travels as text. */
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
-import { open, readFile } from 'node:fs/promises';
-import type { RunLog } from './run-spec.js';
+import { lstat, open, readFile } from 'node:fs/promises';
+import { type RunLog, runPaths } from './run-spec.js';
 
 /** What of a log travels with the outcome; the rest is a blob. */
 export const LOG_HEAD_BYTES = 8 * 1024;
@@ -18,6 +18,20 @@ export async function readLog(file: string, bytes: number): Promise<RunLog> {
   } finally {
     await handle.close();
   }
+}
+
+/** As much of a run's logs as can be read. */
+export async function logsIn(folder: string): Promise<{ stdout: RunLog; stderr: RunLog }> {
+  const read = async (file: string): Promise<RunLog> => {
+    try {
+      const stat = await lstat(file);
+      return stat.isFile() ? await readLog(file, stat.size) : { head: '' };
+    } catch {
+      return { head: '' };
+    }
+  };
+  const { stdout, stderr } = runPaths(folder);
+  return { stdout: await read(stdout), stderr: await read(stderr) };
 }
 
 export async function wholeLog({ head, file }: RunLog): Promise<string> {

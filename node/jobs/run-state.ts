@@ -9,7 +9,8 @@
  * | stopped, stopped.REASON | either         | it is to end before its time                            |
  * | exit.CODE, memory, done | the supervisor | how the tool ended; all its logs are written            |
  * | synced                  | the supervisor | what it made outlasts a power cut                       |
- * | collect.N, moves        | the handler    | collecting has begun so often, and has moved these      |
+ * | collect.N.BOOT, moves   | the handler    | collecting has begun, in this start of the machine      |
+ * | left.N                  | the handler    | it was broken off in order                              |
  * | result.json             | the handler    | what was collected                                      |
  * | taken                   | the node       | the blobs that outputs have become                      |
  *
@@ -45,8 +46,10 @@ export interface Marks {
   isOutOfMemory: boolean;
   isDone: boolean;
   isSynced: boolean;
-  /** How often collecting has begun. */
-  collected: number;
+  /** The start of the machine for each time that collecting has begun. */
+  collectedIn: string[];
+  /** How many of those times ended with an orderly stop. */
+  left: number;
 }
 
 export function readMarks(folder: string): Marks {
@@ -61,7 +64,8 @@ export function readMarks(folder: string): Marks {
     isOutOfMemory: names.includes('memory'),
     isDone: names.includes('done'),
     isSynced: names.includes('synced'),
-    collected: numbered('collect.').length,
+    collectedIn: names.flatMap((name) => /^collect\.\d+\.(.*)$/.exec(name)?.[1] ?? []),
+    left: numbered('left.').length,
   };
 }
 

@@ -12,7 +12,7 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 import type { RunSpec } from '../run-spec.js';
 import { readMarks, readState, stateFile } from '../run-state.js';
-import { NO_FENCE } from './bounds.js';
+import { BATCH_FENCE } from './bounds.js';
 import type { Runner, RunState, Starting } from './runner.js';
 import type { Start } from './start.js';
 import { supervisorScript } from './supervisor.js';
@@ -77,7 +77,7 @@ export class BatchRunner implements Runner {
     const { system } = this.deps;
     const { folder, cores, limits, batch } = spec;
     const script = stateFile(folder, 'run.sh');
-    writeFileSync(script, supervisorScript(spec, { start, fence: NO_FENCE, isRemote: true }), { mode: 0o600 });
+    writeFileSync(script, supervisorScript(spec, { start, fence: BATCH_FENCE, isRemote: true }), { mode: 0o600 });
     const job: BatchJob = {
       ...{ name: nameOf(spec), script, messages: stateFile(folder, 'messages'), cores },
       ...{ memoryMb: limits.memoryMbMax, walltimeMs: limits.walltimeMs },

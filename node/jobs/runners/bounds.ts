@@ -95,7 +95,25 @@ export interface Fence {
   last: string;
 }
 
+const MARK_KILLS = 'while read -r name count; do [ "$name" != oom_kill ] || [ "$count" = 0 ] || true >memory; done';
+
 export const NO_FENCE: Fence = { enter: '', before: [], after: '', last: '' };
+
+/**
+ * A batch system has groups of its own, which it names after the job. When it kills one process of a pipe for memory, the tool may
+ * still end well, and only that group knows.
+ */
+export const BATCH_FENCE: Fence = {
+  ...NO_FENCE,
+  after: `while IFS=: read -r _ kinds group; do
+  case $kinds:$group in
+    :*/job_*) file=/sys/fs/cgroup$group/memory.events ;;
+    memory:*/job_*) file=/sys/fs/cgroup/memory$group/memory.oom_control ;;
+    *) continue ;;
+  esac
+  ${MARK_KILLS} <"$file"
+done 2>/dev/null </proc/self/cgroup`,
+};
 
 /** Makes the run's groups, where it gets some. */
 export function raiseFence(spec: RunSpec): Fence {
@@ -131,7 +149,7 @@ export function raiseFence(spec: RunSpec): Fence {
       .map((group) => `echo 0 >${quoted(join(group, isFirst ? 'tasks' : 'cgroup.procs'))} || exit 125`)
       .join('\n'),
     before: [],
-    after: `while read -r name count; do [ "$name" != oom_kill ] || [ "$count" = 0 ] || true >memory; done <${inMemory(isFirst ? 'memory.oom_control' : 'memory.events')}
+    after: `${MARK_KILLS} <${inMemory(isFirst ? 'memory.oom_control' : 'memory.events')}
 for round in 1 2 3 4 5 6 7 8; do
   while read -r pid; do kill -KILL "$pid"; done <${inMemory('cgroup.procs')}
 done 2>/dev/null`,

@@ -208,7 +208,7 @@ export function waitingShell(path: string): WaitingShell {
   };
 }
 
-/** Runs a program for its answer. `exitCode` null: it gave none in time. `said`: its last line on standard error. */
+/** Runs a program for its answer. `exitCode` null: it gave none in time. `said`: the end of its standard error, as one line. */
 export type Ask = (argv: readonly string[]) => Promise<{ exitCode: number | null; stdout: string; said: string }>;
 
 const ASK_MS = 60_000;
@@ -226,7 +226,7 @@ export function asking(environment: Record<string, string>): Ask {
             if (error?.code === 'ENOENT')
               return resolve({ exitCode: 127, stdout, said: `${program} is not installed` });
             const exitCode = error === null ? 0 : typeof error.code === 'number' ? error.code : null;
-            const said = stderr.trim().split('\n').at(-1)?.slice(0, 300) || `${program} gave no answer`;
+            const said = stderr.trim().split('\n').slice(-3).join('; ').slice(-500) || `${program} gave no answer`;
             resolve({ exitCode, stdout, said });
           });
         }),

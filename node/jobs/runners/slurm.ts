@@ -7,7 +7,7 @@ import type { RunState } from './runner.js';
 const ENDED = /^(BOOT_FAIL|CANCELLED|COMPLETED|DEADLINE|FAILED|NODE_FAIL|OUT_OF_MEMORY|PREEMPTED|TIMEOUT)\b/;
 const WAITING = /^(PENDING|CONFIGURING|REQUEUE)/;
 /** What passes: the controller is away or overloaded, or the user has as many jobs there as she may. */
-const PASSING = /unable to contact|timed out|temporarily|socket|connect|zero bytes|munge|MaxSubmit|submit limit/i;
+const PASSING = /unable to contact|timed out|temporarily|socket|connect|zero bytes|munge|MaxSubmit|GrpSubmit/i;
 
 export class Slurm implements BatchSystem {
   readonly name = 'Slurm';
@@ -15,6 +15,10 @@ export class Slurm implements BatchSystem {
   constructor(private readonly ask: Ask) {}
 
   async submit(job: BatchJob): Promise<{ id: string } | { refused: string }> {
+    // Its id would be looked for, and cancelled, in the wrong cluster.
+    if (job.arguments.some((word) => /^(-M|--clusters?\b)/.test(word))) {
+      return { refused: 'jobs cannot be sent to another cluster (--clusters). Name it by SLURM_CONF of the node.' };
+    }
     const { exitCode, stdout, said } = await this.ask(['sbatch', ...sbatchArguments(job)]);
     const id = /^(\d+)(;\S+)?$/m.exec(stdout)?.[1];
     if (exitCode === 0 && id !== undefined) return { id };

@@ -13,7 +13,11 @@ import type { Fence } from './bounds.js';
 import { quoted } from './enclosed.js';
 import type { Start } from './start.js';
 
+export const ENV_PROGRAM = '/usr/bin/env';
+export const RESET_OPTION = '--default-signal';
 const TICK_MS = 1000;
+/** A run whose state is gone for so long is wanted by nobody. A shared disk may be out of sight for a while. */
+const ORPHAN_MS = { here: 2000, remote: 600_000 };
 /** How long logs are still read after the tool has ended: something may have kept the pipe. */
 const DRAIN_MS = 2000;
 const BLOCK_BYTES = 512;
@@ -25,6 +29,8 @@ export interface Supervision {
   fence: Fence;
   /** Nobody on its machine will take in what it made, so that is synced before it says that it is done. */
   isRemote: boolean;
+  /** Whether `env` of its machine can reset signals; undefined: the script finds out. */
+  resetsSignals?: boolean;
 }
 
 export function supervisorScript(spec: RunSpec, supervision: Supervision): string {
@@ -51,9 +57,10 @@ logs="$logs $!"
 trap 'stop signal' TERM HUP
 trap : USR1
 true >"started.$tool"
-${watchText(spec)} &
+${watchText(spec, isRemote)} &
 watch=$!
 while wait "$tool" 2>&3; code=$?; kill -0 "$tool" 2>/dev/null; do :; done
+[ "$code" -ne 0 ] || trap : TERM HUP
 kill -KILL -"$tool" 2>/dev/null
 [ ! -e stopped ] || { finish & logs="$logs $!"; }
 ${fence.after}
@@ -69,11 +76,16 @@ exit "$code"
 `;
 }
 
-/** In a process group of its own, so that a tool which signals its group does not end its supervisor. */
-function toolText(spec: RunSpec, { start, fence }: Supervision): string {
+/**
+ * In a process group of its own, so that a tool which signals its group does not end its supervisor. What a shell starts in the
+ * background ignores SIGINT, and only `env` can undo that.
+ */
+function toolText(spec: RunSpec, { start, fence, resetsSignals }: Supervision): string {
+  const reset = `${ENV_PROGRAM} ${RESET_OPTION}=INT,QUIT`;
+  const canReset = resetsSignals === undefined ? `${reset} true 2>/dev/null` : String(resetsSignals);
   return `apart=
 for file in /usr/bin/setsid /bin/setsid; do [ ! -x $file ] || apart=$file; done
-[ -n "$apart" ] || set -m
+if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart"; fi
 (
   ${fence.enter}
   ulimit -n ${FILES_OPEN_MAX} 2>/dev/null
@@ -85,15 +97,16 @@ for file in /usr/bin/setsid /bin/setsid; do [ ! -x $file ] || apart=$file; done
 }
 
 /** Time is counted in ticks: a clock that is set, or a machine that sleeps, ends no job. */
-function watchText({ folder, limits }: RunSpec): string {
+function watchText({ folder, limits }: RunSpec, isRemote: boolean): string {
   const { walltimeMs, killGraceMs, outputBytesMax } = limits;
   const tickMs = Math.max(10, Math.min(TICK_MS, killGraceMs, walltimeMs ?? TICK_MS));
   const ticks = (ms: number) => Math.ceil(ms / tickMs);
   const tooLarge = `find ${quoted(runPaths(folder).outputs)} -type f -size +${outputBytesMax}c`;
   return `(
   trap '' TERM HUP
-  ran=0 asked=0 over=0
-  while sleep ${tickMs / 1000}; [ -e run.json ] && kill -0 $$; do
+  ran=0 asked=0 over=0 missed=0
+  while sleep ${tickMs / 1000}; kill -0 $$; do
+    if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(ORPHAN_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
     if [ -e ended ]; then
       [ $((over += 1)) -lt ${ticks(DRAIN_MS)} ] || kill -USR1 $$
       continue
@@ -104,7 +117,7 @@ function watchText({ folder, limits }: RunSpec): string {
     [ "$asked" -gt 0 ] || signal TERM
     [ $((asked += 1)) -le ${ticks(killGraceMs)} ] || signal KILL
   done
-  [ -e ended ] || { signal KILL; finish; }
+  [ -e ended ] || { stop signal; signal KILL; finish; }
   kill -USR1 $$
 ) 2>/dev/null 3>&-`;
 }

@@ -15,7 +15,7 @@ import { NO_FENCE, raiseFence, removeFence } from './bounds.js';
 import { signalGroup, type WaitingShell, waitingShell } from './local.js';
 import type { Runner, RunState } from './runner.js';
 import type { Start } from './start.js';
-import { supervisorScript } from './supervisor.js';
+import { ENV_PROGRAM, RESET_OPTION, supervisorScript } from './supervisor.js';
 
 const LOOK_MS = 250;
 /** The next shell is made when the run that took the last one is under way. */
@@ -26,6 +26,7 @@ const FENCE_PAUSE_MS = 20;
 
 export class ThisMachine implements Runner {
   private spare: WaitingShell | undefined;
+  private readonly resetsSignals = hasOption(ENV_PROGRAM, RESET_OPTION.slice(2));
   private cancelSpare: Cancel = () => {};
   /** Supervisors that this process started, by id: their end is an event. */
   private readonly own = new Map<string, WaitingShell>();
@@ -46,7 +47,11 @@ export class ThisMachine implements Runner {
       // An engine with a store of images puts its containers into groups of its own.
       const fence = start.end === undefined ? raiseFence(spec) : NO_FENCE;
       const script = stateFile(spec.folder, 'run.sh');
-      writeFileSync(script, supervisorScript(spec, { start, fence, isRemote: false }), { mode: 0o600 });
+      writeFileSync(
+        script,
+        supervisorScript(spec, { start, fence, isRemote: false, resetsSignals: this.resetsSignals }),
+        { mode: 0o600 },
+      );
       writeFileSync(stateFile(spec.folder, 'id'), id, { mode: 0o600 });
       this.own.set(id, shell);
       shell.run(script);
@@ -110,6 +115,15 @@ export class ThisMachine implements Runner {
     this.cancelSpare = this.deps.clock.after(SPARE_AFTER_MS, () => {
       this.spare = waitingShell(this.options.path);
     });
+  }
+}
+
+/** Looked up in the program itself, so that no job waits for a trial. */
+function hasOption(program: string, option: string): boolean {
+  try {
+    return readFileSync(program).includes(option);
+  } catch {
+    return false;
   }
 }
 

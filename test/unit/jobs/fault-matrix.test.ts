@@ -1,5 +1,5 @@
 /** Whatever dies at whichever step, a job ends once; and its tool runs once unless the tool's own processes died. */
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
 import { processesOf } from '../../../node/jobs/process-sweep.js';
@@ -48,6 +48,7 @@ async function endsOnce({ job, output }: { job: string; output: string }, attemp
   expect(readdirSync(node.file('jobs'))).toEqual(['spool']);
 }
 
+const supervisor = (job: string) => Number(readFileSync(stateFile(node.folderOf(job), 'id'), 'utf8').split(':')[0]);
 const done = (job: string) => looked(() => readMarks(node.folderOf(job)).isDone);
 
 describe('a handler that is killed', () => {
@@ -141,6 +142,32 @@ describe('a node', () => {
     await endsOnce(job);
   });
 
+  it('that is stopped again and again while it collects keeps the outputs', async () => {
+    await node.start();
+    const job = await begun('echo made > $out_out; touch ../outputs/stall');
+    const outputs = `${node.folderOf(job.job)}/outputs`;
+    node.letGo();
+    for (let stops = 1; stops <= 3; stops++) {
+      await looked(() => existsSync(`${outputs}/stands`));
+      await node.stop();
+      if (stops < 3) renameSync(`${outputs}/stands`, `${outputs}/stall`);
+      await node.start();
+    }
+    await endsOnce(job);
+  });
+
+  it('with fewer slots than a lost run had starts it again with those that it has', async () => {
+    Object.assign(world.options, { coresPerJob: 4, coresMax: 4 });
+    await node.start({ slots: 4 });
+    const job = await begun();
+    await node.stop();
+    process.kill(supervisor(job.job), 'SIGKILL');
+    await node.start({ slots: 2 });
+    await node.started(2);
+    node.letGo();
+    await endsOnce(job, 2);
+  });
+
   it('ends the run of a job that was cancelled while it was off', async () => {
     await node.start();
     const { job, pid } = await begun();
@@ -148,7 +175,7 @@ describe('a node', () => {
     await world.log.append(ANNA, () => [{ type: 'job.cancelled', payload: { id: job } }]);
     await node.stop();
     await node.start();
-    expect(await world.ended(job)).toMatchObject({ state: 'deleted' });
+    expect(await world.ended(job)).toMatchObject({ state: 'deleted', stdout: 'before\n' });
     await gone(pid);
   });
 
@@ -182,8 +209,6 @@ describe('a node', () => {
 });
 
 describe('a run whose supervisor', () => {
-  const supervisor = (job: string) => Number(readFileSync(stateFile(node.folderOf(job), 'id'), 'utf8').split(':')[0]);
-
   it.each(['SIGKILL', 'SIGTERM'] as const)('gets %s loses all its processes and is started again', async (signal) => {
     await node.start();
     const job = await begun();
@@ -197,8 +222,9 @@ describe('a run whose supervisor', () => {
 
   it('is killed by the tool three times is given up', async () => {
     await node.start();
-    const { job } = await world.submit('kill -9 $PPID; sleep 1000');
+    const { job } = await world.submit('echo said; sleep 0.2; kill -9 $PPID; sleep 1000');
     expect(await world.ended(job)).toMatchObject({
+      stdout: 'said\n',
       state: 'error',
       message: expect.stringContaining('started 3 times and each time its run was lost'),
     });
@@ -219,6 +245,11 @@ describe('a tool', () => {
     await node.start();
     const outcome = await ended('echo one >&2; echo two > /dev/stderr; trap "" TERM; kill 0; echo three >&2');
     expect(outcome).toMatchObject({ state: 'ok', stderr: 'one\ntwo\nthree\n' });
+  });
+
+  it('ignores no signal from the start', async () => {
+    await node.start();
+    expect((await ended('grep SigIgn /proc/self/status')).stdout).toMatch(/^SigIgn:\s0+\n$/);
   });
 
   it('that dies of a signal has failed, and one that only exits with such a code is judged by its rules', async () => {

@@ -112,12 +112,13 @@ describe('the words of Slurm', () => {
     );
   });
 
-  it('name a job on any cluster, and a full queue is no refusal', async () => {
+  it('name a job or refuse it, and a full queue is no refusal', async () => {
     const one = { ...job, arguments: [] };
+    const policy = "Job violates accounting/QOS policy (job submit limit, user's size and/or time limits)";
+    expect(await answering(1, '', `QOSMaxWallDurationPerJobLimit; ${policy}`).submit(one)).toHaveProperty('refused');
+    expect(await answering(0, '1\n').submit({ ...job, arguments: ['-Mwest'] })).toHaveProperty('refused');
     expect(await answering(0, '17;west\n').submit(one)).toEqual({ id: '17' });
-    await expect(
-      answering(1, '', 'Job violates accounting/QOS policy (job submit limit)').submit(one),
-    ).rejects.toThrow();
+    await expect(answering(1, '', `QOSMaxSubmitJobPerUserLimit; ${policy}`).submit(one)).rejects.toThrow();
   });
 
   it.each([
