@@ -145,7 +145,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
           gaveUp: (...word) => neighbours.now.jobCalls.gaveUp(...word),
         },
         requireRoom: (account) => accounts.usage.requireRoom(account),
-        bringBlob,
+        bringBlob: (_account, blob, signal, from) => neighbours.now.bringBlob(blob, signal, undefined, from),
         clock,
         logger,
         ids,

@@ -18,13 +18,15 @@ export interface JobExplanation extends Record<string, unknown> {
   attempts: JobRecord['attempts'];
   /** By the rules that this node has read at its start. null: an upload, which runs where its bytes are. */
   route: Route | null;
+  /** Why it went to another node or did not, while it has no end. */
+  lending: string[];
   text: string[];
 }
 
 const explainArgs = z.object({ job: z.string().regex(/^[0-9a-f]{16}$/, 'must be the id of a job: 16 hex digits') });
 
 export function jobCommands(deps: {
-  jobs: Pick<JobManager, 'local' | 'routeOf'>;
+  jobs: Pick<JobManager, 'local' | 'routeOf' | 'lendingOf'>;
   viewWith(job: string): Promise<AccountView | undefined>;
 }) {
   return {
@@ -38,18 +40,20 @@ export function jobCommands(deps: {
       const state = jobState(record, local);
       const reason = outcome?.message ?? local?.reason ?? '';
       const route = isUpload(record) ? null : deps.jobs.routeOf(view, record);
+      const lending = deps.jobs.lendingOf(job);
       const text = [
         `Job ${job}, ${tool} ${toolVersion}: ${state}${reason === '' || reason === state ? '' : ` (${reason})`}`,
         ...Object.entries(attempts).map(
-          ([number, { executor, startedAt }]) =>
-            `Attempt ${number} began ${new Date(startedAt).toISOString()} at ${executor}.`,
+          ([number, { executor, startedAt, lender }]) =>
+            `Attempt ${number} began ${new Date(startedAt).toISOString()} at ${lender === undefined ? executor : `${lender} (${executor}), in a lent slot`}.`,
         ),
         ...(outcome ? ranAs(outcome.metrics ?? {}) : []),
         ...(route === null
           ? ['An upload runs where its bytes are; no rule applies.']
           : routeText(route, outcome !== undefined)),
+        ...(lending.length > 0 ? ['Here or at another node:', ...lending.map((line) => `  ${line}`)] : []),
       ];
-      return { job, tool, state, reason, attempts, route, text };
+      return { job, tool, state, reason, attempts, route, lending, text };
     },
   };
 }

@@ -32,6 +32,7 @@ import { filesThatStay } from './drain/staying.js';
 import { lastExecutor } from './jobs/across-homes.js';
 import { Elsewhere, type RunsElsewhere } from './jobs/elsewhere.js';
 import { createDetours, type JoinedDetours } from './joined-detours.js';
+import { createLending } from './joined-lending.js';
 import type { NetworkNeighbours, Preference } from './neighbours.js';
 import type { NetworkRecord } from './network-record.js';
 import { writeNetworkRecord } from './network-record.js';
@@ -374,6 +375,12 @@ export class Joined implements NetworkNeighbours, Part {
       this.lifecycle.add('network', network);
       this.lifecycle.add('detours', this.detour.guide);
       this.lifecycle.add('jobs elsewhere', this.elsewhere);
+      const lending = createLending({
+        ...{ ...this.deps, network, elsewhere: this.elsewhere },
+        homeOf: (account) => this.homeOf(account),
+        bytesPerSecond: () => this.blobReplicator.bytesPerSecond(),
+      });
+      for (const [name, part] of lending) this.lifecycle.add(name, part);
       this.lifecycle.add('watch over holders', this.holders);
       this.lifecycle.add('log replicator', this.logReplicator);
       this.lifecycle.add('blob replicator', this.blobReplicator);
@@ -557,8 +564,10 @@ export class Joined implements NetworkNeighbours, Part {
     return isHeldElsewhere({ lane, holders, clock: this.deps.core.runtime.clock }, blob, signal);
   }
 
-  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing): Promise<void> {
-    return this.network.lanes.fetch(blob, signal, onComing);
+  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string): Promise<void> {
+    const { lanes, peers } = this.network;
+    const known = from === undefined ? [] : [{ peer: from, addresses: peers.status(from)?.addresses ?? [] }];
+    return lanes.fetch(blob, signal, onComing, undefined, known);
   }
 
   private onCommand(command: Command): Promise<void> {

@@ -59,8 +59,8 @@ export interface Neighbours {
   /** Whether other members speak for users at the moment. */
   readonly takesDetours: boolean;
 
-  /** Into the own store. Errors: `node/alone`, `blobs/unavailable`. */
-  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing): Promise<void>;
+  /** Into the own store. Errors: `node/alone`, `blobs/unavailable`. `from`: a peer that is known to have it. */
+  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string): Promise<void>;
   /** Whether another holder says now that it has the blob. */
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
   readonly mayDelete: OtherJudge;

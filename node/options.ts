@@ -158,6 +158,21 @@ export const NODE_OPTIONS = {
     200,
     'Jobs that Slurm has of this node at a time, waiting or running there. Further ones take their turns here.',
   ),
+  'jobs.offload': option(
+    z.boolean(),
+    false,
+    'Whether jobs that would wait here may run at other nodes that lend slots. Their inputs go there: only to institutions of replication.maySendTo.',
+  ),
+  'jobs.lend': option(
+    z.boolean(),
+    false,
+    "Whether free slots run other nodes' jobs, with this node's tools and rules: only for institutions of replication.mayHoldFrom.",
+  ),
+  'jobs.lendSlots': option(
+    z.number().int().min(1).max(10_000).nullable(),
+    null,
+    "Slots that other nodes' jobs may have at a time. null: half of jobs.slots, and at least one.",
+  ),
   'jobs.queueMax': option(
     z.number().int().min(1),
     100_000,

@@ -48,6 +48,7 @@ export interface NodeStatus {
     logEntriesAtRisk: number;
   };
   drain: { say: string | null } | null;
+  jobs: { running: number };
   addresses: string[];
   fetched: { dht: number };
 }

@@ -7,6 +7,7 @@ import { alone } from './chapters/alone.js';
 import { crash } from './chapters/crash.js';
 import { drain } from './chapters/drain.js';
 import { join } from './chapters/join.js';
+import { lending } from './chapters/lending.js';
 import { lies } from './chapters/lies.js';
 import { recovery } from './chapters/recovery.js';
 import { refused } from './chapters/refused.js';
@@ -26,6 +27,7 @@ export const CHAPTERS: readonly Chapter[] = [
   alone,
   refused,
   lies,
+  lending,
 ];
 
 export async function tell(scene: Scene, chapters: readonly Chapter[] = CHAPTERS): Promise<void> {

@@ -15,7 +15,8 @@ import type { ElsewhereJob, JobWord, RunsElsewhere } from './elsewhere.js';
 import { jobErrors } from './errors.js';
 import { blobsOfFound, readFound } from './found.js';
 import type { Keeper } from './keeper.js';
-import { appendOutcome, isOutranked, type Outbox } from './outbox.js';
+import { lentAttempt } from './lending/fence.js';
+import { appendOutcome, isTooLate, type Outbox } from './outbox.js';
 import type { JobNote, JobQueue } from './queue.js';
 import type { TrackedJob } from './tracked.js';
 
@@ -24,7 +25,7 @@ export interface AcrossHomesDeps {
   store: Pick<Store, 'commit'>;
   leases: LeaseSource;
   blobs: Pick<BlobStore, 'has' | 'read'>;
-  bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
+  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string) => Promise<void>;
   queue: JobQueue<TrackedJob>;
   keeper: Keeper;
   outbox: Outbox;
@@ -133,11 +134,12 @@ export class AcrossHomes {
     const view = await log.view(account);
     if (view.get('job', job) === undefined) throw jobErrors('not-found', { job });
     // A repeated outcome must not bring back bytes that were purged since.
-    if (isOutranked(outcome, view.get('job', job)?.outcome)) return appendOutcome(log, account, outcome, undefined, []);
+    if (isTooLate(outcome, view.get('job', job))) return appendOutcome(log, account, outcome, undefined, []);
     const outputs = Object.values(outcome.outputs).flatMap(({ files }) => files.map(({ blob }) => blob));
     const logs = [outcome.stdoutBlob, outcome.stderrBlob].filter((blob) => blob !== undefined);
+    const from = lentAttempt(view.get('job', job)) && peer;
     const bring = async (wanted: readonly string[]) => {
-      for (const blob of wanted) if (!blobs.has(blob)) await this.deps.bringBlob(account, blob, signal);
+      for (const blob of wanted) if (!blobs.has(blob)) await this.deps.bringBlob(account, blob, signal, from);
     };
     await bring([...outputs, ...logs, ...(outcome.found ? [outcome.found.blob] : [])]);
     const found = await readFound(blobs, outcome);
@@ -183,7 +185,7 @@ export class AcrossHomes {
     // It is in a segment of this node, and comes with the log.
     if (record?.outcome !== undefined) return 'finished';
     if (item === undefined || item.account !== account) return undefined;
-    const isMine = keeper.dispatcher.holds(item.job) || item.note.fetch !== undefined;
+    const isMine = keeper.dispatcher.holds(item.job) || item.note.fetch !== undefined || keeper.loans.has(item);
     // Two nodes that both hold themselves for the home: it is this one's until it hears better.
     return isMine || (keeper.isHome(account) && item.phase !== 'elsewhere') ? 'running' : undefined;
   }

@@ -22,6 +22,7 @@ import type { Toolbox } from '../toolbox/tool.js';
 import { RunTimes } from './estimate.js';
 import { HeldJobs } from './held-jobs.js';
 import { Intake } from './intake.js';
+import { viewOfLoan } from './lending/loan.js';
 import { NO_ROOM, next, type StartRecord, type Step } from './next.js';
 import type { Outbox } from './outbox.js';
 import type { EndWithout } from './outcome.js';
@@ -199,6 +200,7 @@ export class Dispatcher {
   async endWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
     this.held.add(item);
     this.events.moved(item, 'ending', message);
+    if (item.note.loan !== undefined) return this.giveUp(item, message);
     await this.runEnd.recordWithout(item, end, message, ran);
     this.letGo(item);
   }
@@ -211,7 +213,7 @@ export class Dispatcher {
       isPreparing = false;
     };
     try {
-      const view = await this.deps.log.view(item.account);
+      const view = viewOfLoan(item.note) ?? (await this.deps.log.view(item.account));
       const job = view.get('job', item.job);
       if (this.stopped) return;
       const first = next(item, { is: 'taken', isKnown: job !== undefined, mayRun: this.events.mayRun(item, view) });
@@ -220,7 +222,7 @@ export class Dispatcher {
         await this.leave(item, first);
         return;
       }
-      item.attempt += 1;
+      item.attempt = item.note.loan?.attempt ?? item.attempt + 1;
       let ready: ReadyRun;
       try {
         const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
@@ -255,6 +257,10 @@ export class Dispatcher {
     };
     this.events.moved(item, 'starting', why);
     if (this.deps.executor.run(spec, this.eventsOf(item, { ...ready, spec }))) return;
+    if (item.note.loan !== undefined) {
+      this.deps.background.run('giving a job back', () => this.giveUp(item, 'the slot was gone'));
+      return;
+    }
     // The slot was gone: the attempt is in the log, and its number is not used again.
     this.deps.background.run('taking up a job that no handler took', async () => {
       await this.forgive(item);
@@ -300,6 +306,8 @@ export class Dispatcher {
   /** An upload of an account that is elsewhere starts without a record: the home knows that its bytes are here. */
   private async recordStart(item: TrackedJob, { spec }: ReadyRun): Promise<StartRecord> {
     if (item.note.fetch !== undefined && this.deps.leases.current(item.account) === undefined) return 'recorded';
+    // Its home has recorded the start.
+    if (item.note.loan !== undefined) return 'recorded';
     const startedAt = this.deps.clock.now();
     const payload = { id: item.job, attempt: spec.attempt, executor: this.options.executor, startedAt };
     try {

@@ -18,6 +18,7 @@ import { Dispatcher, type DispatcherDeps, type DispatcherOptions } from './dispa
 import type { ElsewhereJob } from './elsewhere.js';
 import { outcomeEpoch, withStandIn } from './guest-jobs.js';
 import { type JobState, jobState, type LocalJobState } from './job.js';
+import { viewOfLoan } from './lending/loan.js';
 import { withNewAccess } from './new-access.js';
 import { type Place, placeOf } from './placement.js';
 import { Prospects } from './prospects.js';
@@ -30,7 +31,9 @@ export interface KeeperDeps extends DispatcherDeps {
   store: Store;
   blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded'>;
   /** Brings a blob of the account to this node; rejects when no holder can be reached now. */
-  bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
+  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string) => Promise<void>;
+  /** A job that ran in a lent slot has left this node's care, with an outcome or without. */
+  onLoanEnded?: (account: string) => void;
   /** A job that this node was running for an account at home elsewhere will not be reported. */
   onGaveUp: (account: string, job: string, reason: string) => void;
 }
@@ -52,6 +55,8 @@ export interface JobChange {
 export class Keeper {
   readonly dispatcher: Dispatcher;
   readonly prospects: Prospects;
+  /** Other nodes' jobs, for which this one lends slots. */
+  readonly loans = new Set<TrackedJob>();
   private readonly table = new Map<string, TrackedJob>();
   /** With the node that has the run, or the bytes. */
   private readonly elsewhere = new Map<TrackedJob, string>();
@@ -115,7 +120,8 @@ export class Keeper {
 
   /** Jobs that another node runs, or whose uploaded bytes it has. */
   jobsElsewhere(): ElsewhereJob[] {
-    return Array.from(this.elsewhere, ([{ account, job, note }, peer]) => ({
+    const known = [...this.elsewhere].filter(([item]) => !item.isOffered);
+    return known.map(([{ account, job, note }, peer]) => ({
       account,
       job,
       peer,
@@ -134,7 +140,9 @@ export class Keeper {
 
   counts(): { queued: number; running: number; slots: number } {
     const slots = this.deps.executor.slots();
-    return { queued: this.table.size - this.runningCount, running: this.runningCount, slots };
+    let lent = 0;
+    for (const { lender } of this.elsewhere.keys()) if (lender !== undefined) lent += 1;
+    return { queued: this.table.size - this.runningCount - lent, running: this.runningCount, slots };
   }
 
   /** Why nothing in the queue starts, whatever its place. */
@@ -156,6 +164,7 @@ export class Keeper {
     const here = attempts.filter(([, { executor }]) => executor === this.options.executor).length;
     const item = newTracked(note, { attempt, crashes: Math.max(0, here - note.forgiven) });
     this.table.set(note.job, item);
+    if (note.loan !== undefined) this.loans.add(item);
     if (!isReserved) this.deps.queue.admit(1);
     return item;
   }
@@ -174,7 +183,8 @@ export class Keeper {
   }
 
   /** Puts a job that is not held by the dispatcher where it belongs now; `why` is said of it while it is in the queue. */
-  consider(item: TrackedJob, view: AccountView, why = ''): void {
+  consider(item: TrackedJob, ofAccount: AccountView, why = ''): void {
+    const view = viewOfLoan(item.note) ?? ofAccount;
     if (this.table.get(item.job) !== item || this.dispatcher.holds(item.job) || this.operating.has(item.job)) return;
     this.waiters.leave(item.job);
     const place = this.placeOf(item, view);
@@ -192,13 +202,14 @@ export class Keeper {
       this.operate(item);
     } else if (place.in === 'elsewhere') {
       this.elsewhere.set(item, place.peer);
+      item.lender = place.lender;
       this.move(item, 'elsewhere', place.reason);
     } else {
       if (place.convert) this.convert(item);
       this.waiters.wait(item.job, 'job', place.jobs);
       this.waiters.wait(item.job, 'blob', place.blobs);
       this.move(item, place.in, place.reason);
-      for (const blob of new Set(place.blobs)) this.bring(item.account, blob);
+      for (const blob of new Set(place.blobs)) this.bring(item.account, blob, item.note.loan?.home);
     }
   }
 
@@ -219,16 +230,33 @@ export class Keeper {
       }
       item.tool = record.tool;
       router.place(item, route?.destination);
+      if (item.note.loan !== undefined) {
+        this.startLoan(item);
+        return;
+      }
       queue.push(item);
     }
     this.move(item, 'queued', why);
     this.dispatcher.pump();
   }
 
+  /** Another node's job never waits in the queue, so it passes none of this node's users: it starts at once, or goes back. */
+  private startLoan(item: TrackedJob): void {
+    const { queue, background } = this.deps;
+    if (queue.peek(['local', 'upload']) === undefined) {
+      queue.push(item);
+      this.dispatcher.pump();
+      if (!queue.remove(item.job)) return;
+    }
+    background.run('giving a job back', () =>
+      this.dispatcher.endWithout(item, 'unable', 'it has no free slot any more'),
+    );
+  }
+
   private placeOf(item: TrackedJob, view: AccountView): Place {
     return placeOf(item, view.get('job', item.job), view, {
       peerId: this.options.executor,
-      isHome: this.isHome(item.account),
+      isHome: item.note.loan !== undefined || this.isHome(item.account),
       hasBlob: (blob) => this.deps.blobs.has(blob),
       isPaused: (upstream) => this.table.get(upstream)?.phase === 'paused',
       conversions: (job) => conversionsFor(this.deps, view, job),
@@ -239,11 +267,15 @@ export class Keeper {
     const before = item.phase;
     if (phase === before && reason === item.reason) return;
     item.phase = phase;
-    if (phase !== 'elsewhere') this.elsewhere.delete(item);
+    if (phase !== 'elsewhere') {
+      this.elsewhere.delete(item);
+      if (item.lender !== undefined) item.lending = [`It came back from ${item.lender}.`];
+      item.lender = undefined;
+    }
     item.reason = reason;
     item.isHindered = isHindered;
     this.runningCount += Number(isRunning(phase)) - Number(isRunning(before));
-    this.emit(item.account, item.job, stateOf(phase));
+    if (item.note.loan === undefined) this.emit(item.account, item.job, stateOf(phase, item.lender));
     if (phase === 'paused' || before === 'paused') this.wake(this.waiters.of('job', item.job));
   }
 
@@ -253,6 +285,7 @@ export class Keeper {
     this.waiters.leave(item.job);
     if (isRunning(item.phase)) this.runningCount -= 1;
     this.deps.queue.finished();
+    if (this.loans.delete(item)) this.deps.onLoanEnded?.(item.account);
   }
 
   private onApplied({ account, entries, own }: Applied): void {
@@ -288,7 +321,7 @@ export class Keeper {
       const item = this.table.get(job);
       if (item === undefined) continue;
       this.deps.background.run('looking at a waiting job again', async () => {
-        this.consider(item, await this.deps.log.view(item.account));
+        this.consider(item, viewOfLoan(item.note) ?? (await this.deps.log.view(item.account)));
       });
     }
   }
@@ -399,14 +432,14 @@ export class Keeper {
   }
 
   /** Asks for a blob until it is here or nobody waits for it. */
-  private bring(account: string, blob: string): void {
+  private bring(account: string, blob: string, from?: string): void {
     if (!this.waiters.begin(blob)) return;
     this.deps.background.run('fetching an input', async (signal) => {
       const { retryMs, retryMaxMs } = this.options;
       let failures = 0;
       while (this.waiters.isAwaited('blob', blob) && !this.deps.blobs.has(blob)) {
         try {
-          await this.deps.bringBlob(account, blob, signal);
+          await this.deps.bringBlob(account, blob, signal, from);
         } catch (error) {
           signal.throwIfAborted();
           this.deps.logger.debug({ blob, err: error }, 'an input could not be fetched yet');

@@ -33,6 +33,8 @@ import type {
   SubmittedJob,
 } from './job.js';
 import { type JobChange, Keeper } from './keeper.js';
+import { giveBackWaiting, type JobSide } from './lending/job-side.js';
+import { viewOfLoan } from './lending/loan.js';
 import { type HomeLine, Outbox } from './outbox.js';
 import { withoutRun } from './outcome.js';
 import { sweep } from './process-sweep.js';
@@ -53,8 +55,9 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'> {
   log: AccountLog;
   store: Store;
   leases: LeaseSource;
-  blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'read' | 'put' | 'onAdded'>;
-  toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'>;
+  blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'read' | 'put' | 'onAdded' | 'keep' | 'room'>;
+  toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
+    Partial<Pick<Toolbox, 'expand'>>;
   tables: Pick<DataTables, 'table'>;
   /** What decides where tools run, and refuses those whose programs are not here. */
   programs?: Programs;
@@ -64,8 +67,8 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'> {
   home: HomeLine;
   /** Throws for an account that may not keep more: whatever is begun for it would. */
   requireRoom?: (account: string) => Promise<void>;
-  /** Brings a blob of the account to this node; rejects when no holder can be reached now. */
-  bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
+  /** Brings a blob of the account to this node; rejects when no holder can be reached now. `from` is known to have it. */
+  bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string) => Promise<void>;
   /** The room on the disk that a folder is on; a test may fill it. */
   freeBytes?: (folder: string) => Promise<number>;
   /** What people call this node. */
@@ -130,6 +133,8 @@ export interface RunningJob {
 export class JobManager implements JobService, Part {
   /** What follows when accounts change their home. */
   readonly across: AcrossHomes;
+  /** What lending works on, when the node is in a network and has it switched on. */
+  readonly forLending: JobSide;
   private readonly queue: JobQueue<TrackedJob>;
   private readonly outbox: Outbox;
   private readonly giveUps: GiveUps;
@@ -151,7 +156,11 @@ export class JobManager implements JobService, Part {
     this.spool = new Spool(join(this.jobsFolder, 'spool'));
     this.background = new Background({ log: logger });
     this.queue = new JobQueue({ store }, { queueMax });
-    this.outbox = new Outbox({ log, leases, store, blobs, clock, logger, home }, { retryMs, retryMaxMs });
+    // The account may have come here meanwhile, and then the job is this node's own.
+    const onLoanEnded = (account: string) => {
+      if (leases.current(account) !== undefined) this.takeUp(account);
+    };
+    this.outbox = new Outbox({ log, leases, store, blobs, clock, logger, home, onLoanEnded }, { retryMs, retryMaxMs });
     this.giveUps = new GiveUps({ home, clock, logger }, { retryMs, retryMaxMs });
     const tellGaveUp = (account: string, job: string, reason: string) => this.giveUps.tell(account, job, reason);
     this.keeper = new Keeper(
@@ -162,6 +171,7 @@ export class JobManager implements JobService, Part {
         background: this.background,
         links: new LinkedFiles({ node: options.peerId, sources: fileSources }),
         onGaveUp: tellGaveUp,
+        onLoanEnded,
       },
       {
         jobsFolder: this.jobsFolder,
@@ -181,6 +191,14 @@ export class JobManager implements JobService, Part {
     const { queue, outbox, keeper } = this;
     this.submitter = new Submitter({ ...deps, queue, keeper, spool: this.spool }, options.peerId);
     this.across = new AcrossHomes({ ...deps, queue, outbox, keeper, tellGaveUp });
+    this.forLending = {
+      ...deps,
+      queue,
+      keeper,
+      across: this.across,
+      background: this.background,
+      self: options.peerId,
+    };
   }
 
   /** Takes up every job that an earlier start accepted and did not end, with its run where that is still there. */
@@ -196,13 +214,14 @@ export class JobManager implements JobService, Part {
     // What runs has its slots before anything else can start.
     const [running, others] = [notes.filter(({ job }) => runs.has(job)), notes.filter(({ job }) => !runs.has(job))];
     for (const note of [...running, ...others]) {
-      const view = await this.deps.log.view(note.account);
+      const view = viewOfLoan(note) ?? (await this.deps.log.view(note.account));
       const record = view.get('job', note.job);
       const item = this.keeper.track(withElsewhereNamed(note, record), record);
       const run = runs.get(note.job);
       if (run !== undefined && record !== undefined) this.keeper.follow(item, run, view, record);
-      else this.keeper.consider(item, view);
+      else if (note.loan === undefined) this.keeper.consider(item, view);
     }
+    giveBackWaiting(this.forLending, 'that node was restarted');
     if (runs.size > 0)
       this.deps.logger.info({ runs: runs.size }, 'runs of an earlier start were found and are followed');
     this.background.run('looking for jobs without a note', (signal) => this.adoptAll(signal));
@@ -305,6 +324,11 @@ export class JobManager implements JobService, Part {
     return item && this.keeper.prospects.of(item);
   }
 
+  /** Why a job without an end went to another node, or did not. */
+  lendingOf(job: string): string[] {
+    return this.keeper.get(job)?.lending ?? [];
+  }
+
   routeOf(view: AccountView, job: JobRecord): Route {
     return this.keeper.dispatcher.router.route(view, job, this.keeper.get(job.id)?.note);
   }
@@ -340,6 +364,7 @@ export class JobManager implements JobService, Part {
   /** A drain begins: nothing is given to handlers any more, with `keepUploads` but uploads, whose bytes are only here. */
   stopTaking(options: { keepUploads?: boolean } = {}): void {
     this.keeper.dispatcher.intake.stop(options);
+    giveBackWaiting(this.forLending, 'that node is leaving');
   }
 
   /** The drain was called off. */
@@ -352,24 +377,29 @@ export class JobManager implements JobService, Part {
   async abandon(job: string): Promise<void> {
     const { keeper, queue } = this;
     const item = keeper.get(job);
-    if (item === undefined || !keeper.dispatcher.holds(job) || item.phase === 'ending') return;
+    if (item === undefined) return this.outbox.dropLoan(job);
+    if (!keeper.dispatcher.holds(job) || item.phase === 'ending') return;
     await this.deps.store.commit([queue.forget(job)]);
     keeper.dispatcher.abandon(item);
   }
 
+  /** A run in a lent slot counts until its home has the outcome, and can be abandoned until then. */
   running(): RunningJob[] {
-    return this.keeper.dispatcher.running().map(({ account, job, attempt, phase, note }) => ({
+    const ended = this.outbox.ofLoans().filter(({ job }) => !this.keeper.dispatcher.holds(job));
+    const held = this.keeper.dispatcher.running().map(({ account, job, attempt, phase, note }) => ({
       account,
       job,
       attempt,
       phase,
       isUpload: note.fetch !== undefined,
     }));
+    return [...held, ...ended.map((one): RunningJob => ({ ...one, phase: 'ending', isUpload: false }))];
   }
 
   /** When the oldest run began that still reads its inputs, or whose outputs no log names yet. Undefined: there is none. */
   busySince(): number | undefined {
     const starts = this.keeper.dispatcher.running().map(({ takenAt }) => takenAt ?? 0);
+    for (const { note } of this.keeper.loans) starts.push(note.loan?.acceptedAt ?? 0);
     for (const start of this.outbox.startsOfRuns()) starts.push(start);
     return starts.length === 0 ? undefined : starts.reduce((oldest, start) => Math.min(oldest, start));
   }
@@ -381,7 +411,7 @@ export class JobManager implements JobService, Part {
 
   /** Outcomes that no home has acknowledged yet. */
   get undelivered(): number {
-    return this.outbox.size;
+    return this.outbox.size - this.outbox.ofLoans().length;
   }
 
   /** Resolves when nothing runs here; `jobs/still-running` when the signal aborts first. */
@@ -406,12 +436,12 @@ export class JobManager implements JobService, Part {
   private async runsFound(notes: readonly JobNote[]): Promise<Map<string, KeptRun>> {
     const found = new Map<string, KeptRun>();
     if (this.deps.executor.follow === undefined) return found;
-    const accounts = new Map(notes.map(({ job, account }) => [job, account]));
+    const byJob = new Map(notes.map((note) => [note.job, note]));
     for (const run of keptRunsIn(this.jobsFolder)) {
       const { job, attempt } = run.spec;
-      const account = accounts.get(job);
-      const attempts =
-        account === undefined ? undefined : (await this.deps.log.view(account)).get('job', job)?.attempts;
+      const note = byJob.get(job);
+      const view = note && (viewOfLoan(note) ?? (await this.deps.log.view(note.account)));
+      const attempts = view?.get('job', job)?.attempts;
       const isLast = Object.entries(attempts ?? {}).every(
         ([number, { executor }]) => executor !== this.options.peerId || Number(number) <= attempt,
       );
@@ -442,7 +472,8 @@ export class JobManager implements JobService, Part {
     const epoch = outcomeEpoch(this.deps.leases.current(view.account)) ?? 0;
     const attempt = Math.max(1, item?.attempt ?? 0, ...Object.keys(job.attempts).map(Number));
     const base = { id: job.id, epoch, attempt, executor: this.options.peerId, endedAt: this.deps.clock.now() };
-    return withoutRun(view, job, base, 'deleted', reason ?? 'The job was cancelled before it started.');
+    const when = item?.lender === undefined ? 'before it started' : `while it ran at ${item.lender}`;
+    return withoutRun(view, job, base, 'deleted', reason ?? `The job was cancelled ${when}.`);
   }
 
   /** Waits until no outcome is being recorded, not longer than `ms`. */

@@ -21,7 +21,7 @@ export type JobEvent =
   /** Its start is in the log, or is not. */
   | { is: 'noted'; start: StartRecord }
   /** `resubmit`: why the rules have it run again. */
-  | { is: 'finished'; result: Pick<RunResult, 'state' | 'noRoom'>; resubmit?: string | undefined }
+  | { is: 'finished'; result: Pick<RunResult, 'state' | 'noRoom' | 'failure'>; resubmit?: string | undefined }
   /** Every process of its run is gone, and has left no word. `crashes` counts this one already. */
   | { is: 'lost'; reason: string; isHome: boolean };
 
@@ -40,6 +40,17 @@ export const NO_ROOM = 'the disk of this node is full; it goes on when there is 
 const NOT_RECORDED = 'its start could not be recorded yet';
 
 export function next(job: Held, event: JobEvent): Step {
+  const step = nextOfOwn(job, event);
+  if (job.note.loan === undefined) return step;
+  // A lent slot is good for one run. Whatever else is to be done is for the job's home, whose bounds may be wider.
+  const failure = event.is === 'finished' ? event.result.failure : undefined;
+  if (failure === 'memory_limit_reached' || failure === 'walltime_reached') {
+    return { do: 'give up', why: 'it needs more memory or time than it is given there' };
+  }
+  return ['prepare', 'give', 'take in'].includes(step.do) ? step : { do: 'give up', why: step.why };
+}
+
+function nextOfOwn(job: Held, event: JobEvent): Step {
   if (job.unwanted === 'abandoned' || job.unwanted === 'overtaken') {
     return { do: 'give up', why: 'the node that ran it gave it up because it is leaving' };
   }

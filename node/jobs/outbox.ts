@@ -13,6 +13,7 @@
 
 import { draftOf, type JobOutcome } from '../../protocol/account/entries.js';
 import { outcomeRank } from '../../protocol/account/outcome-rank.js';
+import type { JobRecord } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { DAY_MS } from '../../protocol/deletion/verdict.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
@@ -22,8 +23,10 @@ import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store.js';
 import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
+import { GRACE_MAX_MS } from './elsewhere.js';
 import { jobErrors } from './errors.js';
 import { type FoundList, foundDrafts, readFound } from './found.js';
+import { isFenced } from './lending/fence.js';
 import { JOB_NAMESPACES } from './namespaces.js';
 import { withNewAccess } from './new-access.js';
 import { withoutRun } from './outcome.js';
@@ -58,6 +61,8 @@ export interface OutboxDeps {
   clock: Clock;
   logger: Logger;
   home: Pick<HomeLine, 'deliver'>;
+  /** An outcome of a run in a lent slot is no longer here. */
+  onLoanEnded?: (account: string) => void;
 }
 
 export interface OutboxOptions {
@@ -68,6 +73,8 @@ export interface OutboxOptions {
 interface Kept {
   account: string;
   outcome: JobOutcome;
+  /** Of a run in a lent slot. Its home can run it again, so it is not kept at any price. */
+  isLoan?: true;
 }
 
 /** `deliveredAt`: ms since 1970. */
@@ -106,6 +113,22 @@ export class Outbox implements Part {
     return this.kept.size;
   }
 
+  /** Those of `size` that are of runs in lent slots. */
+  ofLoans(): { account: string; job: string; attempt: number }[] {
+    const loans = [...this.kept.values()].filter(({ isLoan }) => isLoan);
+    return loans.map(({ account, outcome }) => ({ account, job: outcome.id, attempt: outcome.attempt }));
+  }
+
+  /** Gives up such an outcome, if there is one. Asked about the job, this node then knows nothing of it. */
+  async dropLoan(job: string): Promise<void> {
+    for (const [key, { account, outcome, isLoan }] of this.kept) {
+      if (!isLoan || outcome.id !== job) continue;
+      await this.deps.store.commit([removal(key)]);
+      this.kept.delete(key);
+      this.deps.onLoanEnded?.(account);
+    }
+  }
+
   /** When their runs began, ms since 1970: what these made is in no log yet, or may be in none any more. */
   *startsOfRuns(): Iterable<number> {
     const delivered = [...this.delivered.values()].filter((one) => !this.isOver(one));
@@ -130,7 +153,7 @@ export class Outbox implements Part {
    * outcome in the log is dropped. One that the log can never take is replaced by one that says so. A store that cannot
    * write (full disk) is tried again until it can; rejects only when the node stops.
    */
-  async post(account: string, made: JobOutcome, also: readonly StoreOp[]): Promise<void> {
+  async post(account: string, made: JobOutcome, also: readonly StoreOp[], isLoan = false): Promise<void> {
     let outcome = made;
     let failures = 0;
     for (;;) {
@@ -153,7 +176,7 @@ export class Outbox implements Part {
         }
       }
       const key = `${outcome.id}-${outcome.attempt}`;
-      const kept: Kept = { account, outcome };
+      const kept: Kept = { account, outcome, ...(isLoan ? { isLoan } : {}) };
       try {
         const known = (await this.deps.log.view(account)).get('job', outcome.id)?.outcome;
         if (isOutranked(outcome, known)) {
@@ -226,23 +249,28 @@ export class Outbox implements Part {
     this.background.run('delivering an outcome', (signal) => this.deliver(key, kept, signal));
   }
 
-  private async deliver(key: string, { account, outcome: made }: Kept, signal: AbortSignal): Promise<void> {
+  private async deliver(key: string, { account, outcome: made, isLoan }: Kept, signal: AbortSignal): Promise<void> {
     let outcome = made;
     let failures = 0;
     for (;;) {
       signal.throwIfAborted();
+      if (isLoan && !this.kept.has(key)) return;
       try {
         if (this.deps.leases.current(account) !== undefined) {
           const found = await readFound(this.deps.blobs, outcome);
           await appendOutcome(this.deps.log, account, outcome, found, [removal(key)]);
         } else {
           await this.deps.home.deliver(account, outcome, signal);
-          await this.setAside(key, { account, outcome: made, deliveredAt: this.deps.clock.now() });
+          if (!isLoan) await this.setAside(key, { account, outcome: made, deliveredAt: this.deps.clock.now() });
         }
+        if (isLoan) await this.dropLoan(made.id);
         this.kept.delete(key);
         return;
       } catch (error) {
         signal.throwIfAborted();
+        const isHopeless = isDomainError(error) && FOR_EVER.includes(error.code);
+        if (isLoan && (isHopeless || this.deps.clock.now() - made.endedAt > GRACE_MAX_MS))
+          return this.dropLoan(made.id);
         // Not kept: after a restart the other one is refused again.
         const instead = outcome === made ? await this.instead(account, outcome, error) : undefined;
         if (instead !== undefined) {
@@ -308,13 +336,18 @@ export async function appendOutcome(
   also: readonly StoreOp[],
 ): Promise<void> {
   await log.append(account, (view) => {
-    if (isOutranked(outcome, view.get('job', outcome.id)?.outcome)) return { drafts: [], also: [...also] };
+    if (isTooLate(outcome, view.get('job', outcome.id))) return { drafts: [], also: [...also] };
     // The outcome last: who has only a part of the log does not take the job for ended without what it found.
     return {
       drafts: [...withNewAccess(view, foundDrafts(view, outcome, found)), draftOf('job.outcome', outcome)],
       also: [...also],
     };
   });
+}
+
+/** Whether an outcome changes nothing any more. */
+export function isTooLate(outcome: JobOutcome, job: JobRecord | undefined): boolean {
+  return isOutranked(outcome, job?.outcome) || isFenced(job, outcome);
 }
 
 /** Whether the outcome that is shown stays when this one comes. */

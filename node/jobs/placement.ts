@@ -4,6 +4,7 @@ import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { operationOf } from '../operations/operations.js';
 import { operationReadiness } from '../operations/readiness.js';
 import type { JobConversion } from './conversions.js';
+import { lentAttempt } from './lending/fence.js';
 import type { EndWithout } from './outcome.js';
 import { type ReadinessFacts, readiness } from './readiness.js';
 import { uploadNode } from './submission.js';
@@ -17,7 +18,7 @@ export type Place =
   | { in: 'queue' }
   /** The node does it itself, at once: node/operations. */
   | { in: 'operation' }
-  | { in: 'elsewhere'; peer: string; reason: string }
+  | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
   | {
       in: 'waiting' | 'paused';
       reason: string;
@@ -48,6 +49,11 @@ export function placeOf(
   // An upload's bytes are here and nowhere else: it runs here whoever is home, and is reported there.
   if (item.note.fetch !== undefined) return { in: 'queue' };
   const { elsewhere } = item.note;
+  const lent = lentAttempt(job);
+  if (lent !== undefined && lent.executor === elsewhere) {
+    const { executor: peer, lender } = lent;
+    return { in: 'elsewhere', peer, lender, reason: `runs at ${lender}, which lends a slot` };
+  }
   if (typeof elsewhere === 'string') return { in: 'elsewhere', peer: elsewhere, reason: 'runs on at its former home' };
   const holder = uploadNode(job);
   if (holder === facts.peerId) {

@@ -9,6 +9,7 @@ import { counted } from '../../protocol/runtime/amounts.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store.js';
 import { jobErrors } from './errors.js';
 import { FairShare, type Queued } from './fair-share.js';
+import type { Loan } from './lending/loan.js';
 import { JOB_NAMESPACES } from './namespaces.js';
 import type { Resubmitted } from './routing/routing.js';
 import type { FetchFile } from './spool.js';
@@ -33,6 +34,8 @@ export interface JobNote {
   resubmitted?: Resubmitted;
   /** An upload: every source is a file of this node. */
   fetch?: FetchFile[];
+  /** It is another node's, and runs in a slot that this one lends. */
+  loan?: Loan;
 }
 
 export type { Queued };

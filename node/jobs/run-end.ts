@@ -76,7 +76,12 @@ export class RunEnd {
   }
 
   async record(item: TrackedJob, outcome: JobOutcome): Promise<void> {
-    await this.deps.outbox.post(item.account, outcome, [this.deps.queue.forget(item.job)]);
+    await this.deps.outbox.post(
+      item.account,
+      outcome,
+      [this.deps.queue.forget(item.job)],
+      item.note.loan !== undefined,
+    );
     await this.clean(item);
   }
 
@@ -117,6 +122,7 @@ export class RunEnd {
   }
 
   epochOf(item: TrackedJob): number {
+    if (item.note.loan !== undefined) return item.note.epoch;
     return outcomeEpoch(this.deps.leases.current(item.account)) ?? item.note.epoch;
   }
 

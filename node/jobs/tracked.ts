@@ -6,7 +6,7 @@
  * elsewhere: the run, or the uploaded bytes, are at another node, which will report.
  */
 import type { Destination } from './destination.js';
-import type { JobState, LocalJobState } from './job.js';
+import type { LocalJobState } from './job.js';
 import { describePosition, type JobNote, type JobQueue, type Queued } from './queue.js';
 
 export type Phase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' | 'ending' | 'elsewhere';
@@ -38,6 +38,12 @@ export interface TrackedJob extends Queued {
   destination?: Destination | undefined;
   /** When the dispatcher took it up last, ms since 1970. */
   takenAt?: number;
+  /** While it is `elsewhere`: the name of the node that lends it a slot. */
+  lender?: string | undefined;
+  /** That node has yet to answer the offer, so it cannot be asked about the job. */
+  isOffered?: boolean;
+  /** Why it went to another node or did not, as of the last look. */
+  lending?: string[];
 }
 
 /** Attempts that may be lost before the job is given up. */
@@ -63,8 +69,8 @@ const STATES: Record<Phase, LocalJobState['state']> = {
   elsewhere: 'waiting',
 };
 
-export function stateOf(phase: Phase): JobState {
-  return STATES[phase];
+export function stateOf(phase: Phase, lender?: string): LocalJobState['state'] {
+  return lender === undefined ? STATES[phase] : 'running';
 }
 
 export function describeTracked(
@@ -77,7 +83,8 @@ export function describeTracked(
     position === undefined
       ? job.reason
       : [describePosition(position, now.running, now.slots), now.hindrance, job.reason].filter(Boolean).join('; ');
-  return { state: STATES[job.phase], reason, ...(job.isHindered ? { notice: asSentence(job.reason) } : {}) };
+  const state = stateOf(job.phase, job.lender);
+  return { state, reason, ...(job.isHindered ? { notice: asSentence(job.reason) } : {}) };
 }
 
 function asSentence(reason: string): string {

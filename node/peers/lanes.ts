@@ -106,7 +106,13 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
    * that lies or stalls is dropped. A small blob, which has no record there, from likely holders, and by DHT only when
    * none of them has it: looking up every small file would be slow. Before all of them comes the shared folder, if there is one.
    */
-  async fetch(blob: string, signal: AbortSignal, onComing?: OnComing, spared?: ReadonlySet<string>): Promise<void> {
+  async fetch(
+    blob: string,
+    signal: AbortSignal,
+    onComing?: OnComing,
+    spared?: ReadonlySet<string>,
+    known: readonly BlobSource[] = [],
+  ): Promise<void> {
     const { blobs, host, clock, log } = this.deps;
     if (blobs.has(blob)) return;
     if (blobs.takeFromSibling && (await blobs.takeFromSibling(blob, signal, onComing))) return;
@@ -121,7 +127,8 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     const lookup = (await this.deps.isLarge(blob)) ? lookUp() : undefined;
     if (lookup !== undefined) await waitAtMost(clock, DHT_HEAD_START_MS, lookup);
     try {
-      await fetchFrom([...named, ...this.deps.likelyHolders(blob).filter(({ peer }) => !spared?.has(peer))]);
+      const isOther = ({ peer }: BlobSource) => !spared?.has(peer) && !known.some((one) => one.peer === peer);
+      await fetchFrom([...known, ...named, ...this.deps.likelyHolders(blob).filter(isOther)]);
     } catch (error) {
       signal.throwIfAborted();
       const tried = named.length;

@@ -15,6 +15,7 @@ export const PROTOCOLS = {
   account: '/galaxy/account/1',
   deletion: '/galaxy/deletion/1',
   detour: '/galaxy/detour/1',
+  lending: '/galaxy/lending/1',
 } as const;
 
 export { DHT_PROTOCOL, STREAM_BUFFER_BYTES_MAX } from '../runtime/host.js';
@@ -112,6 +113,13 @@ export const LIMITS: Record<ProtocolName, ProtocolLimits> = {
     outboundStreamsMax: 16,
     deadlineMs: 10_000,
     callsPerMinuteMax: 60_000,
+  },
+  lending: {
+    messageBytesMax: 1 * MiB,
+    inboundStreamsMax: 8,
+    outboundStreamsMax: 8,
+    deadlineMs: 10_000,
+    callsPerMinuteMax: 6_000,
   },
 };
 

@@ -73,7 +73,7 @@ export type JobOutcome = z.output<typeof outcome>;
 
 export interface JobRecord extends Folded, Submitted {
   /** Attempt number → who started it and when. */
-  attempts: Record<string, { executor: string; startedAt: number }>;
+  attempts: Record<string, { executor: string; startedAt: number; lender?: string | undefined }>;
   cancelled: boolean;
   cancelReason?: string;
   outcome?: Omit<JobOutcome, 'id'>;
@@ -110,6 +110,8 @@ export const job = defineKind<JobRecord, Submitted>()({
         /** PeerId of the node that executes. */
         executor: z.string().max(128),
         startedAt: time,
+        /** That node's name, when it is not the home and only lends a slot: node/jobs/lending. */
+        lender: z.string().max(255).optional(),
       }),
       patches: ({ id, attempt, ...rest }) => [{ kind: 'job', id, keys: { attempts: { [String(attempt)]: rest } } }],
       thing: 'nothing',

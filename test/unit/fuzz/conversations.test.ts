@@ -215,6 +215,7 @@ describe('a peer that says anything', () => {
     account: byCalls('account'),
     deletion: byCalls('deletion'),
     detour: byCalls('detour'),
+    lending: byCalls('lending'),
   };
 
   it.each(Object.entries(CONVERSATIONS))('gets answers or typed refusals on %s', async (protocol, converse) => {
@@ -230,7 +231,17 @@ describe('a peer that says anything', () => {
 
   it('is heard on every call that there is', () => {
     const served = Object.keys(PROTOCOLS).filter((protocol) => calls.some((one) => one.protocol === protocol));
-    expect(served).toEqual(['join', 'members', 'directory', 'log', 'handover', 'account', 'deletion', 'detour']);
+    expect(served).toEqual([
+      'join',
+      'members',
+      'directory',
+      'log',
+      'handover',
+      'account',
+      'deletion',
+      'detour',
+      'lending',
+    ]);
     expect(channels.map(({ protocol }) => protocol)).toEqual(['register']);
   });
 });

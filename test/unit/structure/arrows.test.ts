@@ -19,6 +19,7 @@ const ROOTS = [
   'node/doors.ts',
   'node/joined.ts',
   'node/joined-detours.ts',
+  'node/joined-lending.ts',
   'node/join-command.ts',
   'coordinator/coordinator.ts',
 ];

@@ -1,0 +1,39 @@
+/** The parts of the job manager on which both sides of lending work. */
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logger.js';
+import type { Store } from '../../../protocol/runtime/store.js';
+import type { AcrossHomes } from '../across-homes.js';
+import type { Keeper } from '../keeper.js';
+import type { JobQueue } from '../queue.js';
+import type { Executor } from '../run-spec.js';
+import type { TrackedJob } from '../tracked.js';
+import type { LendableDeps } from './lendable.js';
+
+export interface JobSide extends LendableDeps {
+  /** PeerId of this node. */
+  self: string;
+  keeper: Keeper;
+  queue: JobQueue<TrackedJob>;
+  across: Pick<AcrossHomes, 'reclaim'>;
+  executor: Pick<Executor, 'free' | 'slots'>;
+  log: AccountLog;
+  leases: LeaseSource;
+  store: Pick<Store, 'commit'>;
+  blobs: Pick<BlobStore, 'has' | 'path' | 'keep' | 'room'>;
+  background: Background;
+  clock: Clock;
+  logger: Logger;
+}
+
+/** Another node's job that has not started here goes back to its home, which is told why. */
+export function giveBack({ keeper, background }: JobSide, item: TrackedJob, reason: string): void {
+  if (keeper.dispatcher.holds(item.job)) return;
+  background.run('giving a job back', () => keeper.dispatcher.endWithout(item, 'unable', reason));
+}
+
+export function giveBackWaiting(side: JobSide, reason: string): void {
+  for (const item of [...side.keeper.loans]) giveBack(side, item, reason);
+}

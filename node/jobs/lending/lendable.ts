@@ -1,0 +1,156 @@
+/**
+ * Which jobs can run at another node, and the records that go with one.
+ *
+ * What a command reads of its node cannot be seen in the wrapper: a template may look into any data table. So the home renders it
+ * twice, once as it would itself and once from the records alone, and lends only when both are the same.
+ */
+import {
+  type AccountView,
+  type CollectionRecord,
+  contentOf,
+  hidOf,
+  isVisitor,
+  type JobRecord,
+} from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { JsonValue } from '../../../protocol/log/entry.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { LOAN_BYTES_MAX, LOAN_ITEMS_MAX, type LoanRecords, loanRecords } from '../../../protocol/wire/calls/lending.js';
+import { collectionsIn, findPlace, placesIn } from '../../datasets/places.js';
+import { type ToolContextDeps, toolContext } from '../../datasets/tool-context.js';
+import { operationOf } from '../../operations/operations.js';
+import type { Toolbox } from '../../toolbox/tool.js';
+import { conversionsFor } from '../conversions.js';
+import type { Destination } from '../destination.js';
+import { isUpload } from '../job.js';
+import { jsonBytes } from '../outcome.js';
+import { prepareRun } from '../prepared-run.js';
+import { inputDatasets } from '../readiness.js';
+import type { Programs } from '../run-place.js';
+import type { RunSpec } from '../run-spec.js';
+import { filesOfRecords, viewOfRecords } from './loan.js';
+
+export interface LendableDeps {
+  toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
+    Partial<Pick<Toolbox, 'expand'>>;
+  tables: ToolContextDeps['tables'];
+  blobs: Pick<BlobStore, 'path'>;
+  programs?: Programs;
+}
+
+const NO_TABLES: LendableDeps['tables'] = { table: () => undefined };
+const TOO_MANY = 'it has too many inputs or parameters to send';
+const READS_NODE = "it reads this node's data tables, or a genome build of its owner's";
+
+/** Both sides ask it of their own copy of the tool. A clause; undefined when jobs of the tool can be lent. */
+export function whyNotTool(
+  { toolbox }: Pick<LendableDeps, 'toolbox'>,
+  id: string,
+  version: string,
+): string | undefined {
+  if (isUpload({ tool: id })) return 'an upload runs where its bytes are';
+  if (operationOf(id) !== undefined) return 'an operation on collections needs no slot';
+  const tool = toolbox.tool(id, version);
+  if (tool === undefined || tool.version !== version) return `${id} ${version} is not among the node's tools`;
+  if (tool.confine !== undefined) return "a user's own tool runs at her home";
+  if ('entryPoints' in tool) return 'an interactive tool runs where its user is';
+  return ['internal', 'operation', 'source'].includes(tool.action) ? 'its tool is a part of the node' : undefined;
+}
+
+/** Why the rules of its home keep a job there. */
+export function whyNotDestination(destination: Destination | undefined): string | undefined {
+  if (destination?.runner !== 'local') return 'it does not run on this machine';
+  const isSetUp = destination.setUp !== undefined || Object.keys(destination.env).length > 0;
+  return isSetUp || destination.gpus > 0 ? `environment ${destination.environment} is set up for it here` : undefined;
+}
+
+/** Why the parameters are not what this node's copy of the tool takes, with no data table to choose from. */
+export function whyNotParameters(deps: LendableDeps, view: AccountView, job: JobRecord): string | undefined {
+  const tool = deps.toolbox.tool(job.tool, job.toolVersion);
+  const context = toolContext(view, job.history, { blobs: deps.blobs, tables: NO_TABLES });
+  const expansion = tool && deps.toolbox.expand?.(tool, job.params, context);
+  if (expansion === undefined) return undefined;
+  const [first] = Object.entries(expansion.errors);
+  if (first !== undefined) return `its parameter ${first[0]} does not hold away from its home: ${first[1]}`;
+  return expansion.jobs.length === 1 ? undefined : 'its parameters are not those of one job';
+}
+
+/** The records of a job whose inputs are here, or why it has to stay. `run`: what it would be given here. */
+export async function pack(
+  deps: LendableDeps,
+  view: AccountView,
+  job: JobRecord,
+  run: Pick<RunSpec, 'cores' | 'memoryMb' | 'limits'>,
+): Promise<{ records: LoanRecords } | { why: string }> {
+  const why = whyNotTool(deps, job.tool, job.toolVersion) ?? whyNotInputs(deps, view, job);
+  if (why !== undefined) return { why };
+  // The schema leaves out whatever the lender is not to learn.
+  const records = loanRecords.safeParse(recordsOf(view, job)).data;
+  if (records === undefined || jsonBytes(records) > LOAN_BYTES_MAX) return { why: TOO_MANY };
+  if (filesOfRecords(records).length > LOAN_ITEMS_MAX) return { why: TOO_MANY };
+  const render = async (seen: AccountView, tables: LendableDeps['tables']) => {
+    const links = { path: () => Promise.reject(new Error('an input is linked')) };
+    const asked = {
+      job,
+      view: seen,
+      fetch: undefined,
+      sharedHome: '/home',
+      run: { ...run, attempt: 1, folder: '/job' },
+    };
+    return JSON.stringify((await prepareRun({ ...deps, tables, links }, asked)).spec.work);
+  };
+  try {
+    const alone = viewOfRecords(view.account, records);
+    const here = await render(view, deps.tables);
+    if (here !== (await render(alone, NO_TABLES).catch(() => undefined))) return { why: READS_NODE };
+    const unfit = whyNotParameters(deps, alone, job);
+    return unfit === undefined ? { records } : { why: unfit };
+  } catch (error) {
+    return { why: `its command cannot be made: ${describeError(error)}` };
+  }
+}
+
+function whyNotInputs(deps: LendableDeps, view: AccountView, job: JobRecord): string | undefined {
+  const inputs = inputDatasets(view, job);
+  if (inputs.length > LOAN_ITEMS_MAX) return TOO_MANY;
+  if (inputs.some(({ dataset }) => dataset && contentOf(view, dataset)?.linked)) {
+    return 'an input is a link to a file of this node';
+  }
+  return conversionsFor(deps, view, job).length > 0
+    ? 'it reads an input that was converted or fetched for it'
+    : undefined;
+}
+
+function recordsOf(view: AccountView, job: JobRecord): unknown {
+  const inputs = inputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
+  const outputs = Object.values(job.outputs).flatMap((id) => view.get('dataset', id) ?? []);
+  const given = Object.values(job.inputs)
+    .flat()
+    .flatMap(({ kind, id }) => (kind === 'collection' ? (view.get('collection', id) ?? []) : []));
+  const collections = new Set([
+    ...given.flatMap((record) => [...collectionsIn(view, record)]),
+    ...placesNamed(job.params).flatMap((place) => holderOf(view, place) ?? []),
+  ]);
+  const owner = view.get('account', view.account);
+  return {
+    job,
+    ...(owner === undefined || isVisitor(owner) ? {} : { user: owner }),
+    datasets: [
+      ...inputs.map((record) => ({ ...record, hid: hidOf(record), content: contentOf(view, record) })),
+      ...outputs.map((record) => ({ ...record, hid: hidOf(record), content: undefined })),
+    ],
+    collections: [...collections].map((record) => ({ ...record, hid: hidOf(record) })),
+  };
+}
+
+/** A job that is one of many over a collection names its input by the place that it has there. */
+function placesNamed(value: JsonValue | undefined): string[] {
+  if (typeof value !== 'object' || value === null) return [];
+  if (!Array.isArray(value) && value.src === 'dce' && typeof value.id === 'string') return [value.id];
+  return Object.values(value).flatMap(placesNamed);
+}
+
+function holderOf(view: AccountView, place: string): CollectionRecord | undefined {
+  const outer = findPlace(view, place)?.outer;
+  return outer && [...collectionsIn(view, outer)].find((one) => placesIn(view, one).some(({ id }) => id === place));
+}
