@@ -20,7 +20,7 @@ import { collectionsIn, findPlace, placesIn } from '../../datasets/places.js';
 import { type ToolContextDeps, toolContext } from '../../datasets/tool-context.js';
 import { operationOf } from '../../operations/operations.js';
 import type { Toolbox } from '../../toolbox/tool.js';
-import { conversionsFor } from '../conversions.js';
+import { conversionsFor, isFetch } from '../conversions.js';
 import type { Destination } from '../destination.js';
 import { isUpload } from '../job.js';
 import { jsonBytes } from '../outcome.js';
@@ -85,7 +85,7 @@ export async function pack(
   const why = whyNotTool(deps, job.tool, job.toolVersion) ?? whyNotInputs(deps, view, job);
   if (why !== undefined) return { why };
   // The schema leaves out whatever the lender is not to learn.
-  const records = loanRecords.safeParse(recordsOf(view, job)).data;
+  const records = loanRecords.safeParse(recordsOf(deps, view, job)).data;
   if (records === undefined || jsonBytes(records) > LOAN_BYTES_MAX) return { why: TOO_MANY };
   if (filesOfRecords(records).length > LOAN_ITEMS_MAX) return { why: TOO_MANY };
   const render = async (seen: AccountView, tables: LendableDeps['tables']) => {
@@ -116,13 +116,15 @@ function whyNotInputs(deps: LendableDeps, view: AccountView, job: JobRecord): st
   if (inputs.some(({ dataset }) => dataset && contentOf(view, dataset)?.linked)) {
     return 'an input is a link to a file of this node';
   }
-  return conversionsFor(deps, view, job).length > 0
-    ? 'it reads an input that was converted or fetched for it'
-    : undefined;
+  return conversionsFor(deps, view, job).some(isFetch) ? 'an input is deferred' : undefined;
 }
 
-function recordsOf(view: AccountView, job: JobRecord): unknown {
+function recordsOf(deps: LendableDeps, view: AccountView, job: JobRecord): unknown {
   const inputs = inputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
+  // Of a conversion in two steps, the second is known by what the first has made.
+  const converted = conversionsFor(deps, view, job).flatMap((one) =>
+    one.is === 'made' ? [one.dataset, ...(one.reads.record.id === one.source.record.id ? [] : [one.reads.record])] : [],
+  );
   const outputs = Object.values(job.outputs).flatMap((id) => view.get('dataset', id) ?? []);
   const given = Object.values(job.inputs)
     .flat()
@@ -137,6 +139,7 @@ function recordsOf(view: AccountView, job: JobRecord): unknown {
     ...(owner === undefined || isVisitor(owner) ? {} : { user: owner }),
     datasets: [
       ...inputs.map((record) => ({ ...record, hid: hidOf(record), content: contentOf(view, record) })),
+      ...converted.map((record) => ({ ...record, content: contentOf(view, record), conversion: record.job })),
       ...outputs.map((record) => ({ ...record, hid: hidOf(record), content: undefined })),
     ],
     collections: [...collections].map((record) => ({ ...record, hid: hidOf(record) })),

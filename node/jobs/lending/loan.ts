@@ -4,6 +4,7 @@
  */
 import type { AccountView, RecordKind, Records } from '../../../protocol/account/records.js';
 import type { LoanRecords } from '../../../protocol/wire/calls/lending.js';
+import { CONVERTER_OUTPUT } from '../../toolbox/conversions.js';
 
 export interface Loan {
   /** PeerId of the node that offered it. */
@@ -16,6 +17,12 @@ export interface Loan {
   acceptedAt: number;
   records: LoanRecords;
 }
+
+/** Of a conversion only its id, its output and that it ended well are looked at (conversions.ts). */
+const CONVERTED: NonNullable<Records['job']['outcome']> = {
+  ...{ state: 'ok', epoch: 0, attempt: 1, executor: '', exitCode: 0, startedAt: null, endedAt: 0 },
+  ...{ commandLine: '', stdout: '', stderr: '', outputs: {} },
+};
 
 const views = new WeakMap<Loan, AccountView>();
 
@@ -35,8 +42,14 @@ export function viewOfRecords(
 ): AccountView {
   const folded = { applied: 0, writtenAt: job.createdAt };
   const owner = { id: account, passwordHash: '', createdAt: 0, preferences: {}, purged: false };
+  const own = { ...job, ...folded, attempts, cancelled: false };
+  const conversions = datasets.flatMap(({ id, conversion }) =>
+    conversion === undefined
+      ? []
+      : [{ ...own, id: conversion, outputs: { [CONVERTER_OUTPUT]: id }, outcome: CONVERTED }],
+  );
   const kinds: { [K in RecordKind]?: Map<string, Records[K]> } = {
-    job: byId([{ ...job, ...folded, attempts, cancelled: false }]),
+    job: byId([...conversions, own]),
     account: byId(user === undefined ? [] : [{ ...owner, ...user, ...folded }]),
     dataset: byId(datasets.map((dataset) => ({ ...dataset, ...folded, purged: false }))),
     collection: byId(collections.map((collection) => ({ ...collection, ...folded }))),
@@ -50,7 +63,7 @@ export function viewOfRecords(
       datasets: list('dataset').filter((one) => one.history === history),
       collections: list('collection').filter((one) => one.history === history && one.parent === undefined),
     }),
-    openJobs: () => list('job'),
+    openJobs: () => [own],
     madeBy: (id) => (id === job.id ? Object.values(job.outputs) : []),
     // Nothing is added to these histories here, and nobody is shown them.
     changedAt: () => 0,

@@ -56,7 +56,7 @@ const STAYING_MAX = 8;
 const LOOKED_MAX = 500;
 const ROUND_PAUSE_MS = 250;
 const LOOK_PAUSE = { firstMs: 1000, mostMs: 30_000 };
-/** How long a refusal is believed. */
+/** How long a refusal is believed; that of a node only at length, because one that has just started may not answer yet. */
 const REFUSAL_MS = { busy: 2000, job: 0, tool: 300_000, node: 60_000 };
 const REFUSALS_MAX = 10_000;
 
@@ -70,7 +70,7 @@ export class Offloader implements Part {
   /** They count against the limits of this node's rules wherever they run. */
   private readonly lent = new Map<string, TrackedJob>();
   /** By peer, or by peer and tool; `until` is monotonic. */
-  private readonly refusals = new Map<string, { reason: string; until: number }>();
+  private readonly refusals = new Map<string, { reason: string; until: number; times: number }>();
 
   constructor(
     private readonly deps: OffloaderDeps,
@@ -223,15 +223,24 @@ export class Offloader implements Part {
       this.deps.side.logger.debug({ peer, err: error }, 'a node could not be asked for a slot');
       return { refusal: { of: 'node', reason: 'it lends no slots, or does not answer' } };
     });
-    if (!('refusal' in answer)) return { peer, name, lackingBytes: answer.lackingBytes };
+    if (!('refusal' in answer)) {
+      this.refusals.delete(peer);
+      return { peer, name, lackingBytes: answer.lackingBytes };
+    }
     this.remember(peer, question, answer.refusal);
     return { peer, name, whyNot: answer.refusal.reason };
   }
 
   private remember(peer: string, job: { tool: string; toolVersion: string }, { of, reason }: Refusal): void {
     const key = of === 'tool' ? `${peer} ${job.tool} ${job.toolVersion}` : peer;
+    const times = of === 'node' ? (this.refusals.get(key)?.times ?? 0) + 1 : 0;
+    const ms = pauseAfter(times - 1, { firstMs: REFUSAL_MS.busy, mostMs: REFUSAL_MS.node });
     this.refusals.delete(key);
-    this.refusals.set(key, { reason, until: this.deps.side.clock.monotonic() + REFUSAL_MS[of] });
+    this.refusals.set(key, {
+      reason,
+      times,
+      until: this.deps.side.clock.monotonic() + (times > 0 ? ms : REFUSAL_MS[of]),
+    });
     if (this.refusals.size > REFUSALS_MAX) this.refusals.delete(this.refusals.keys().next().value as string);
   }
 

@@ -33,6 +33,8 @@ export const loanRecords = z.object({
     .array(
       shownOfDataset.extend({
         metadata: jsonObject,
+        /** The job of the converter that has made it of an input. */
+        conversion: entityId.optional(),
         content: content.omit({ linked: true, deferred: true, origin: true }).optional(),
       }),
     )
