@@ -105,7 +105,8 @@ describe('a refusal', () => {
       for (const script of ['a', 'b', 'c']) await pair.peer.submit(script, { account: BERT });
     };
     const { job } = await pair.waiting();
-    await pair.until(() => pair.home.jobs.local(job)?.reason.includes('it has no free slot any more'));
+    await pair.until(() => pair.givenBack.includes('it has no free slot any more'));
+    await isQueued(pair, job);
     expect(pair.peer.fake.given.map((spec) => spec.job)).not.toContain(job);
   });
 
@@ -114,8 +115,10 @@ describe('a refusal', () => {
     pair.beforeBlob = () => Promise.reject(new Error('nobody has it'));
     const { job } = await pair.waiting();
     await pair.until(() => pair.peer.jobs.local(job));
-    pair.clock.advance(FETCH_MS_MIN + RENEW_MS);
-    await pair.until(() => pair.home.jobs.local(job)?.reason.includes('did not arrive in time'));
+    pair.clock.setBy(FETCH_MS_MIN);
+    pair.clock.advance(RENEW_MS);
+    await pair.until(() => pair.givenBack.includes('its inputs did not arrive in time'));
+    await isQueued(pair, job);
   });
 
   it("is what a run gives that meets the lender's bounds: no error of the job", async () => {

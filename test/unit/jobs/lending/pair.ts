@@ -36,6 +36,8 @@ const pairs: Pair[] = [];
 export class Pair {
   readonly clock = new ManualClock();
   readonly offers: Offer[] = [];
+  /** The lender's reasons. The home may find out by asking before it hears one. */
+  readonly givenBack: string[] = [];
   lenderOptions: LenderOptions = { slots: 1, mayHoldFrom: null };
   maySendTo: string[] | null = null;
   /** What the coordinator says of the lender. */
@@ -116,8 +118,10 @@ export class Pair {
       home: {
         deliver: (account, outcome, signal) =>
           this.over(() => home.jobs.across.acceptOutcome(account, outcome, peer.node, signal)),
-        gaveUp: (account, job, reason) =>
-          this.over(() => home.jobs.across.acceptGaveUp(account, job, peer.node, reason)),
+        gaveUp: (account, job, reason) => {
+          this.givenBack.push(reason);
+          return this.over(() => home.jobs.across.acceptGaveUp(account, job, peer.node, reason));
+        },
       },
     };
     await peer.open();
