@@ -177,6 +177,7 @@ export interface WaitingShell {
   readonly isAlive: boolean;
   readonly ended: Promise<void>;
   run(script: string): void;
+  /** One that still waits ends; one that runs a script goes on, and does not keep this process alive. */
   dismiss(): void;
 }
 
@@ -204,7 +205,10 @@ export function waitingShell(path: string): WaitingShell {
     },
     ended,
     run: (script) => child.stdin?.end(`${script}\n`),
-    dismiss: () => child.stdin?.destroy(),
+    dismiss: () => {
+      child.stdin?.destroy();
+      child.unref();
+    },
   };
 }
 

@@ -67,7 +67,8 @@ ${fence.after}
 true >"exit.$code"
 true >ended
 wait $logs
-kill -KILL "$watch"
+kill -USR2 "$watch"
+wait "$watch" 2>/dev/null
 ${isRemote ? sync : ''}
 true >done
 ${fence.last}
@@ -96,7 +97,10 @@ if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart";
 )`;
 }
 
-/** Time is counted in ticks: a clock that is set, or a machine that sleeps, ends no job. */
+/**
+ * Time is counted in ticks: a clock that is set, or a machine that sleeps, ends no job. It takes its `sleep` with it, because in a
+ * container there may be nobody to bury orphans.
+ */
 function watchText({ folder, limits }: RunSpec, isRemote: boolean): string {
   const { walltimeMs, killGraceMs, outputBytesMax } = limits;
   const tickMs = Math.max(10, Math.min(TICK_MS, killGraceMs, walltimeMs ?? TICK_MS));
@@ -104,8 +108,9 @@ function watchText({ folder, limits }: RunSpec, isRemote: boolean): string {
   const tooLarge = `find ${quoted(runPaths(folder).outputs)} -type f -size +${outputBytesMax}c`;
   return `(
   trap '' TERM HUP
-  ran=0 asked=0 over=0 missed=0
-  while sleep ${tickMs / 1000}; kill -0 $$; do
+  ran=0 asked=0 over=0 missed=0 before=$!
+  trap '[ "$!" = "$before" ] || kill -KILL $!; wait; exit' USR2
+  while sleep ${tickMs / 1000} & wait $!; kill -0 $$; do
     if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge ${ticks(ORPHAN_MS[isRemote ? 'remote' : 'here'])} ]; then break; fi
     if [ -e ended ]; then
       [ $((over += 1)) -lt ${ticks(DRAIN_MS)} ] || kill -USR1 $$

@@ -8,6 +8,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import { keepsImages } from '../../toolbox/requirements/requirement-engine.js';
 import { sweep } from '../process-sweep.js';
 import type { RunSpec } from '../run-spec.js';
 import { readMarks, readState, stateFile } from '../run-state.js';
@@ -44,8 +45,7 @@ export class ThisMachine implements Runner {
     try {
       if (shell.pid === undefined) throw new Error('no process could be started on this node');
       const id = `${shell.pid}:${startOfProcess(shell.pid) ?? ''}:${machineBoot()}`;
-      // An engine with a store of images puts its containers into groups of its own.
-      const fence = start.end === undefined ? raiseFence(spec) : NO_FENCE;
+      const fence = isHeldByEngine(spec) ? NO_FENCE : raiseFence(spec);
       const script = stateFile(spec.folder, 'run.sh');
       writeFileSync(
         script,
@@ -88,15 +88,15 @@ export class ThisMachine implements Runner {
   async release(spec: RunSpec, id: string): Promise<void> {
     // The group of a supervisor that ended long ago may be somebody else's.
     if (this.own.delete(id)) signalGroup(pidOf(id), 'SIGKILL');
-    // What left its process group may still hold an output open, and would write into a blob later.
-    sweep(spec.folder);
+    // What left its process group may still hold an output open, and would write into a blob later. A control group has it.
+    if (isHeldByEngine(spec) || !spec.bounds?.by.startsWith('cgroup')) sweep(spec.folder);
     for (let tries = 0; !removeFence(spec) && tries < FENCE_TRIES; tries++)
       await sleep(this.deps.clock, FENCE_PAUSE_MS);
   }
 
   close(): void {
     this.cancelSpare();
-    this.spare?.dismiss();
+    for (const shell of [this.spare, ...this.own.values()]) shell?.dismiss();
     this.spare = undefined;
   }
 
@@ -116,6 +116,11 @@ export class ThisMachine implements Runner {
       this.spare = waitingShell(this.options.path);
     });
   }
+}
+
+/** An engine with a store of images puts its containers into groups of its own. */
+function isHeldByEngine({ work }: RunSpec): boolean {
+  return work.kind === 'command' && work.place?.kind === 'container' && keepsImages(work.place.engine);
 }
 
 /** Looked up in the program itself, so that no job waits for a trial. */
