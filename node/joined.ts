@@ -266,7 +266,7 @@ export class Joined implements NetworkNeighbours, Part {
       {
         ...{ log, leases, homes: this.homes, uploads, coordinator: handover, clock, logger },
         isLeaving,
-        isAsking: (account) => this.atWork.isAsking(account),
+        isAsking: (account) => this.atWork.isAsking(account) || deps.domain.interactive?.runsFor(account) === true,
       },
       { quietMs: options['network.quietMinutes'] * 60_000 },
     );

@@ -17,6 +17,11 @@ export const interactiveErrors = defineErrors('interactive', {
     say: 'The interactive tool does not answer: {reason}.',
     mend: 'Try again in a moment; if it stays so, look at the output of its job.',
   },
+  elsewhere: {
+    kind: 'conflict',
+    say: 'The interactive tool runs at the node that was your home when it began, and cannot be stopped from here with its outputs.',
+    mend: 'Choose that node as your home again, or delete the job if you do not need what it has made.',
+  },
   'owner-only': {
     kind: 'forbidden',
     say: "An interactive tool opens only with its owner's own session or API key.",

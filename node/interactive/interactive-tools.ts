@@ -24,6 +24,8 @@ const SWEEP_MS = 5000;
 
 export interface InteractiveDeps {
   jobs: {
+    local(job: string): { state: string } | undefined;
+    running(): { account: string; job: string }[];
     runFolder(job: string): string | undefined;
     cancel(account: string, job: string, reason?: string): Promise<void>;
   };
@@ -130,16 +132,25 @@ export class InteractiveTools implements Part {
     }
   }
 
-  /** A job that runs ends well, with its outputs. One that has not begun has none, and is cancelled. */
-  async finish(account: string, { job }: Entry): Promise<void> {
+  /** A job that runs ends well, with its outputs. One that has not begun has none, and is cancelled. Errors: `interactive/elsewhere`. */
+  async finish(account: string, { job, record }: Entry): Promise<void> {
     const run = this.runOf(job);
-    if (run === undefined)
+    if (run === undefined) {
+      // Cancelling would delete what she has made there.
+      const isElsewhere = this.deps.jobs.local(job)?.state === 'waiting' && Object.keys(record.attempts).length > 0;
+      if (isElsewhere) throw interactiveErrors('elsewhere');
       return this.deps.jobs.cancel(account, job, 'The interactive tool was stopped before it ran.');
+    }
     await writeFile(finishFile(run.folder), '', { mode: 0o600 }).catch((error: unknown) => {
       // It has ended by itself meanwhile.
       if (!isAbsent(error)) throw error;
     });
     run.isFinishing = true;
+  }
+
+  /** She reaches it at this node alone, so her account should stay. */
+  runsFor(account: string): boolean {
+    return this.deps.jobs.running().some((one) => one.account === account && this.runOf(one.job) !== undefined);
   }
 
   private runOf(job: string): Running | undefined {

@@ -30,6 +30,8 @@ export interface ElsewhereJob {
   startedAt?: number | undefined;
   /** That node was out of reach already when this one became the home. */
   wasSilent?: boolean | undefined;
+  /** It runs in a lent slot, under a lease that only that node's answers renew. */
+  isLent?: boolean;
 }
 
 /** Where jobs run: job → the node, and its boot when known. */
@@ -107,6 +109,8 @@ export class Elsewhere implements Part {
   private readonly wakeup: Wakeup;
   private readonly silences = new Map<string, { since: number; unexpectedSince: number }>();
   private readonly asking = new Map<string, Asking>();
+  /** Since when a lender has not answered, monotonic. Others may reach it while this node does not. */
+  private readonly unanswered = new Map<string, number>();
   private readonly releases: (() => void)[] = [];
 
   constructor(
@@ -154,6 +158,7 @@ export class Elsewhere implements Part {
     await this.takeBack(lost, LEFT);
     await this.takeBack(outOfReach, OUT_OF_REACH);
     for (const peer of this.asking.keys()) if (!there.has(peer)) this.asking.delete(peer);
+    for (const peer of this.unanswered.keys()) if (!there.has(peer)) this.unanswered.delete(peer);
     const waits = [next];
     const due: Promise<void>[] = [];
     for (const [peer, jobs] of there) {
@@ -179,7 +184,11 @@ export class Elsewhere implements Part {
     for (const item of jobs.elsewhere()) {
       const { peer, isUpload } = item;
       const verdict = coordinator.registered ? peerGone(peers.status(peer)) : 'there';
-      if (verdict === 'there') {
+      const unansweredMs = now - ((item.isLent ? this.unanswered.get(peer) : undefined) ?? now);
+      const { graceMs } = this.options;
+      if (unansweredMs > 0 && unansweredMs >= graceOf(item, this.deps.clock.now() - unansweredMs, graceMs, true)) {
+        lost.push(item);
+      } else if (verdict === 'there') {
         const its = there.get(peer) ?? [];
         its.push(item);
         there.set(peer, its);
@@ -223,6 +232,7 @@ export class Elsewhere implements Part {
         for (let first = 0; first < jobs.length; first += ASK_JOBS_MAX) {
           const some = jobs.slice(first, first + ASK_JOBS_MAX);
           const words = await this.deps.ask(peer, some, limit);
+          this.unanswered.delete(peer);
           await this.takeBack(
             some.filter(({ job }) => words.get(job) === 'unknown'),
             UNKNOWN,
@@ -232,6 +242,12 @@ export class Elsewhere implements Part {
     } catch (error) {
       signal.throwIfAborted();
       this.deps.logger.debug({ peer, err: error }, 'a node could not be asked about the jobs it runs');
+      const asking = this.asking.get(peer);
+      if (asking === undefined || !jobs.some(({ isLent }) => isLent)) return;
+      const now = this.deps.clock.monotonic();
+      this.unanswered.set(peer, this.unanswered.get(peer) ?? now);
+      asking.at = now + ASK_FIRST_MS;
+      this.look();
     }
   }
 

@@ -121,12 +121,13 @@ export class Keeper {
   /** Jobs that another node runs, or whose uploaded bytes it has. */
   jobsElsewhere(): ElsewhereJob[] {
     const known = [...this.elsewhere].filter(([item]) => !item.isOffered);
-    return known.map(([{ account, job, note }, peer]) => ({
+    return known.map(([{ account, job, note, lender }, peer]) => ({
       account,
       job,
       peer,
       boot: note.elsewhereBoot,
       isUpload: note.elsewhere === undefined,
+      ...(lender === undefined ? {} : { isLent: true }),
       ...note.elsewhereRun,
     }));
   }

@@ -47,6 +47,7 @@ export function next(job: Held, event: JobEvent): Step {
   if (failure === 'memory_limit_reached' || failure === 'walltime_reached') {
     return { do: 'give up', why: 'it needs more memory or time than it is given there' };
   }
+  if (failure === 'unknown_error') return { do: 'give up', why: 'it failed there, and not by a word of its tool' };
   return ['prepare', 'give', 'take in'].includes(step.do) ? step : { do: 'give up', why: step.why };
 }
 

@@ -1,6 +1,6 @@
 /**
  * Which job of the queue may start: the one whose turn it is, when there is room for it. A job that needs several slots is not
- * passed by narrower ones, or it would never get them. Jobs of a batch system take no slot of this machine.
+ * passed by narrower ones, or it would never get them; but uploads, which are short, use what is free meanwhile. Jobs of a batch system take no slot of this machine.
  */
 import type { Intake } from './intake.js';
 import type { JobQueue } from './queue.js';
@@ -53,7 +53,8 @@ export class Slots {
     let free = this.deps.executor.free();
     for (const { lane, cost = 1 } of this.preparing) if (lane !== 'batch') free -= cost;
     const item = free > 0 ? this.deps.queue.peek(lanes) : undefined;
-    return item !== undefined && (item.cost ?? 1) <= free ? item : undefined;
+    if (item === undefined) return undefined;
+    return (item.cost ?? 1) <= free ? item : this.deps.queue.peek(UPLOADS);
   }
 
   private nextInBatch(): TrackedJob | undefined {

@@ -85,10 +85,10 @@ export async function settleBlobFolder(deps: Deps, { dataFolder, sharedFolder, p
     // The same share under another path, or a subfolder that the operator has moved.
     const isRenamed = wanted !== local && !noted.includes(wanted) && (await isFolder(wanted));
     const former: string[] = [];
-    for (const folder of noted) {
-      if (await isFolder(folder)) former.push(folder);
-      else if (!isRenamed) throw shareErrors('files-away', { folder });
-    }
+    const missing: string[] = [];
+    for (const folder of noted) ((await isFolder(folder)) ? former : missing).push(folder);
+    // Only one of them can be the one that has a new path.
+    if (missing.length > (isRenamed ? 1 : 0)) throw shareErrors('files-away', { folder: missing[0] ?? '' });
     if (sharedFolder !== null) await checkShare(sharedFolder, dataFolder);
     await makeFolders(join(wanted, 'tmp'));
     if (wanted !== local && !noted.includes(wanted)) keep([...former, wanted]);

@@ -4,6 +4,7 @@
  * What a command reads of its node cannot be seen in the wrapper: a template may look into any data table. So the home renders it
  * twice, once as it would itself and once from the records alone, and lends only when both are the same.
  */
+
 import {
   type AccountView,
   type CollectionRecord,
@@ -72,7 +73,24 @@ export function whyNotParameters(deps: LendableDeps, view: AccountView, job: Job
   if (expansion === undefined) return undefined;
   const [first] = Object.entries(expansion.errors);
   if (first !== undefined) return `its parameter ${first[0]} does not hold away from its home: ${first[1]}`;
-  return expansion.jobs.length === 1 ? undefined : 'its parameters are not those of one job';
+  const [checked, ...more] = expansion.jobs;
+  if (checked === undefined || more.length > 0) return 'its parameters are not those of one job';
+  return holds(job.params, checked.state) ? undefined : 'its parameters are not those that its tool makes of them';
+}
+
+/**
+ * Whether the state that will be rendered says all that the checked one says. Checking works out the case of a conditional anew,
+ * and rendering believes it, so another number there would bring unchecked values into the command.
+ */
+function holds(rendered: JsonValue | undefined, checked: JsonValue): boolean {
+  if (typeof checked !== 'object' || checked === null) return rendered === checked;
+  if (typeof rendered !== 'object' || rendered === null) return false;
+  if (Array.isArray(checked)) {
+    const isAsLong = Array.isArray(rendered) && rendered.length === checked.length;
+    return isAsLong && checked.every((one, index) => holds(rendered[index], one));
+  }
+  if (Array.isArray(rendered)) return false;
+  return Object.entries(checked).every(([key, one]) => holds(rendered[key], one));
 }
 
 /** The records of a job whose inputs are here, or why it has to stay. `run`: what it would be given here. */

@@ -28,6 +28,8 @@ export class ToolPattern {
   private readonly whole: IdPattern;
   /** What `ID/VERSION` must match, all of it; undefined when the key is no address, or does not tell. */
   private readonly short: IdPattern[] | undefined;
+  /** The same for a key that begins at the owner, with anything before it. */
+  private readonly fromOwner: IdPattern[] | undefined;
   /** An address that no tool can match which has only the id of its wrapper. */
   readonly needsAddress: boolean;
 
@@ -36,6 +38,8 @@ export class ToolPattern {
     this.whole = new IdPattern(source);
     const parts = /^[^/]+\/repos\/[^/]+\/([^/]+)(?:\/(.*))?$/.exec(source);
     this.short = parts ? shortPatterns(parts[1] ?? '', parts[2] ?? '') : undefined;
+    const tail = parts ? null : /^\.\*\/?[\w-]+\/([\w-]+)\/(.+)$/.exec(source);
+    this.fromOwner = tail ? shortPatterns(tail[1] ?? '', tail[2] ?? '') : undefined;
     this.needsAddress = source.includes('/repos/') && this.short === undefined;
   }
 
@@ -45,6 +49,7 @@ export class ToolPattern {
     const address = toolAddress(id);
     if (address) return this.whole.matches(address.id);
     const end = `${id}/${version}`;
+    if (this.fromOwner?.every((one) => one.matches(end))) return true;
     // The second is for keys like `.*/bowtie2/.*`.
     return this.short?.every((one) => one.matches(end)) ?? this.whole.matches(`-/repos/-/-/${end}`);
   }

@@ -123,7 +123,9 @@ export class TpvRules {
     const found = [this.tools.match(`${tool.id}\n${tool.version}`, tool)];
     if (user.email !== '') {
       // The default role is laid down once, or it would undo what the role before has said.
-      found.push(...user.roles.map((role, index) => this.roles.match(role, role, index === 0)));
+      // In Galaxy everybody has a role of her own, called as her address.
+      const roles = user.roles.length > 0 ? user.roles : [user.email];
+      found.push(...roles.map((role, index) => this.roles.match(role, role, index === 0)));
       found.push(this.users.match(user.email, user.email));
     }
     return found.filter((one) => one !== undefined);

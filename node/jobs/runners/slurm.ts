@@ -56,8 +56,9 @@ export function sbatchArguments(job: BatchJob): string[] {
   const has = (option: RegExp) => job.arguments.some((word) => option.test(word));
   return [
     ...['--ntasks=1', `--cpus-per-task=${Math.ceil(cores)}`],
-    ...(memoryMb === undefined || has(/^--mem/) ? [] : [`--mem=${Math.ceil(memoryMb)}M`]),
-    ...(gpus === 0 || has(/^(-G|--gpus|--gres)/) ? [] : [`--gres=gpu:${gpus}`]),
+    ...(memoryMb === undefined || has(/^--mem(=|$|-per-)/) ? [] : [`--mem=${Math.ceil(memoryMb)}M`]),
+    // Not --gres, of which the administrator's own would take the place.
+    ...(gpus === 0 || has(/^(-G|--gpus|(--gres=)?(\S+,)?gpu(:|$))/) ? [] : [`--gpus=${gpus}`]),
     // Not a minute more: an administrator often asks for exactly what a partition allows.
     ...(walltimeMs === null ? [] : [`--time=${Math.ceil(walltimeMs / 60_000)}`]),
     ...job.arguments,

@@ -6,7 +6,8 @@
  * that could be looked for: it runs in its image where containers are configured, and on PATH where they are not.
  *
  * PATH cannot tell whether a library of R, Perl or Python is there, and nearly every machine has the languages: for such a
- * tool a folder of images and conda are asked first, and PATH is what remains.
+ * tool conda is asked first, and PATH is what remains. Where there is a folder of images, an image that is here goes before PATH
+ * for every tool.
  *
  * A tool that must run confined (`confine`) runs in a container or in the sandbox, and nowhere else. Its image is one that
  * is there already: nobody makes this node fetch something by writing a tool.
@@ -152,7 +153,7 @@ export class RequirementResolver {
     const hasLibrary = packages.some(isLanguageLibrary);
     const isShort = lacking.length > 0 || (hasLibrary && container?.folder !== undefined);
     const wantsImage = packages.length === 0 || (isShort && environment === null) || tool.entryPoints !== undefined;
-    const { chosen, passed } = wantsImage ? this.image(tool, lacking) : { chosen: undefined, passed: [] };
+    const { chosen, passed } = wantsImage ? this.image(tool, lacking) : this.imageBeforePath(tool, lacking);
     if (container !== null && chosen !== undefined && this.has(container.engine)) {
       const inside = packages.map((one) => ({ ...one, by: 'container' as const }));
       const use = this.use(tool, container, chosen);
@@ -257,6 +258,14 @@ export class RequirementResolver {
     }
     this.stamp = stamp;
     this.isFresh = hasChanged;
+  }
+
+  /** Who has given the node a folder of images wants the versions that wrappers name, if that costs no download. */
+  private imageBeforePath(tool: NeedsPrograms, lacking: readonly Package[]): ImageVerdict {
+    const isWanted = this.options.container?.folder !== undefined && this.options.environment === null;
+    const chosen = isWanted ? this.image(tool, lacking).chosen : undefined;
+    const isHere = chosen?.from === 'folder' || chosen?.from === 'engine' || chosen?.image.startsWith('/');
+    return { chosen: isHere ? chosen : undefined, passed: [] };
   }
 
   private image(tool: NeedsPrograms, lacking: readonly Package[]): ImageVerdict {

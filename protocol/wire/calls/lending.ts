@@ -24,6 +24,9 @@ const shownOfCollection = entrySchemas['collection.created'].pick({
   ...{ name: true, collectionType: true, tags: true, parent: true, sheet: true },
 } as const);
 
+/** Templates put it into commands as it is. */
+const extension = z.string().regex(/^[\w.+-]{0,255}$/);
+
 /** All that the lender learns of the account. Inputs have the content that they have now; outputs have none. */
 export const loanRecords = z.object({
   job: entrySchemas['job.submitted'].omit({ copiedFrom: true, standIn: true }),
@@ -32,10 +35,11 @@ export const loanRecords = z.object({
   datasets: z
     .array(
       shownOfDataset.extend({
+        extension,
         metadata: jsonObject,
         /** The job of the converter that has made it of an input. */
         conversion: entityId.optional(),
-        content: content.omit({ linked: true, deferred: true, origin: true }).optional(),
+        content: content.omit({ linked: true, deferred: true, origin: true }).extend({ extension }).optional(),
       }),
     )
     .max(LOAN_ITEMS_MAX),

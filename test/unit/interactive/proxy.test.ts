@@ -22,7 +22,7 @@ const WEB_SOCKET = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket
 const scratch = scratchFolder();
 const folder = join(scratch.path, 'run');
 const clock = new ManualClock();
-const record = { id: JOB, tool: 't', cancelled: false } as JobRecord;
+const record = { id: JOB, tool: 't', cancelled: false, attempts: {} } as JobRecord;
 const entry = { id: '', job: JOB, index: 0, record, point: POINT };
 const cancelled: string[] = [];
 let isRunning = true;
@@ -59,7 +59,12 @@ class Tools extends InteractiveTools {
 const tools = new Tools({
   clock,
   toolbox: { tool: () => undefined },
-  jobs: { runFolder: () => (isRunning ? folder : undefined), cancel: async (_, job) => void cancelled.push(job) },
+  jobs: {
+    runFolder: () => (isRunning ? folder : undefined),
+    cancel: async (_, job) => void cancelled.push(job),
+    local: () => ({ state: 'waiting' }),
+    running: () => [{ account: owner, job: JOB }],
+  },
   connector: () => ({
     async connect() {
       const socket = connect((tool.address() as AddressInfo).port, '127.0.0.1');
@@ -188,6 +193,16 @@ it('a tool has a bound on its connections', async () => {
   const sockets = await Promise.all(Array.from({ length: CONNECTIONS_MAX }, () => tools.connect(entry)));
   expect(await statusOf(`${PREFIX}/`, ada)).toBe(429);
   for (const socket of sockets) socket.destroy();
+});
+
+it('an account stays where its tool runs, and one that runs at another node is not cancelled from here', async () => {
+  expect([tools.runsFor(owner), tools.runsFor('another')]).toEqual([true, false]);
+  isRunning = false;
+  const begun = { ...record, attempts: { 1: { executor: 'other', startedAt: 1 } } };
+  await expect(tools.finish(owner, { ...entry, record: begun })).rejects.toMatchObject({
+    code: 'interactive/elsewhere',
+  });
+  expect([tools.runsFor(owner), cancelled]).toEqual([false, []]);
 });
 
 it('stopping cancels a job that has not begun, and lets one that runs finish', async () => {

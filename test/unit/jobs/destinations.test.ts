@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
 import { loadRouting } from '../../../node/jobs/routing/load.js';
-import { ANNA, BERT, removeWorlds, World } from './world.js';
+import { ANNA, BERT, HISTORY, removeWorlds, World } from './world.js';
 
 afterEach(() => removeWorlds());
 
@@ -64,14 +64,25 @@ describe('a job with rules', () => {
     await world.fake.until(3);
   });
 
-  it('of several cores waits for as many slots', async () => {
+  it('of several cores waits for as many slots, and lets an upload pass', async () => {
     const world = await worldWith(only({ local_slots: 2 }), 1);
     world.fake.slots = () => 2;
     const { job } = await world.submit('a');
     expect([world.jobs.local(job)?.state, world.jobs.running()]).toEqual(['queued', []]);
-    world.fake.grow(2);
+    const item = {
+      name: 'a',
+      extension: 'txt',
+      genomeBuild: '?',
+      tags: [],
+      source: { kind: 'text', text: 'x' } as const,
+    };
+    const items = [{ ...item, toPosixLines: false, spaceToTab: false, autoDecompress: false }];
+    const upload = await world.jobs.submitFetch(ANNA, { history: HISTORY, tool: 'upload1', items });
     await world.fake.until(1);
-    expect(world.fake.given[0]).toMatchObject({ cores: 2, slots: 2, limits: { coresMax: 2 } });
+    world.fake.finish(upload.job);
+    world.fake.grow(2);
+    await world.fake.until(2);
+    expect(world.fake.given[1]).toMatchObject({ cores: 2, slots: 2, limits: { coresMax: 2 } });
   });
 });
 

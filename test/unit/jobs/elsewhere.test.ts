@@ -169,6 +169,27 @@ describe('a job at its former home', () => {
     await world.fake.until(1);
   });
 
+  it('in a lent slot starts again when the lender does not answer for long, though others reach it', async () => {
+    const world = await (await World.create()).open();
+    world.fake.slotCount = 0;
+    const { job } = await world.submit('a');
+    await world.jobs.across.release(ANNA);
+    const words = new Words();
+    const payload = { id: job, attempt: 1, executor: 'node-b', startedAt: words.clock.now(), lender: 'B' };
+    await world.log.append(ANNA, () => [{ type: 'job.started', payload }]);
+    await world.jobs.across.adopt(ANNA, new Map([[job, { peer: 'node-b' }]]));
+    world.fake.slotCount = 2;
+    words.say(there);
+    words.answer = undefined;
+    await watching(world, words);
+    for (let ms = 0; ms <= GRACE_MS; ms += ASK_FIRST_MS) {
+      expect(world.fake.given).toEqual([]);
+      words.clock.advance(ASK_FIRST_MS);
+      await turn();
+    }
+    await world.fake.until(1);
+  });
+
   it('is left there while that cannot be reached for less than the grace period, and taken back after it', async () => {
     const { world, words } = await home();
     words.say(silent);

@@ -1,4 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { Failure } from '../../../node/jobs/destination.js';
+import type { Loan } from '../../../node/jobs/lending/loan.js';
 import { type Held, type JobEvent, next } from '../../../node/jobs/next.js';
 
 const note = { account: 'a', job: 'j', order: 1, epoch: 1, forgiven: 0 };
@@ -42,6 +44,12 @@ describe('what follows for a job', () => {
     expect(next(job({ unwanted: 'cancelled', crashes: 3 }), event)).toMatchObject({ do: 'end', as: 'deleted' });
     expect(next(job({ unwanted: 'abandoned' }), event).do).toBe('give up');
     expect(next(job({ unwanted: 'overtaken' }), event).do).toBe('give up');
+  });
+
+  it('in a lent slot that fails without a word of its tool is given back', () => {
+    const lent = job({ note: { ...note, loan: {} as Loan } });
+    const stepOf = (failure: Failure) => next(lent, { is: 'finished', result: { state: 'error', failure } }).do;
+    expect([stepOf('unknown_error'), stepOf('tool_detected_failure')]).toEqual(['give up', 'take in']);
   });
 
   it('that was lost too often is an error', () => {

@@ -107,7 +107,7 @@ describe('the words of Slurm', () => {
 
   it("are what a job needs, the administrator's, and last what the node depends on", () => {
     expect(sbatchArguments({ ...job, arguments: ['--qos=long'] }).join(' ')).toBe(
-      '--ntasks=1 --cpus-per-task=2 --mem=10M --gres=gpu:1 --time=2 --qos=long ' +
+      '--ntasks=1 --cpus-per-task=2 --mem=10M --gpus=1 --time=2 --qos=long ' +
         '--parsable --no-requeue --job-name=n --chdir=/ --output=/100%%/m --error=/100%%/m /s',
     );
   });

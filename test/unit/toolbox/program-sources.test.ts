@@ -122,10 +122,10 @@ describe('the image of a tool', () => {
     expect(one.resolve(needs('bwa=0.7.13')).container?.image).toBe('/bwa.sif');
   });
 
-  it('goes before PATH for a library, and only for that', () => {
+  it('goes before PATH when the folder has it in that version', () => {
     const one = resolver({ container: APPTAINER }, { folder: [...folder, 'seqtk:1--0'] });
     const place = (spec: string) => one.refuse(needs(spec)).place;
-    expect(['biopython=1.8', 'biopython=9', 'seqtk=1'].map(place)).toEqual(['container', 'here', 'here']);
+    expect(['biopython=1.8', 'biopython=9', 'seqtk=1'].map(place)).toEqual(['container', 'here', 'container']);
   });
 
   it('is one that podman has, and is fetched only where that is allowed and its build is known', () => {

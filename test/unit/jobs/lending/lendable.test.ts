@@ -12,6 +12,7 @@ import type { Tool, Toolbox } from '../../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../../node/toolbox/toolbox.js';
 import type { JsonObject } from '../../../../protocol/log/entry.js';
 import { silentLogger } from '../../../../protocol/runtime/logger.js';
+import { loanRecords } from '../../../../protocol/wire/calls/lending.js';
 import { ANNA, HISTORY, nextId } from '../world.js';
 import { Pair } from './pair.js';
 
@@ -24,6 +25,11 @@ const WRAPPERS = {
   all: [
     "cat #for $one in $i# '$one' #end for# > '$o'",
     '<param name="i" type="data_collection" collection_type="list"/>',
+  ],
+  either: [
+    "echo #if $c.kind == 'none' then 0 else $c.n# > '$o'",
+    `<conditional name="c"><param name="kind" type="select"><option value="none"/><option value="some"/></param>
+      <when value="none"/><when value="some"><param name="n" type="integer" value="1"/></when></conditional>`,
   ],
   reads: ["cat '$i' > '$o'", '<param name="i" type="data" format="fastqsanger"/>'],
   index: ["cat '$g.fields.path' > '$o'", '<param name="g" type="select"><options from_data_table="genomes"/></param>'],
@@ -140,6 +146,20 @@ describe('with real wrappers', () => {
     expect([await refusal({}), await refusal({})]).toEqual([undefined, undefined]);
     await pair.until(() => pair.runs(pair.peer, job.id));
   });
+});
+
+it('the lender takes no case of a conditional but the one that it has checked, and no datatype that is shell text', async () => {
+  const pair = await busy();
+  pair.beforeOffer = () => Promise.reject(new Error('not sent'));
+  await run(pair, 'either', { 'c|kind': 'none' });
+  await pair.until(() => pair.offers.length > 0);
+  const offer = pair.offers[0] as (typeof pair.offers)[number];
+  const { records } = offer;
+  const job = { ...records.job, params: { c: { kind: 'none', __current_case__: 1, n: 'no number' } } };
+  const refusal = await pair.lender.offer('node-a', { ...offer, records: { ...records, job } });
+  expect(refusal?.reason).toBe('its parameters are not those that its tool makes of them');
+  const datasets = records.datasets.map((one) => ({ ...one, extension: "txt' x" }));
+  expect([records, { ...records, datasets }].map((one) => loanRecords.safeParse(one).success)).toEqual([true, false]);
 });
 
 describe('what is never lent', () => {
