@@ -22,6 +22,7 @@ export function addJobCommands(program: Command, optionsOf: OptionsOf<NodeOption
           job: id,
         })) as JobExplanation;
         printResult(flags, result, () => text.map(printable));
+        return 0;
       }, flags),
     );
 }
