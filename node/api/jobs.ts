@@ -38,7 +38,7 @@ const consoleQuery = z.object({
   stderr_position: count,
   stderr_length: count,
 });
-/** Of a log in one answer, in characters. */
+/** One answer holds at most so many characters of a log. */
 const PART_MAX = 2 ** 20;
 const searchBody = z.object({
   tool_id: z.string().max(1000),

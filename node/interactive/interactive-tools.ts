@@ -71,7 +71,7 @@ export class InteractiveTools implements Part {
     for (const [job, run] of this.running) this.leave(job, run);
   }
 
-  /** Of her jobs that have not ended, and that she has not stopped. */
+  /** Lists the entry points of her jobs that have not ended and that she has not stopped. */
   open(view: Pick<AccountView, 'openJobs'>): Entry[] {
     return view.openJobs().flatMap((record) => (this.hasEnded(record) ? [] : this.of(record)));
   }

@@ -105,7 +105,7 @@ const START_FAILURES_COUNTED_MAX = 30;
 export class Dispatcher {
   readonly intake: Intake;
   readonly router: Router;
-  /** Of the runs on this machine since the node started. */
+  /** Estimates rest on the runs that this machine has seen since the node started. */
   readonly runTimes = new RunTimes();
   private readonly slots: Slots;
   private readonly held = new HeldJobs((item) => this.slots.release(item));

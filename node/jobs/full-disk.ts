@@ -20,7 +20,7 @@ export function isDiskFull(freeBytes: number, { limits }: RunSpec): boolean {
 
 export type Filler = 'itself' | 'another' | 'nobody';
 
-/** Of the runs beside each other, it is the largest. */
+/** The run with the most bytes in its folder is taken to have filled the disk. */
 export async function fillerOf({ folder }: RunSpec): Promise<Filler> {
   const own = await bytesIn(folder);
   for (const { spec } of keptRunsIn(dirname(folder))) {

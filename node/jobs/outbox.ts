@@ -73,7 +73,7 @@ export interface OutboxOptions {
 interface Kept {
   account: string;
   outcome: JobOutcome;
-  /** Of a run in a lent slot. Its home can run it again, so it is not kept at any price. */
+  /** The job ran in a lent slot. Its home can run it again, so it is not kept at any price. */
   isLoan?: true;
 }
 

@@ -33,7 +33,7 @@ interface Measured {
   notes: string[];
 }
 
-/** Of all users together. */
+/** All users together list their jobs this often, so that watching leaves the cores to the nodes. */
 const LOOKS_PER_SECOND = 25;
 const CHECK_MS = 500;
 const PROGRESS_MS = 5000;

@@ -139,7 +139,7 @@ function whyNotInputs(deps: LendableDeps, view: AccountView, job: JobRecord): st
 
 function recordsOf(deps: LendableDeps, view: AccountView, job: JobRecord): unknown {
   const inputs = inputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
-  // Of a conversion in two steps, the second is known by what the first has made.
+  // The second step of a conversion is known by what the first has made.
   const converted = conversionsFor(deps, view, job).flatMap((one) =>
     one.is === 'made' ? [one.dataset, ...(one.reads.record.id === one.source.record.id ? [] : [one.reads.record])] : [],
   );

@@ -18,7 +18,7 @@ export interface Loan {
   records: LoanRecords;
 }
 
-/** Of a conversion only its id, its output and that it ended well are looked at (conversions.ts). */
+/** This outcome is enough for a conversion: conversions.ts reads only its id, its output and that it ended well. */
 const CONVERTED: NonNullable<Records['job']['outcome']> = {
   ...{ state: 'ok', epoch: 0, attempt: 1, executor: '', exitCode: 0, startedAt: null, endedAt: 0 },
   ...{ commandLine: '', stdout: '', stderr: '', outputs: {} },

@@ -22,7 +22,7 @@ export interface ImageRules {
   engine: Engine;
   /** For a wrapper that names no image: package → image. */
   images: Readonly<Record<string, string>>;
-  /** Of images that are named as BioContainers names them. */
+  /** The images in this folder are named as BioContainers names them. */
   folder?: string | undefined;
   /** `named` where it is not said. */
   pull?: Pulling | undefined;
