@@ -9,8 +9,6 @@ import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protoc
 import type { JobRecord } from '../../protocol/account/records.js';
 import type { Draft, JsonObject } from '../../protocol/log/entry.js';
 import type { Remote } from '../remote/download.js';
-import type { Prospect } from './prospects.js';
-import type { TextRange } from './run-log.js';
 
 export type JobState =
   | 'new'
@@ -34,6 +32,19 @@ export interface LocalJobState {
   reason: string;
   /** A sentence that is shown beside its datasets: why it does not go on by itself soon. */
   notice?: string;
+}
+
+export interface Prospect {
+  /** In the queue, counted from 1. */
+  position: number;
+  /** Undefined: nobody can say. */
+  waitMs: number | undefined;
+}
+
+/** In UTF-16 units, as Galaxy's client counts what it has got already. */
+export interface TextRange {
+  position: number;
+  length: number;
 }
 
 export function jobState(job: JobRecord, local: LocalJobState | undefined): JobState {

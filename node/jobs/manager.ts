@@ -28,9 +28,11 @@ import type {
   ImplicitCollection,
   JobService,
   LocalJobState,
+  Prospect,
   Submission,
   SubmitOptions,
   SubmittedJob,
+  TextRange,
 } from './job.js';
 import { type JobChange, Keeper } from './keeper.js';
 import { giveBackWaiting, type JobSide } from './lending/job-side.js';
@@ -38,11 +40,10 @@ import { viewOfLoan } from './lending/loan.js';
 import { type HomeLine, Outbox } from './outbox.js';
 import { withoutRun } from './outcome.js';
 import { sweep } from './process-sweep.js';
-import type { Prospect } from './prospects.js';
 import { type JobNote, JobQueue } from './queue.js';
 import type { RouterDeps } from './router.js';
 import type { Route } from './routing/routing.js';
-import { partOfLog, type TextRange } from './run-log.js';
+import { partOfLog } from './run-log.js';
 import type { Programs } from './run-place.js';
 import { type Bounds, type Executor, runPaths } from './run-spec.js';
 import { type KeptRun, keptRunsIn, stateFolder } from './run-state.js';

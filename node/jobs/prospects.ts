@@ -1,7 +1,7 @@
 /** What a job's owner is told while it has no end: its place, why it waits, when it will start. */
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeWait, expectedWaitMs, type RunTimes } from './estimate.js';
-import type { LocalJobState } from './job.js';
+import type { LocalJobState, Prospect } from './job.js';
 import type { JobQueue } from './queue.js';
 import { describeTracked, type TrackedJob } from './tracked.js';
 
@@ -14,13 +14,6 @@ export interface ProspectsDeps {
   slots(): number;
   /** Why nothing in the queue starts, whatever its place. */
   hindrance(): string | undefined;
-}
-
-export interface Prospect {
-  /** In the queue, counted from 1. */
-  position: number;
-  /** Undefined: nobody can say. */
-  waitMs: number | undefined;
 }
 
 export class Prospects {

@@ -1,6 +1,7 @@
 /** What a tool wrote to standard output or standard error: a file of the run, of which the beginning travels as text. */
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
 import { lstat, open, readFile } from 'node:fs/promises';
+import type { TextRange } from './job.js';
 import { type RunLog, runPaths } from './run-spec.js';
 
 /** What of a log travels with the outcome; the rest is a blob. */
@@ -36,12 +37,6 @@ export async function logsIn(folder: string): Promise<{ stdout: RunLog; stderr: 
 
 export async function wholeLog({ head, file }: RunLog): Promise<string> {
   return file === undefined ? head : readFile(file, 'utf8');
-}
-
-/** In UTF-16 units, as Galaxy's client counts what it has got already. */
-export interface TextRange {
-  position: number;
-  length: number;
 }
 
 /** A character of which only the first bytes are written yet is left for the next look. */

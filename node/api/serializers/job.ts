@@ -2,8 +2,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { type AccountView, hidOf, type JobRecord, lastChange } from '../../../protocol/account/records.js';
 import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
-import { type JobState, jobState, type LocalJobState } from '../../jobs/job.js';
-import type { Prospect } from '../../jobs/prospects.js';
+import { type JobState, jobState, type LocalJobState, type Prospect } from '../../jobs/job.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { galaxyTime } from './time.js';
