@@ -215,7 +215,8 @@ export class Registry {
 
   redialed(peerId: string, answer: 'answered' | 'refused'): void {
     const entry = this.peers.get(peerId);
-    if (entry === undefined || entry.heard.open) return;
+    // Hanging up on a dead node is followed by a redial too, which must not begin the wait for its death anew.
+    if (entry === undefined || entry.heard.open || entry.presence === 'dead') return;
     entry.heard = { ...entry.heard, redialed: answer };
     this.judge(entry);
     this.emit(entry);

@@ -746,6 +746,19 @@ describe('the registry', () => {
     expect(peers.map((peer) => directory.homes(peer))).toEqual([0, 2, 2, 0]);
   });
 
+  it('keeps a peer dead that ended its stream, fell silent, and refuses the redial after it was hung up on', async () => {
+    const { registry, peerId, presence } = await withPeer();
+    await registry.admitted(peerId, hello(1), false);
+    registry.heard(peerId, load(1), more);
+    clock.advance(2000);
+    registry.closed(peerId);
+    registry.redialed(peerId, 'answered');
+    clock.advance(3500);
+    expect(presence()).toBe('dead');
+    registry.redialed(peerId, 'refused');
+    expect(presence()).toBe('dead');
+  });
+
   it('gives up a peer whose redial is refused at once, and not one that answers it', async () => {
     const { registry, peerId, presence } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
