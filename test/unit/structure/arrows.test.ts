@@ -22,6 +22,9 @@ const ROOTS = [
   'node/joined-lending.ts',
   'node/join-command.ts',
   'coordinator/coordinator.ts',
+  'coordinator/core.ts',
+  'coordinator/doors.ts',
+  'coordinator/status.ts',
 ];
 /** What the programs take from a door past the root: the demo's false member joins as a node does, a table has its type. */
 const BIN_TO_DOOR = ['bin/demo/liar.ts → node/peers/join.ts', 'bin/peer-table.ts → coordinator/dashboard/pages.ts'];

@@ -1,0 +1,365 @@
+/**
+ * The coordinator without its doors: each part is built once, in the order in which it starts. Part of the composition root
+ * (coordinator.ts). The hosts are made here, because parts ask members through them; doors.ts starts them.
+ */
+import type { openBlobStore } from '../protocol/blobs/blob-store.js';
+import { Scrub } from '../protocol/blobs/scrub.js';
+import { Deletion } from '../protocol/deletion/deletion.js';
+import { DAY_MS } from '../protocol/deletion/verdict.js';
+import { type Cidr, parseCidr } from '../protocol/runtime/addresses.js';
+import type { Clock } from '../protocol/runtime/clock.js';
+import type { CreateHost } from '../protocol/runtime/create-host.js';
+import type { DataFolder } from '../protocol/runtime/data-folder.js';
+import type { Host } from '../protocol/runtime/host.js';
+import type { Lifecycle } from '../protocol/runtime/lifecycle.js';
+import { Lineage } from '../protocol/runtime/lineage.js';
+import type { Logger } from '../protocol/runtime/logger.js';
+import { type Random, randomHex } from '../protocol/runtime/random.js';
+import type { Store } from '../protocol/runtime/store.js';
+import { memberGate, openGate } from '../protocol/trust/gater.js';
+import type { NodeKey } from '../protocol/trust/identity.js';
+import { MemberList } from '../protocol/trust/members.js';
+import { reachCall } from '../protocol/wire/calls/members.js';
+import { call } from '../protocol/wire/rpc.js';
+import { openBucket } from './bucket.js';
+import { Counters, givesNumber } from './counters.js';
+import { DeletionJudges } from './deletion-judges.js';
+import { Directory } from './directory.js';
+import { Drains } from './drains.js';
+import { Forwarding } from './forwarding.js';
+import { Heads } from './heads.js';
+import { Homes } from './homes.js';
+import { settleIdentity } from './identity.js';
+import { Invitations } from './invitations.js';
+import { type Located, locate, openGeoDatabase, parseLocationTable } from './location.js';
+import { logEntries, missingOf } from './log-gaps.js';
+import { LostHomes } from './lost-homes.js';
+import { NAMESPACES } from './namespaces.js';
+import { NetworkKey } from './network-key.js';
+import type { CoordinatorOptions } from './options.js';
+import { NetworkHolders } from './peers/holders.js';
+import { ReachabilityCheck } from './peers/reachability.js';
+import { MemberSources } from './peers/sources.js';
+import { Rebuild } from './rebuild.js';
+import { Registry } from './registry.js';
+import { Reminders } from './reminders.js';
+import { Reports } from './reports.js';
+import { Repository } from './repository.js';
+import { Sessions } from './sessions.js';
+import { SignIn } from './sign-in.js';
+import { Terms } from './terms.js';
+import { Witnesses } from './witnesses.js';
+
+export interface CoreDeps {
+  folder: DataFolder;
+  key: NodeKey;
+  log: Logger;
+  clock: Clock;
+  random: Random;
+  fetch: typeof fetch;
+  createHost: CreateHost;
+  openBlobs: typeof openBlobStore;
+  /** The caller closes it. */
+  opened: Store;
+  storeFolder: string;
+  /** The parts are added to it. */
+  lifecycle: Lifecycle;
+  /** Every node has to be welcomed again. It is not called before the start. */
+  onRenewed: () => void;
+}
+
+/** All that doors and commands are built on. */
+export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log' | 'clock' | 'random'> {
+  options: CoordinatorOptions;
+  store: Store;
+  trustedProxies: Cidr[];
+  /** Where a user's IP address is on the map. */
+  locationOf: (address: string) => Located['location'];
+  lineage: Lineage;
+  networkKey: NetworkKey;
+  counters: Counters;
+  members: MemberList;
+  directory: Directory;
+  registry: Registry;
+  heads: Heads;
+  witnesses: Witnesses;
+  homes: Homes;
+  sessions: Sessions;
+  signIn: SignIn;
+  invitations: Invitations;
+  terms: Terms;
+  host: Host;
+  lobby: Host;
+  forwarding: Forwarding;
+  repository: Repository;
+  reminders: Reminders;
+  rebuild: Rebuild;
+  reports: Reports;
+  judges: DeletionJudges;
+  deletion: Deletion;
+  scrub: Scrub;
+  reachability: ReachabilityCheck;
+  drains: Drains;
+}
+
+export async function createCore(options: CoordinatorOptions, deps: CoreDeps): Promise<CoordinatorCore> {
+  const { folder, key, log, clock, random, fetch: fetcher, createHost, openBlobs } = deps;
+  const { opened, storeFolder, lifecycle } = deps;
+  const network = options.networkName;
+
+  const lineage = lifecycle.add('lineage', await Lineage.open(opened, clock, randomHex(random, 16), givesNumber));
+  const { store } = lineage;
+  const isFromKey = folder.info.fromKey ?? false;
+  const knownKey = await settleIdentity(store, random, { network, peerId: key.peerId }, isFromKey);
+  const networkKey = new NetworkKey({ signer: key, random }, knownKey);
+  const bucket = await openBucket(options, { clock, environment: process.env });
+  const rules = parseLocationTable(options.locations);
+  const geo = options['geo.database'] === null ? undefined : await openGeoDatabase(options['geo.database']);
+  const trustedProxies = options.trustedProxies.map(parseCidr);
+
+  const counters = lifecycle.add('counters', new Counters({ store }, { isFromKey }));
+  const members = lifecycle.add(
+    'members',
+    new MemberList(
+      { store, log },
+      { network, coordinator: key.peerId, namespace: NAMESPACES.members, membersMax: options.peersMax * 2 },
+    ),
+  );
+  const directory = lifecycle.add(
+    'directory',
+    new Directory({
+      store,
+      clock,
+      signer: key,
+      counters,
+      withNewLease: (account) => forwarding.mark(account, 'lease'),
+    }),
+  );
+  const registry = lifecycle.add(
+    'registry',
+    new Registry(
+      { store, uncounted: lineage.uncounted, clock, log, members },
+      {
+        silentMs: options['liveness.silentMs'],
+        deadMs: options['liveness.deadMs'],
+        redialMs: options['liveness.redialMs'],
+        peersMax: options.peersMax,
+      },
+    ),
+  );
+  const heads = new Heads();
+  const witnesses = lifecycle.add(
+    'witnesses',
+    new Witnesses({
+      ask: async (witness, peer, signal) => (await call(host, witness, reachCall, { peer }, signal)).reached,
+      registry,
+      clock,
+      log,
+    }),
+  );
+  const homes = new Homes(
+    {
+      directory,
+      registry,
+      witnesses,
+      missing: (account) => missingOf({ heads, registry, repository }, account),
+      logEntries: (account) => logEntries({ repository }, account),
+      clock,
+      log,
+    },
+    {
+      wellMs: options['liveness.wellMs'],
+      thresholds: {
+        deadMs: options['liveness.deadMs'],
+        massWindowMs: options['liveness.massWindowMs'],
+        massHoldMs: options['liveness.massHoldMs'],
+        loopLateMs: options['liveness.loopLateMs'],
+        startGraceMs: options['liveness.startGraceMs'],
+      },
+    },
+  );
+  const sessions = lifecycle.add(
+    'sessions',
+    new Sessions({ store, clock, random, signer: key, directory }, { sessionDays: options.sessionDays }),
+  );
+  const signIn = new SignIn({ directory, clock });
+  const invitations = lifecycle.add(
+    'invitations',
+    new Invitations(
+      { store, clock, random, signer: key, counters, members, memberOps: (member) => registry.memberOps(member) },
+      { network },
+    ),
+  );
+
+  const terms = lifecycle.add(
+    'terms',
+    new Terms(
+      { store, lineage, counters, invitations, networkKey, signer: key, clock, log },
+      { network, storeId: folder.info.storeId },
+    ),
+  );
+  // Hosts: one for members, one for strangers.
+  const hostDeps = { key, log, clock };
+  const host = await createHost(
+    { ...hostDeps, gate: memberGate({ members, clock }) },
+    {
+      listen: options['network.listen'],
+      announce: options['network.announce'],
+      gossip: true,
+      dht: true,
+      peersMax: options.peersMax,
+    },
+  );
+  const lobby = await createHost(
+    { ...hostDeps, gate: openGate },
+    { listen: options['lobby.listen'], announce: options['lobby.announce'], gossip: false, dht: false },
+  );
+
+  const forwarding: Forwarding = new Forwarding({
+    store,
+    accounts: () => repository.accounts.accounts(),
+    homeOf: async (account) => (await directory.byId(account))?.home,
+    isReachable: (peer) => registry.get(peer)?.presence === 'alive',
+    onPeerChange: (listener) => registry.onChange(({ record }) => listener(record.peerId)),
+    offer: (...what) => sources.offer(...what),
+    clock,
+    log,
+  });
+  const repository: Repository = lifecycle.add(
+    'repository',
+    new Repository(
+      {
+        store,
+        clock,
+        random,
+        log,
+        signer: key,
+        host,
+        members,
+        directory,
+        registry,
+        forwarding,
+        heads,
+        openBlobs,
+        bucket,
+      },
+      {
+        folder: folder.file('blobs'),
+        cacheBytes: options['repository.s3.cacheBytes'],
+        storeFolder,
+        storeId: () => terms.storeId,
+        capacityBytes: options['repository.capacityBytes'],
+        minFreeBytes: options['repository.minFreeBytes'],
+      },
+    ),
+  );
+
+  const reminders = new Reminders({ directory, terms, members, registry, repository, coordinator: key.peerId });
+  const sources = lifecycle.add('sources', new MemberSources({ host, repository, clock, log }));
+  lifecycle.add('forwarding', forwarding);
+  const rebuild = lifecycle.add(
+    'rebuild',
+    new Rebuild(
+      {
+        store: {
+          get: (...key) => store.get(...key),
+          iterate: (...range) => store.iterate(...range),
+          commit: (ops) => lineage.uncounted.commit(ops),
+        },
+        repository,
+        terms,
+        directory,
+        registry,
+        reminders,
+        sources,
+        onRenewed: deps.onRenewed,
+        clock,
+        log,
+      },
+      {
+        startGraceMs: options['liveness.startGraceMs'],
+        bytesPerSecond: options['repository.rebuildBytesPerSecond'],
+      },
+    ),
+  );
+
+  const reports = new Reports({
+    registry,
+    storeId: () => terms.storeId,
+    doubts: {
+      isUnheard: () => counters.isUnheard,
+      isFromBefore: (peer) => terms.isBeforeRestore(members.get(peer)?.credential.issuedAt ?? 0),
+      awaitsLogsOf: (peer) => rebuild.awaitsLogsOf(peer),
+    },
+  });
+  const graceMs = options['repository.graceDays'] * DAY_MS;
+  const judges = new DeletionJudges({ accounts: () => repository.accounts, reports, clock }, { graceMs });
+  const deletion = lifecycle.add(
+    'deletion',
+    new Deletion(
+      {
+        blobs: { list: () => repository.blobs.list(), remove: (...which) => repository.blobs.remove(...which) },
+        judges,
+        clock,
+        log,
+      },
+      { graceMs },
+    ),
+  );
+
+  const scrub = lifecycle.add(
+    'scrub',
+    new Scrub(
+      {
+        get blobs() {
+          return repository.blobs;
+        },
+        store: lineage.uncounted,
+        clock,
+        log,
+        heal: (blob, signal) => rebuild.bring(blob, signal),
+        isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
+        isBusy: () => rebuild.isBusy,
+      },
+      { withinMs: options['repository.scrubDays'] * DAY_MS },
+    ),
+  );
+
+  lifecycle.add(
+    'lost homes',
+    new LostHomes(
+      { directory, registry, homes, witnesses, clock, log },
+      { graceMs: options['liveness.graceMinutes'] * 60_000 },
+    ),
+  );
+
+  const reachability = new ReachabilityCheck(
+    { clock, random, fetch: fetcher },
+    { allowPlainHttp: options.allowPlainHttp },
+  );
+  const drains = lifecycle.add(
+    'drains',
+    new Drains(
+      {
+        registry,
+        directory,
+        counters,
+        store,
+        queries: new NetworkHolders({ host, repository, clock }),
+        signer: key,
+        clock,
+        random,
+        log,
+      },
+      { network, copies: options.copies, startGraceMs: options['liveness.startGraceMs'] },
+    ),
+  );
+
+  return {
+    ...{ options, folder, key, log, clock, random, store, lineage, networkKey, counters, terms, trustedProxies },
+    ...{ members, invitations, registry, witnesses, reachability, drains, host, lobby },
+    ...{ directory, homes, sessions, signIn, heads, forwarding, reminders },
+    ...{ repository, rebuild, reports, judges, deletion, scrub },
+    locationOf: (address) => locate(address, rules, geo).location,
+  };
+}
