@@ -1,0 +1,94 @@
+import type { Command } from 'commander';
+import type { NodeOptions } from '../../node/options.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
+import { type CommonFlags, commandName, dataFlags, type OptionsOf, printResult } from '../options.js';
+import { progressBar } from '../progress.js';
+import { runCommand } from '../run.js';
+import { loadNode } from './load-node.js';
+
+interface Joined {
+  network: string;
+  name: string;
+  nodeNumber: number;
+  running: boolean;
+  reachable: { peer: string; web: string };
+}
+
+export function addJoinCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
+  dataFlags(program.command('join'))
+    .description(
+      'Join a network with the line that its coordinator gave you. Works while the node runs, and before its first start.',
+    )
+    .argument('<line>', 'the invitation, galaxy-invite:…')
+    .addHelpText('after', "\nExample:\n  $ galaxy-node join 'galaxy-invite:eyJhbGciOi…'\n")
+    .action((line: string, flags: CommonFlags) =>
+      runCommand(async () => {
+        const { options, folder } = optionsOf(flags);
+        const bar = progressBar('joining', 'steps');
+        let steps = 0;
+        const onProgress = (progress: Record<string, unknown>) => {
+          steps = Number(progress.steps ?? 0);
+          // A step is named when it begins.
+          bar.update(Number(progress.step ?? 1) - 1, steps, String(progress.doing ?? 'joining'));
+        };
+        try {
+          const joined = DataFolder.running(folder)
+            ? ((await callControl(folder, 'join', { line }, onProgress)) as Joined)
+            : await joinStopped(options, folder, line, onProgress);
+          bar.update(steps, steps, 'joined');
+          bar.end();
+          printResult(flags, joined, () => [
+            `Joined the network "${joined.network}" as ${joined.name} (node ${joined.nodeNumber}).`,
+            `Other nodes reach this one: ${joined.reachable.peer}. Browsers: ${joined.reachable.web}.`,
+            joined.running ? 'The node is serving.' : `Next: ${commandName('galaxy-node')} start --data ${folder}`,
+          ]);
+        } finally {
+          bar.end();
+        }
+        return 0;
+      }, flags),
+    );
+
+  dataFlags(program.command('rejoin'))
+    .description(
+      'Let a data folder that was restored from a backup go on in place of the lost one. What it lacks comes from the other nodes.',
+    )
+    .addHelpText(
+      'after',
+      '\nExample:\n  $ galaxy-node rejoin --data /srv/galaxy && galaxy-node start --data /srv/galaxy\n',
+    )
+    .action((flags: CommonFlags) =>
+      runCommand(async () => {
+        const { folder } = optionsOf(flags);
+        const data = DataFolder.open(folder, 'node').lock(new Date().toISOString());
+        try {
+          const { peerId, storeId } = data.beginAnew(randomHex(systemRandom, 16), systemClock.now());
+          printResult(flags, { folder, peerId, storeId }, () => [
+            `${folder} goes on as ${peerId} at its next start. No other copy of it may be started from now on.`,
+            `Next: ${commandName('galaxy-node')} start --data ${folder}`,
+          ]);
+        } finally {
+          data.unlock();
+        }
+        return 0;
+      }, flags),
+    );
+}
+
+async function joinStopped(
+  options: NodeOptions,
+  folder: string,
+  line: string,
+  onProgress: (progress: Record<string, unknown>) => void,
+): Promise<Joined> {
+  const { openCore } = await loadNode();
+  const core = await openCore(options, DataFolder.open(folder, 'node'));
+  try {
+    return { ...(await core.join(line, onProgress)), running: false };
+  } finally {
+    await core.close();
+  }
+}

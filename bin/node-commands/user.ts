@@ -1,0 +1,95 @@
+/** `galaxy-node user …`: a node's users, whether it runs or not. */
+import type { Command } from 'commander';
+import type { NodeOptions } from '../../node/options.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../options.js';
+import { askPassword } from '../prompt.js';
+import { runCommand } from '../run.js';
+import { loadNode } from './load-node.js';
+
+interface CreatedUser {
+  id: string;
+  username: string;
+  created: boolean;
+  wasAdmin: boolean;
+}
+
+export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
+  const user = program
+    .command('user')
+    .description("Manage this node's users.")
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user create --admin --email ada@example.org\n');
+
+  dataFlags(user.command('create'))
+    .description('Create a user; with --admin one who administers this node.')
+    .requiredOption('--email <email>', 'e-mail address')
+    .option('--username <name>', 'public name; by default made from the address')
+    .option('--admin', 'give admin rights on this node (also to a user who exists already)')
+    .option('--password-stdin', 'read the password from standard input instead of asking')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user create --admin --email ada@example.org\n')
+    .action((flags: CommonFlags & { email: string; username?: string; admin?: boolean; passwordStdin?: boolean }) =>
+      runCommand(async () => {
+        const password = await askPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
+        const args = { email: flags.email, username: flags.username ?? null, admin: flags.admin ?? false, password };
+        const made = (await beside(optionsOf(flags), 'user-create', args)) as CreatedUser;
+        printResult(flags, made, () => createdText(made, flags.email, flags.admin ?? false));
+        return 0;
+      }, flags),
+    );
+
+  dataFlags(user.command('link'))
+    .description('Make a link with which a user who forgot her password chooses a new one. It works once, for a day.')
+    .argument('<email>', 'e-mail address or public name')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user link ada@example.org\n')
+    .action((login: string, flags: CommonFlags) =>
+      runCommand(async () => {
+        const made = (await beside(optionsOf(flags), 'user-link', { login })) as { url: string; hours: number };
+        printResult(flags, made, () => [
+          made.url,
+          `Give it to ${login} alone: within ${made.hours} hours whoever has it may use it once.`,
+        ]);
+        return 0;
+      }, flags),
+    );
+
+  dataFlags(user.command('passwd'))
+    .description("Set a user's password.")
+    .argument('<email>', 'e-mail address or public name')
+    .option('--password-stdin', 'read the password from standard input instead of asking')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user passwd ada@example.org\n')
+    .action((login: string, flags: CommonFlags & { passwordStdin?: boolean }) =>
+      runCommand(async () => {
+        const password = await askPassword({ fromStdin: flags.passwordStdin ?? false, confirm: true });
+        await beside(optionsOf(flags), 'user-passwd', { login, password });
+        printResult(flags, { changed: true }, () => [
+          `The password of ${login} was changed; whoever was signed in with the old one is signed out.`,
+        ]);
+        return 0;
+      }, flags),
+    );
+}
+
+function createdText({ username, created, wasAdmin }: CreatedUser, email: string, admin: boolean): string[] {
+  if (created) return [`Created ${username} (${email}).`, ...(admin ? ['They administer this node.'] : [])];
+  return [
+    `${username} (${email}) existed already; the password was not changed (\`galaxy-node user passwd ${email}\` does that).`,
+    wasAdmin ? 'They administered this node before.' : 'They administer this node from now on.',
+  ];
+}
+
+/** The same command on a running node and on a stopped one. */
+async function beside(
+  { options, folder }: { options: NodeOptions; folder: string },
+  command: 'user-create' | 'user-passwd' | 'user-link',
+  args: Record<string, unknown>,
+): Promise<unknown> {
+  if (DataFolder.running(folder)) return callControl(folder, command, args);
+  const { openCore } = await loadNode();
+  const core = await openCore(options, DataFolder.open(folder, 'node'));
+  try {
+    return await core.commands[command](args);
+  } finally {
+    await core.close();
+  }
+}
