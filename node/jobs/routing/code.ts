@@ -20,6 +20,11 @@ export type Lookup = (name: string) => Value | undefined;
 /** The names that an expression may read; with each object, the attributes that it has. */
 export type Vocabulary = ReadonlyMap<string, readonly string[] | undefined>;
 
+interface NameRead {
+  name: string;
+  attribute?: string;
+}
+
 /** Works names out when they are read, and hides the interpreter's `os` and `sys`, which would answer about no machine. */
 class LazyNames extends Map<string, Value> {
   constructor(private readonly lookup: Lookup) {
@@ -60,6 +65,8 @@ export function pythonValue(value: unknown, whole = false): Value {
 }
 
 export class Code {
+  private names: NameRead[] | undefined;
+
   private constructor(
     readonly place: Place,
     /** Its key in the file: `cores`, `if`, `env JAVA_OPTS`. */
@@ -129,12 +136,23 @@ export class Code {
     return waitsFor(this.place, `\`${this.field}\` ${clause}`);
   }
 
+  /** Whether it names this figure of the entity, by itself or as an attribute. */
+  reads(figure: string): boolean {
+    return this.namesRead().some(({ name, attribute }) =>
+      name === 'entity' || name === 'self' ? attribute === figure : name === figure,
+    );
+  }
+
+  private namesRead(): NameRead[] {
+    this.names ??= 'python' in this.body ? namesIn(this.body.python) : [];
+    return this.names;
+  }
+
   /** Says what can be known to be wrong without a job. */
   check(vocabulary: Vocabulary, problems: Problems): void {
     const { body } = this;
     if ('refusal' in body) problems.add(body.level, this.place, `\`${this.field}\` ${body.refusal}`);
-    if (!('python' in body)) return;
-    const unknown = unknownNames(body.python, vocabulary).join(', ');
+    const unknown = unknownNames(this.namesRead(), vocabulary).join(', ');
     if (unknown) problems.add('waits', this.place, `\`${this.field}\` needs ${unknown}, not known here. ${MEND}`);
   }
 }
@@ -160,11 +178,11 @@ function oneStatement(source: string): string | undefined {
   return text;
 }
 
-function unknownNames(python: string, vocabulary: Vocabulary): string[] {
+function namesIn(python: string): NameRead[] {
   const lexer = new Lexer(python, 0, python.length, 3);
   lexer.enter();
   const own = new Set<unknown>();
-  const read: { name: string; attribute?: string }[] = [];
+  const read: NameRead[] = [];
   const visit = (node: unknown): void => {
     if (Array.isArray(node)) node.forEach(visit);
     if (!isMapping(node) || node.kind === 'literal') return;
@@ -176,8 +194,11 @@ function unknownNames(python: string, vocabulary: Vocabulary): string[] {
     else Object.values(node).forEach(visit);
   };
   visit(new ExpressionParser(lexer, new ParseContext(3)).parse());
+  return read.filter(({ name }) => !own.has(name));
+}
+
+function unknownNames(read: readonly NameRead[], vocabulary: Vocabulary): string[] {
   const unknown = read.filter(({ name, attribute }) => {
-    if (own.has(name)) return false;
     if (!vocabulary.has(name)) return !isBuiltin(name);
     return attribute !== undefined && vocabulary.get(name)?.includes(attribute) === false;
   });

@@ -1,6 +1,7 @@
 /** Galaxy's job_conf.yml: its runners, its environments, and which tool goes to which. `limits` and `fairness`: claims.ts. */
 import { z } from 'zod';
 import { toolKey } from './claims.js';
+import { misspelling } from './keys.js';
 import type { Place, Problems, RoutingProblem } from './problems.js';
 import { envList, paramsOf, resubmitItem, unusedText } from './settings.js';
 import { entries, isMapping, issueText, partOf, type Source, scalar, section, words } from './source.js';
@@ -26,7 +27,7 @@ export interface JobConf {
   fallback: Sending | undefined;
   /** By `toolKey`, and by `class NAME`. A problem holds the tool's jobs. */
   tools: ReadonlyMap<string, Sending | RoutingProblem>;
-  /** An entry of `tools` that may be meant for any tool. */
+  /** A mistake that may touch every tool. */
   broken: RoutingProblem | undefined;
 }
 
@@ -51,6 +52,9 @@ const toolShape = z.object({
   destination: scalar.nullish(),
   params: z.unknown().optional(),
 });
+const ENVIRONMENT_KEYS = new Set(Object.keys(environmentShape.shape));
+const TOOL_KEYS = new Set(Object.keys(toolShape.shape));
+const EXECUTION_KEYS = new Set(['default', 'environments']);
 
 export function readJobConf(source: Source, problems: Problems): JobConf {
   const unused = Object.keys(source.data).filter((key) => !SECTIONS.has(key));
@@ -61,7 +65,11 @@ export function readJobConf(source: Source, problems: Problems): JobConf {
   );
   const named = scalar.safeParse(execution.data.default).data;
   const fallback = named ? { environment: named, place: execution.place('the default', 'default') } : undefined;
-  return { runners: readRunners(source, problems), environments, fallback, ...readTools(source, problems) };
+  const runners = readRunners(source, problems);
+  const { tools, broken } = readTools(source, problems);
+  const slip = misspelling(unused, SECTIONS) ?? misspelling(Object.keys(execution.data), EXECUTION_KEYS);
+  const misspelt = slip === undefined ? undefined : problems.add('error', source.place('the file'), slip);
+  return { runners, environments, fallback, tools, broken: broken ?? misspelt };
 }
 
 function readRunners(source: Source, problems: Problems): Runners {
@@ -101,6 +109,8 @@ function readEnvironment(source: Source, key: string | number, problems: Problem
   });
   const parsed = environmentShape.safeParse(source.data);
   if (!parsed.success) return held('error', issueText(parsed.error));
+  const slip = misspelling(Object.keys(source.data), ENVIRONMENT_KEYS);
+  if (slip) return held('error', slip);
   const { runner, env, resubmit, params } = parsed.data;
   const others = Object.entries(source.data).filter(([name]) => !Object.hasOwn(environmentShape.shape, name));
   const all = { ...Object.fromEntries(others), ...params };
@@ -141,8 +151,10 @@ function readTools(source: Source, problems: Problems): Pick<JobConf, 'tools' | 
     const name = id ? toolKey(id) : kind && `class ${kind}`;
     const place = source.place(id ? `tool ${id}` : name || 'an entry of tools', 'tools', key);
     const parsed = toolShape.safeParse(value);
+    const slip = isMapping(value) && misspelling(Object.keys(value), TOOL_KEYS);
     if (!name) broken = problems.add('error', place, 'It has neither id nor class. Give it one.');
     else if (!parsed.success) tools.set(name, problems.add('error', place, issueText(parsed.error)));
+    else if (slip) tools.set(name, problems.add('error', place, slip));
     else if (parsed.data.params) problems.add('note', place, 'Without effect here: no job has such params.');
     else {
       // An entry may name only a handler.

@@ -1,5 +1,6 @@
 /** The parts that an environment of job_conf and an entity of TPV have in common. `T`: a text, or an f-string that gives one. */
 import { z } from 'zod';
+import { misspelling } from './keys.js';
 import { flag, isMapping, scalar } from './source.js';
 
 export type EnvItem<T = string> =
@@ -22,7 +23,7 @@ export const USED_PARAMS: ReadonlySet<string> = new Set([
 ]);
 
 const envItem = z
-  .object({
+  .strictObject({
     name: z
       .string()
       .regex(/^[A-Za-z_]\w*$/, 'is no name of a variable')
@@ -46,7 +47,8 @@ export const envList = z.preprocess(
 );
 
 export const resubmitItem = z
-  .object({
+  .strictObject({
+    handler: z.unknown().optional(),
     condition: scalar.nullish(),
     environment: scalar.nullish(),
     destination: scalar.nullish(),
@@ -69,7 +71,9 @@ export const paramsOf = z
         : (params ?? {}),
     z.record(z.string(), scalar.nullable()),
   )
-  .transform((params) => {
+  .transform((params, context) => {
+    const message = misspelling(Object.keys(params), USED_PARAMS);
+    if (message) context.addIssue({ code: 'custom', message });
     const used = new Map<string, string>();
     for (const [key, value] of Object.entries(params)) {
       if (value !== null) used.set(key === 'nativeSpecification' ? 'native_specification' : key, value);

@@ -98,5 +98,6 @@ export const words = z
 export function issueText(error: z.ZodError): string {
   const [issue] = error.issues;
   const where = issue?.path.join('.');
-  return `${where ? `${where}: ` : ''}${issue?.message.replace(/^Invalid input: /, '')}. Mend it.`;
+  const text = `${where ? `${where}: ` : ''}${issue?.message.replace(/^Invalid input: /, '')}`;
+  return text.endsWith('.') ? text : `${text}. Mend it.`;
 }

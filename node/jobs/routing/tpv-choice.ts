@@ -17,6 +17,7 @@ type ScopeOf = (entity: Entity, before?: Scope) => Scope;
 
 /** Throws Halt. `cores`: of a job of which no entity says it. `only`: the destination that a resubmission has named. */
 export function chooseByTpv(rules: TpvRules, facts: JobFacts, cores: number, steps: string[], only?: string): Target {
+  if (rules.broken) throw waitsFor(rules.broken, rules.broken.message);
   const about = { facts, cores, context: rules.context };
   const scopeOf: ScopeOf = (entity, before) => new Scope(about, entity, before);
   let combined = emptyEntity(facts.tool.id, rules.place);
@@ -42,11 +43,19 @@ export function chooseByTpv(rules: TpvRules, facts: JobFacts, cores: number, ste
   }
   steps.push(`It goes to ${placeText(chosen.place)}.`);
   const there = withRules(over(job.entity, sound(chosen)), (entity) => scopeOf(entity, job), steps);
+  for (const name of RESOURCES.map((resource) => `max_${resource}`)) {
+    const [own, now] = [job.entity.code.get(name), there.code.get(name)];
+    if (!own || !now || own.source === now.source) continue;
+    steps.push(
+      `There ${name} is ${now.source.trim()}, in place of the ${own.source.trim()} of ${placeText(own.place)}.`,
+    );
+  }
   return targetOf(scopeOf(there, job), chosen);
 }
 
 function sound(entity: Entity): Entity {
-  if (entity.broken) throw waitsFor(entity.broken, entity.broken.message);
+  const problem = entity.broken ?? [...entity.strays.values()].find((one) => one !== undefined);
+  if (problem) throw waitsFor(problem, problem.message);
   return entity;
 }
 
@@ -54,10 +63,11 @@ function sound(entity: Entity): Entity {
 function withRules(entity: Entity, scopeOf: ScopeOf, steps: string[]): Entity {
   let result = entity;
   for (const rule of entity.rules.values()) {
-    const condition = sound(rule).code.get('if');
+    const condition = rule.code.get('if');
+    const { lookupForRule: lookup } = scopeOf(result);
+    if (condition && !rule.broken && !truth(condition.value(lookup))) continue;
+    sound(rule);
     if (!condition) throw waitsFor(rule.place, NO_CONDITION);
-    const { lookup } = scopeOf(result);
-    if (!truth(condition.value(lookup))) continue;
     steps.push(`${placeText(rule.place)} applies: ${condition.source.trim()}.`);
     const fail = rule.code.get('fail');
     if (fail) throw new Halt('fails', str(fail.value(lookup)).trim());
@@ -92,7 +102,8 @@ function ranked(job: Scope, candidates: Entity[], scopeOf: ScopeOf, steps: strin
   for (const one of candidates) {
     const scope = scopeOf(one);
     const scored = new Callable('score', () => score(one));
-    things.set(new Thing('destination', (key) => (key === 'score' ? scored : scope.attribute(key))), one);
+    const attribute = (key: string) => (key === 'weight' ? scope.figure(key) : scope.attribute(key));
+    things.set(new Thing('destination', (key) => (key === 'score' ? scored : attribute(key))), one);
   }
   const order = rank.value((name) => (name === 'candidate_destinations' ? [...things.keys()] : job.lookup(name)));
   if (!isSequence(order) || !itemsOf(order).every((item) => things.has(item))) {

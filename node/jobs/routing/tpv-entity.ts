@@ -1,6 +1,8 @@
 /** A tool, user, role, destination or rule of TPV: how it is read, and how one is laid over another. */
 import { z } from 'zod';
+import { nearMiss } from '../../../protocol/runtime/near-miss.js';
 import { Code } from './code.js';
+import { isRemark, strayText } from './keys.js';
 import type { Place, Problems, RoutingProblem } from './problems.js';
 import { type EnvItem, envList, paramsOf, type ResubmitItem, resubmitItem, unusedText } from './settings.js';
 import { flag, isMapping, issueText, partOf, type Source, scalar, words } from './source.js';
@@ -21,10 +23,12 @@ export interface Entity {
   inherits: string | undefined;
   /** Whatever rests on an entity that could not be read waits. */
   broken: RoutingProblem | undefined;
+  /** Keys that nothing reads, which hold jobs too. A later file takes one back by setting it to null. */
+  strays: ReadonlyMap<string, RoutingProblem | undefined>;
   runner: string | undefined;
   /** A destination's `tags`, by which limits name it. */
   limitTags: readonly string[] | undefined;
-  /** Figures, `rank`, `destination_name_override`, and a rule's `if`, `fail` and `execute`. */
+  /** Figures, `rank`, `destination_name_override`, a destination's `weight`, and a rule's `if`, `fail` and `execute`. */
   code: ReadonlyMap<string, Code>;
   env: ReadonlyMap<string, EnvItem<Code>>;
   params: ReadonlyMap<string, Code>;
@@ -51,32 +55,47 @@ const shape = z.object({
   scheduling: z.strictObject({ require: words, prefer: words, accept: words, reject: words }).nullish(),
   rules: z.array(z.record(z.string(), z.unknown())).nullish(),
 });
-const KEYS = new Set([...CODE_KEYS, ...Object.keys(shape.shape)]);
+
+const EVERYWHERE = ['id', 'abstract', 'env', 'params', 'resubmit', 'context', 'destination_name_override'].concat(
+  FIGURES.filter((name) => !name.includes('accepted')),
+);
+const IN_RULES = ['if', 'match', 'fail', 'execute'];
+/** The keys that have an effect. `job`: a tool, a role or a user. A destination's rules come after the choice. */
+const KEYS = {
+  job: [...EVERYWHERE, 'inherits', 'rules', 'scheduling', 'rank'],
+  'job rule': [...EVERYWHERE, ...IN_RULES, 'scheduling', 'rank'],
+  destination: [...EVERYWHERE, ...FIGURES, 'inherits', 'rules', 'scheduling', 'runner', 'tags'],
+  'destination rule': [...EVERYWHERE, ...IN_RULES],
+};
+type Kind = keyof typeof KEYS;
+
 const NOTHING: ReadonlyMap<string, never> = new Map<string, never>();
 
 export function emptyEntity(id: string, place: Place, broken?: RoutingProblem): Entity {
   const maps = { code: NOTHING, env: NOTHING, params: NOTHING, resubmit: NOTHING, context: NOTHING };
   const unsaid = { inherits: undefined, runner: undefined, limitTags: undefined };
-  return { id, place, broken, abstract: false, ...unsaid, ...maps, tags: NOTHING, rules: NOTHING };
+  return { id, place, broken, abstract: false, ...unsaid, ...maps, tags: NOTHING, rules: NOTHING, strays: NOTHING };
 }
 
 /** The entity under `key` of a section. `name`: what messages call it. */
-export function readEntity(within: Source, key: string, name: string, problems: Problems): Entity {
+export function readEntity(within: Source, key: string, name: string, kind: Kind, problems: Problems): Entity {
   const data = within.data[key] ?? {};
-  if (isMapping(data)) return read(partOf(within, data, key), key, name, problems, true);
+  if (isMapping(data)) return read(partOf(within, data, key), key, name, kind, problems);
   const place = within.place(name, key);
   return emptyEntity(key, place, problems.add('error', place, 'It is not a mapping. Mend it.'));
 }
 
-function read(source: Source, id: string, name: string, problems: Problems, mayHaveRules: boolean): Entity {
+function read(source: Source, id: string, name: string, kind: Kind, problems: Problems): Entity {
   const place = source.place(name);
   const refuse = (message: string) => emptyEntity(id, place, problems.add('error', place, message));
   const [parsed, written] = [shape.safeParse(source.data), codeShape.safeParse(source.data)];
   if (!parsed.success) return refuse(issueText(parsed.error));
   if (!written.success) return refuse(issueText(written.error));
   const said = parsed.data;
-  if (!mayHaveRules && said.rules?.length) return refuse('A rule has no rules of its own. Join the conditions by and.');
-  const unused = [...Object.keys(source.data).filter((key) => !KEYS.has(key)), ...(said.params?.unused ?? [])];
+  if (kind.endsWith('rule') && said.rules?.length)
+    return refuse('A rule has no rules of its own. Join the conditions by and.');
+  const weight = kind === 'destination' && isMapping(source.data.params) ? source.data.params.weight : undefined;
+  const unused = (said.params?.unused ?? []).filter((key) => key !== 'weight' || weight === undefined);
   if (unused.length > 0) problems.add('note', place, unusedText(unused));
 
   const code = new Map<string, Code>();
@@ -84,6 +103,9 @@ function read(source: Source, id: string, name: string, problems: Problems, mayH
     if (value === null || value === undefined) continue;
     const make = key === 'execute' ? Code.block : TEXTS.includes(key) ? Code.text : Code.expression;
     code.set(key === 'match' ? 'if' : key, make(source.place(name, key), key, value));
+  }
+  if (weight !== undefined && weight !== null) {
+    code.set('weight', Code.expression(source.place(name, 'params', 'weight'), 'params weight', String(weight)));
   }
   const text = (section: string, key: string, value: string) =>
     Code.text(source.place(name, section, key), `${section} ${key}`, value);
@@ -101,9 +123,10 @@ function read(source: Source, id: string, name: string, problems: Problems, mayH
     const own = scalar.safeParse(data.id).data;
     // Only a rule with an id can be overridden.
     const key = own ?? `${place.file}:${place.line} ${name} ${index}`;
+    const ruleKind = kind === 'destination' ? 'destination rule' : 'job rule';
     return [
       key,
-      read(partOf(source, data, 'rules', index), key, `rule ${own ?? index + 1} of ${name}`, problems, false),
+      read(partOf(source, data, 'rules', index), key, `rule ${own ?? index + 1} of ${name}`, ruleKind, problems),
     ];
   });
   return {
@@ -112,6 +135,7 @@ function read(source: Source, id: string, name: string, problems: Problems, mayH
     abstract: said.abstract ?? false,
     inherits: said.inherits ?? undefined,
     broken: undefined,
+    strays: straysOf(source, name, kind, problems),
     runner: said.runner ?? undefined,
     limitTags: said.tags ?? undefined,
     code,
@@ -122,6 +146,18 @@ function read(source: Source, id: string, name: string, problems: Problems, mayH
     tags: new Map(TAG_KINDS.flatMap((kind) => (said.scheduling?.[kind] ?? []).map((tag) => [tag, kind] as const))),
     rules: new Map(rules),
   };
+}
+
+function straysOf(source: Source, name: string, kind: Kind, problems: Problems): Entity['strays'] {
+  const strays = new Map<string, RoutingProblem | undefined>();
+  for (const [key, value] of Object.entries(source.data)) {
+    if (KEYS[kind].includes(key) || isRemark(key)) continue;
+    const [place, message] = [source.place(name, key), strayText(key, KEYS[kind])];
+    // A parent that is not marked abstract hands down just the same.
+    if (kind === 'job' && nearMiss(key, ['abstract'])) problems.add('note', place, message);
+    else strays.set(key, value === null ? undefined : { ...place, level: 'error', message });
+  }
+  return strays;
 }
 
 export function merged<T>(below: ReadonlyMap<string, T>, above: ReadonlyMap<string, T>): ReadonlyMap<string, T> {
@@ -141,6 +177,7 @@ export function over(below: Entity, above: Entity): Entity {
     abstract: above.abstract,
     inherits: above.inherits ?? below.inherits,
     broken: above.broken ?? below.broken,
+    strays: merged(below.strays, above.strays),
     runner: above.runner ?? below.runner,
     limitTags: above.limitTags ?? below.limitTags,
     code: merged(below.code, above.code),

@@ -4,6 +4,7 @@ import { Callable, Float, numeric, type Value } from '../../toolbox/cheetah/valu
 import { type Lookup, pythonValue, Thing, type Vocabulary } from './code.js';
 import type { JobFacts } from './facts.js';
 import { type Entity, FIGURES, RESOURCES } from './tpv-entity.js';
+import { HELPERS, helpersFor } from './tpv-helpers.js';
 
 const ENTITY = ['id', 'context', ...FIGURES];
 const IS_FIGURE = new Set(FIGURES);
@@ -14,6 +15,9 @@ export function vocabularyOf(context: Iterable<string>): Vocabulary {
   return new Map<string, readonly string[] | undefined>([
     ['tool', ['id', 'version']],
     ['user', ['id', 'email', 'username', 'all_roles']],
+    ['helpers', [...HELPERS.keys()]],
+    ['job', []],
+    ['app', []],
     ['entity', ENTITY],
     ['self', ENTITY],
     ...plain.map((name) => [name, undefined] as const),
@@ -39,6 +43,10 @@ export class Scope {
 
   /** For texts that reach a shell or sbatch: there a user must not be able to say anything of her own. */
   readonly lookupForCommand: Lookup = (name) => this.named(name, true);
+
+  /** For a rule's `if`. At a destination it asks what the job came with, not what it is about to get. */
+  readonly lookupForRule: Lookup = (name) =>
+    this.before && RESOURCES.some((resource) => resource === name) ? this.before.figure(name) : this.lookup(name);
 
   /** Within its `min_` and `max_`; null when nobody has said it. Throws Halt. */
   figure(name: string): Value {
@@ -69,7 +77,7 @@ export class Scope {
 
   private named(name: string, forCommand: boolean): Value | undefined {
     const { facts, context } = this.job;
-    const isSaid = this.entity.code.has(name) && IS_FIGURE.has(name);
+    const isSaid = this.entity.code.has(name) && IS_FIGURE.has(name) && (!!this.before || !this.underWay.has(name));
     if (!isSaid && this.entity.context.has(name)) return pythonValue(this.entity.context.get(name));
     if (!isSaid && context.has(name)) return pythonValue(context.get(name));
     if (IS_FIGURE.has(name)) return this.figure(name);
@@ -87,6 +95,13 @@ export class Scope {
       case 'entity':
       case 'self':
         return new Thing(name, (key) => this.attribute(key));
+      case 'helpers':
+        return helpersFor(facts);
+      // They are only handed to helpers.
+      case 'job':
+      case 'app':
+        if (forCommand) throw unsupported(`it needs ${name}, which is not known here`);
+        return new Thing(name, () => undefined);
       case 'tool_params':
         if (forCommand) throw unsupported('tool_params are what a user typed, and are not put into commands');
         return pythonValue(facts.params, true);

@@ -1,12 +1,14 @@
 /** The files of one TPV dispatcher, merged and with inheritance resolved: which entities speak of a tool, a role, a user. */
 import { PatternExhausted, PatternRefused } from '../../toolbox/cheetah/pattern.js';
+import type { Code } from './code.js';
 import type { JobFacts } from './facts.js';
-import { IdPattern, ToolPattern } from './id-pattern.js';
+import { addressesIn, IdPattern, ToolPattern } from './id-pattern.js';
+import { isRemark, strayText } from './keys.js';
 import { Memo } from './memo.js';
 import { type Place, type Problems, placeText, type RoutingProblem } from './problems.js';
-import { unusedText } from './settings.js';
 import { type Source, scalar, section } from './source.js';
-import { type Entity, emptyEntity, merged, over, readEntity } from './tpv-entity.js';
+import { type Entity, FIGURES, merged, over, readEntity } from './tpv-entity.js';
+import { checkCircles, noteLiftedBounds } from './tpv-figures.js';
 import { vocabularyOf } from './tpv-names.js';
 
 const SECTIONS = { tools: 'tool', users: 'user', roles: 'role', destinations: 'destination' } as const;
@@ -24,21 +26,21 @@ interface Entities {
   concrete: Entity[];
 }
 
+interface Pattern<Subject> {
+  matches(subject: Subject): boolean;
+  guesses?(subject: Subject): boolean;
+}
+
 class Matcher<Subject> {
-  private readonly patterns: { entity: Entity; matches(subject: Subject): boolean }[] = [];
+  private readonly patterns: { entity: Entity; pattern: Pattern<Subject> }[] = [];
   private readonly found = new Memo<Matched | undefined>();
   private readonly base: Entity | undefined;
 
-  constructor(
-    { base, concrete }: Entities,
-    compile: (entity: Entity) => { matches(subject: Subject): boolean },
-    problems: Problems,
-  ) {
+  constructor({ base, concrete }: Entities, compile: (entity: Entity) => Pattern<Subject>, problems: Problems) {
     this.base = base;
     for (const entity of concrete) {
       try {
-        const pattern = compile(entity);
-        this.patterns.push({ entity, matches: (subject) => pattern.matches(subject) });
+        this.patterns.push({ entity, pattern: compile(entity) });
       } catch (error) {
         if (!(error instanceof PatternRefused)) throw error;
         // Nobody can tell whom it was meant for, so it holds everybody.
@@ -47,7 +49,7 @@ class Matcher<Subject> {
           entity.place,
           `Its id is no regular expression: ${error.message}. Mend it.`,
         );
-        this.patterns.push({ entity: { ...entity, broken }, matches: () => true });
+        this.patterns.push({ entity: { ...entity, broken }, pattern: { matches: () => true } });
       }
     }
   }
@@ -55,9 +57,12 @@ class Matcher<Subject> {
   match(key: string, subject: Subject, withBase = true): Matched | undefined {
     return this.found.get(`${withBase} ${key}`, () => {
       const all = this.base && withBase ? [this.base] : [];
-      for (const { entity, matches } of this.patterns) {
+      const guessed = new Set<Entity>();
+      for (const { entity, pattern } of this.patterns) {
         try {
-          if (matches(subject)) all.push(entity);
+          if (!pattern.matches(subject)) continue;
+          all.push(entity);
+          if (pattern.guesses?.(subject)) guessed.add(entity);
         } catch (error) {
           if (!(error instanceof PatternExhausted)) throw error;
           const message = 'Its id takes too many steps to match. Write a simpler regular expression.';
@@ -65,7 +70,16 @@ class Matcher<Subject> {
         }
       }
       if (all.length === 0) return undefined;
-      return { entity: all.reduce(over), from: all.map(({ place }) => placeText(place)).join(', then ') };
+      const said = new Map<string, Code>();
+      const names = all.map((one) => {
+        const replaced = FIGURES.filter(
+          (name) => said.has(name) && one.code.has(name) && said.get(name) !== one.code.get(name),
+        );
+        if (one !== this.base) for (const [name, code] of one.code) said.set(name, code);
+        const guess = guessed.has(one) ? ", as the tool's name suggests" : '';
+        return `${placeText(one.place)}${guess}${replaced.length > 0 ? `, which replaces ${replaced.join(' and ')}` : ''}`;
+      });
+      return { entity: all.reduce(over), from: names.join(', then ') };
     });
   }
 }
@@ -75,6 +89,8 @@ export class TpvRules {
   readonly destinations: readonly Entity[];
   /** Every entity that a job can meet, and their rules. */
   readonly reachable: readonly Entity[];
+  /** A key at the top of a file that is not followed. It may be meant for every job. */
+  readonly broken: RoutingProblem | undefined;
   private readonly tools: Matcher<JobFacts['tool']>;
   private readonly roles: Matcher<string>;
   private readonly users: Matcher<string>;
@@ -90,8 +106,7 @@ export class TpvRules {
       const global = section(source, 'global');
       baseId = scalar.safeParse(global.data.default_inherits).data ?? baseId;
       this.context = merged(this.context, new Map(Object.entries(section(global, 'context').data)));
-      const unused = Object.keys(source.data).filter((key) => key !== 'global' && !Object.hasOwn(SECTIONS, key));
-      if (unused.length > 0) problems.add('note', source.place('the file'), unusedText(unused));
+      this.broken = checkTop(source, problems) ?? this.broken;
     }
     const read = (name: keyof typeof SECTIONS) => readSection(sources, name, baseId, problems);
     const [tools, roles, users, { base, concrete }] = [
@@ -100,7 +115,15 @@ export class TpvRules {
       read('users'),
       read('destinations'),
     ];
-    this.tools = new Matcher(tools, (entity) => toolPattern(entity, problems), problems);
+    if (baseId !== undefined && !(tools.base ?? roles.base ?? users.base ?? base)) {
+      problems.add('note', place, `No entity is called ${baseId}, so default_inherits has no effect.`);
+    }
+    for (const one of [tools, roles, users].flatMap((kind) => kind.concrete)) {
+      if (one.id !== 'default') continue;
+      problems.add('note', one.place, 'Nothing inherits it by itself. Add `default_inherits: default` under global.');
+    }
+    const addresses = addressesIn(tools.concrete.map(({ id }) => id));
+    this.tools = new Matcher(tools, (entity) => toolPattern(entity, addresses, problems), problems);
     this.roles = new Matcher(roles, ({ id }) => new IdPattern(id), problems);
     this.users = new Matcher(users, ({ id }) => new IdPattern(id), problems);
     this.destinations = concrete.map((one) => (base && one !== base ? over(base, one) : one));
@@ -116,6 +139,9 @@ export class TpvRules {
     );
     this.reachable = [...new Set([...matchable, ...this.destinations].flatMap((one) => [one, ...rulesInForce(one)]))];
     this.check(problems);
+    const described = matchable.flatMap((one) => [one, ...rulesInForce(one).map((rule) => over(one, rule))]);
+    for (const one of described) checkCircles(one, (name) => one.context.has(name) || this.context.has(name), problems);
+    noteLiftedBounds(described, this.destinations, problems);
   }
 
   /** Weakest first, as TPV combines them: the tool, the roles, the user. */
@@ -145,6 +171,13 @@ export class TpvRules {
       // With one destination there is nothing to rank.
       if (code?.field !== 'rank' || this.destinations.length > 1) code?.check(vocabulary, problems);
     }
+    for (const { strays, tags, place } of this.reachable) {
+      for (const stray of strays.values()) if (stray) problems.add(stray.level, stray, stray.message);
+      for (const [tag, kind] of tags) {
+        if (kind === 'accept' || !tag.startsWith('tool_type_')) continue;
+        problems.add('note', place, `A job has the tag ${tag} only where a file gives it. Let its tools accept it.`);
+      }
+    }
     for (const rule of this.reachable.flatMap((entity) => [...entity.rules.values()])) {
       if (!rule.broken && !rule.code.has('if')) problems.add('error', rule.place, NO_CONDITION);
     }
@@ -158,10 +191,31 @@ function rulesInForce({ rules }: Entity): Entity[] {
   return [...rules.values()].filter(({ code }) => code.get('if')?.source.trim() !== 'False');
 }
 
-function toolPattern(entity: Entity, problems: Problems): ToolPattern {
-  const pattern = new ToolPattern(entity.id);
-  if (pattern.needsAddress) {
-    problems.add('note', entity.place, 'It names no tool or repository, so it fits only tools whose id is an address.');
+function checkTop(source: Source, problems: Problems): RoutingProblem | undefined {
+  const levels = [
+    { part: source, name: 'the file', known: ['global', ...Object.keys(SECTIONS)] },
+    { part: section(source, 'global'), name: 'global', known: ['default_inherits', 'context', 'resource_pool_store'] },
+  ];
+  let broken: RoutingProblem | undefined;
+  for (const { part, name, known } of levels) {
+    for (const [key, value] of Object.entries(part.data)) {
+      if (value === null || known.includes(key) || isRemark(key)) continue;
+      const place = part.place(name, key);
+      broken =
+        key === 'pools'
+          ? problems.add('waits', place, 'Its `pools` are not kept here. Take them out, and set `limits` in job_conf.')
+          : problems.add('error', place, strayText(key, known));
+    }
+  }
+  return broken;
+}
+
+function toolPattern(entity: Entity, addresses: ReturnType<typeof addressesIn>, problems: Problems): ToolPattern {
+  const pattern = new ToolPattern(entity.id, addresses);
+  if (pattern.needsAddress || pattern.isForRepository) {
+    const others = pattern.isForRepository ? ', and others that are named after the repository' : '';
+    const mend = 'For another tool add a key with its address, which may be empty.';
+    problems.add('note', entity.place, `It fits the tools whose address a key spells out${others}. ${mend}`);
   }
   return pattern;
 }
@@ -172,40 +226,46 @@ function readSection(
   baseId: string | undefined,
   problems: Problems,
 ): Entities {
-  const written = new Map<string, Entity>();
+  const written = new Map<string, Entity[]>();
+  const kind = name === 'destinations' ? 'destination' : 'job';
   for (const source of sources) {
     const within = section(source, name);
     for (const id of Object.keys(within.data)) {
-      const entity = readEntity(within, id, `${SECTIONS[name]} ${id}`, problems);
-      const earlier = written.get(id);
+      const earlier = written.get(id) ?? [];
       // It moves to the end, so that it holds against other matches of the earlier files too.
       written.delete(id);
-      const abstract = entity.abstract || earlier?.abstract === true;
-      written.set(id, earlier ? { ...over(earlier, entity), abstract } : entity);
+      written.set(id, [...earlier, readEntity(within, id, `${SECTIONS[name]} ${id}`, kind, problems)]);
     }
   }
-  const all = [...written.values()].map((entity) => withParents(entity, written, problems));
+  const all = withParents(written, problems);
   const base = all.find(({ id }) => id === baseId);
   // The default is no pattern; as a destination it takes jobs only when it can run them.
   const isConcrete = (one: Entity) => !one.abstract && (one !== base || (name === 'destinations' && !!one.runner));
   return { base, concrete: all.filter(isConcrete) };
 }
 
-function withParents(entity: Entity, written: ReadonlyMap<string, Entity>, problems: Problems): Entity {
-  const line = [entity];
-  for (let child = entity; child.inherits !== undefined; ) {
-    const parent = written.get(child.inherits);
-    if (!parent || line.includes(parent) || line.length > PARENTS_MAX) {
-      const why = parent ? 'and so on without end' : 'which no file has';
-      const broken: RoutingProblem = problems.add(
-        'error',
-        child.place,
-        `It inherits ${child.inherits}, ${why}. Mend it.`,
-      );
-      return { ...emptyEntity(entity.id, entity.place, broken), abstract: entity.abstract };
-    }
-    line.unshift(parent);
-    child = parent;
-  }
-  return line.reduce(over);
+/** `written`: what each file says under an id. The parent that a later file names lies over what earlier files say. */
+function withParents(written: ReadonlyMap<string, readonly Entity[]>, problems: Problems): Entity[] {
+  const done = new Map<string, Entity>();
+  const resolve = (id: string, children: readonly string[]): Entity => {
+    const known = done.get(id);
+    if (known) return known;
+    const [own, line] = [written.get(id) ?? [], [...children, id]];
+    const last = own.findLast(({ inherits }) => inherits !== undefined);
+    const layers = own.flatMap((entity) => {
+      const { inherits } = entity;
+      if (inherits === undefined) return [entity];
+      if (written.has(inherits) && !line.includes(inherits) && line.length <= PARENTS_MAX) {
+        return [resolve(inherits, line), entity];
+      }
+      // A later file has named another parent in its place.
+      if (entity !== last) return [entity];
+      const why = written.has(inherits) ? 'and so on without end' : 'which no file has';
+      return [{ ...entity, broken: problems.add('error', entity.place, `It inherits ${inherits}, ${why}. Mend it.`) }];
+    });
+    const entity = { ...layers.reduce(over), abstract: own.some(({ abstract }) => abstract) };
+    done.set(id, entity);
+    return entity;
+  };
+  return [...written.keys()].map((id) => resolve(id, []));
 }

@@ -59,6 +59,10 @@ destinations:
     ['shed.org/repos/o/picard/.*', 'cat1', false],
     ['shed.org/repos/o/hic_.*', 'hic_plot', true],
     ['shed.org/repos/o/.*', 'cat1', false],
+    ['shed.org/repos/o/picard/\\w+/.*', 'cat1', false],
+    ['shed.org/repos/o/picard/.*/1.0', 'cat1', false],
+    ['shed.org/repos/o/picard/[^/]+/1.0', 'picard_SortSam', true],
+    ['shed.org/repos/o/picard/.*/2.0', 'picard_SortSam', false],
     ['.*/bwa/.*', 'bwa', true],
     ['.*/iuc/hisat2/.*', 'hisat2', true],
     ['.*iuc/fasta_stats/fasta-stats.*', 'fasta-stats', true],
@@ -131,12 +135,12 @@ tools:
     rules:
       - id: by_args
         if: |
-          input_size > 5 and helpers.job_args_match(job, app, {'a': 1})
+          input_size > 5 and helpers.concurrent_job_count_for_tool(app, tool) > 1
         cores: 4
   executes:
     rules: [{if: input_size > 5, execute: log.info(1)}, {if: "False", execute: log.info(2)}]
   ranked:
-    rank: helpers.weighted_random_sampling(candidate_destinations)
+    rank: helpers.least_busy(candidate_destinations)
   commented:
     cores: |
       # It's one expression.
@@ -185,6 +189,15 @@ destinations: {a: {runner: local}, b: {runner: local}}`,
     'inherits: x',
     'scheduling: {requires: [a]}',
     'rules: [{cores: 2}]',
+    'mem: 4, rules: [{if: input_size > 0, mem: mem * 2}]',
+    'cores: 2, max_cores: entity.cores',
+    'memory: 8',
+    'runner: slurm',
+    'max_accepted_cores: 2',
+    'rules: [{if: "True", inherits: y}]',
+    'params: {native_specifcation: -p big}',
+    'resubmit: {r: {conditon: walltime_reached}}',
+    'env: [{name: A, valeu: b}]',
   ])('and mistakes are found without a job, and hold their tool alone: %s', async (text) => {
     const routing = await fromTpv(`tools: {x: {${text}}}`, HERE);
     expect(levels(routing)).toEqual([expect.stringMatching(/^(waits|error) .*tool x$/)]);
