@@ -1,43 +1,40 @@
 /**
- * From the queue to a handler to the outcome. Woken by whoever pushes a job or frees a slot; it never looks by itself.
+ * From the queue to a handler; after-run.ts goes on from there. Woken by whoever pushes a job or frees a slot; it never
+ * looks by itself.
  *
  * A job's run is decided by the log as it is at that moment: inputs, parameters, cancellation. The start is in the log
  * (`job.started`, fsynced under this home's lease) before any process is: a home that takes over meanwhile either finds
  * it, and leaves the run to this node, or has refused it, and nothing runs here. A crash in between costs one attempt.
  */
 import { join } from 'node:path';
-import type { JobOutcome } from '../../protocol/account/entries.js';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
-import { type Clock, sleep } from '../../protocol/runtime/clock.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Background } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import type { Store } from '../../protocol/runtime/store.js';
-import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
 import type { LinkedFiles } from '../remote/linked-files.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
+import { AfterRun, type AfterRunOptions, type HeldEvents } from './after-run.js';
 import { RunTimes } from './estimate.js';
 import { HeldJobs } from './held-jobs.js';
 import { Intake } from './intake.js';
 import { viewOfLoan } from './lending/loan.js';
-import { NO_ROOM, next, type StartRecord, type Step } from './next.js';
+import { next, type StartRecord } from './next.js';
 import type { Outbox } from './outbox.js';
 import type { EndWithout } from './outcome.js';
 import { isLacking, prepareRun } from './prepared-run.js';
 import type { JobQueue } from './queue.js';
-import { freeBytesAt, isNoRoom, RoomClaims } from './room.js';
+import { isNoRoom } from './room.js';
 import { Router, type RouterDeps } from './router.js';
-import type { Resubmission } from './routing/routing.js';
 import { type Ran, type ReadyRun, RunEnd } from './run-end.js';
-import { logsIn } from './run-log.js';
 import type { Programs } from './run-place.js';
-import type { Executor, RunEvents, RunLimits, RunResult } from './run-spec.js';
+import type { Executor, RunLimits } from './run-spec.js';
 import type { KeptRun } from './run-state.js';
 import { Slots } from './slots.js';
-import { takingOnce } from './taking.js';
 import { type TrackedJob, UNWANTED, type Unwanted } from './tracked.js';
 
 export { crashedTooOften } from './tracked.js';
@@ -65,9 +62,7 @@ export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   background: Background;
 }
 
-export interface DispatcherOptions {
-  /** Absolute. Each attempt has a folder in it. */
-  jobsFolder: string;
+export interface DispatcherOptions extends AfterRunOptions {
   /** PeerId of this node. */
   executor: string;
   cores: number;
@@ -77,30 +72,15 @@ export interface DispatcherOptions {
   batchSlots?: number | undefined;
   /** Nothing starts before `open`. */
   startsClosed: boolean;
-  /** Pause before a start that could not be recorded is tried again; doubles up to the second. */
-  retryMs: number;
-  retryMaxMs: number;
 }
 
-/** What the dispatcher tells its owner. */
-export interface DispatcherEvents {
-  /** Phase or reason changed. `isHindered`: its user is to be told the reason. */
-  moved(item: TrackedJob, phase: TrackedJob['phase'], reason: string, isHindered?: boolean): void;
+/** What the dispatcher tells its owner, and asks it. */
+export interface DispatcherEvents extends HeldEvents {
   /** May it run at this moment? */
   mayRun(item: TrackedJob, view: AccountView): boolean;
-  /** It may not: the owner puts it where it belongs. */
-  refused(item: TrackedJob, view: AccountView, why?: string): void;
-  /** Its outcome is durable, or it needs none. */
-  ended(item: TrackedJob): void;
-  /** It will not be run to its end here, and its account is at home elsewhere. Followed by `ended`. */
-  gaveUp(item: TrackedJob, reason: string): void;
 }
 
 export const BATCH_SLOTS = 200;
-/** Somebody may cancel it meanwhile. */
-const ROOM_PAUSE_DOUBLED_MAX = 3;
-/** The pause between tries has long reached its longest then. */
-const START_FAILURES_COUNTED_MAX = 30;
 
 export class Dispatcher {
   readonly intake: Intake;
@@ -110,7 +90,7 @@ export class Dispatcher {
   private readonly slots: Slots;
   private readonly held = new HeldJobs((item) => this.slots.release(item));
   private readonly runEnd: RunEnd;
-  private readonly room: RoomClaims;
+  private readonly afterRun: AfterRun;
   private stopped = false;
 
   constructor(
@@ -122,10 +102,8 @@ export class Dispatcher {
     this.router = new Router(deps, options);
     this.slots = new Slots(deps, { batchSlots: options.batchSlots ?? BATCH_SLOTS });
     this.runEnd = new RunEnd(deps, options);
-    this.room = new RoomClaims(
-      () => (deps.freeBytes ?? freeBytesAt)(options.jobsFolder),
-      (job) => this.held.has(job) || deps.queue.has(job),
-    );
+    const { held, runEnd, router, runTimes } = this;
+    this.afterRun = new AfterRun({ ...deps, held, runEnd, router, runTimes }, options, this, events);
     deps.executor.onFree(() => this.pump());
   }
 
@@ -151,7 +129,7 @@ export class Dispatcher {
     // It was counted as an attempt without an end.
     item.crashes = Math.max(0, item.crashes - 1);
     this.events.moved(item, spec.batch ? 'starting' : 'running', 'found again after a restart of this node');
-    this.deps.executor.follow?.(spec, this.eventsOf(item, { spec, commandLine, inputBlobs, epoch }));
+    this.deps.executor.follow?.(spec, this.afterRun.eventsOf(item, { spec, commandLine, inputBlobs, epoch }));
   }
 
   /** False while it is neither being prepared nor running nor ending here. */
@@ -166,6 +144,10 @@ export class Dispatcher {
   /** Whether every job may start that is in the queue. */
   get isTaking(): boolean {
     return !this.stopped && this.intake.takes === 'all';
+  }
+
+  get isStopped(): boolean {
+    return this.stopped;
   }
 
   /** From here on nothing starts, and nothing that a handler says changes anything. */
@@ -197,12 +179,8 @@ export class Dispatcher {
   }
 
   /** Ends a job that does not run, or runs no more. */
-  async endWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
-    this.held.add(item);
-    this.events.moved(item, 'ending', message);
-    if (item.note.loan !== undefined) return this.giveUp(item, message);
-    await this.runEnd.recordWithout(item, end, message, ran);
-    this.letGo(item);
+  endWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
+    return this.afterRun.endWithout(item, end, message, ran);
   }
 
   private async begin(item: TrackedJob): Promise<void> {
@@ -219,7 +197,7 @@ export class Dispatcher {
       const first = next(item, { is: 'taken', isKnown: job !== undefined, mayRun: this.events.mayRun(item, view) });
       if (first.do !== 'prepare' || job === undefined) {
         prepared();
-        await this.leave(item, first);
+        await this.afterRun.leave(item, first);
         return;
       }
       item.attempt = item.note.loan?.attempt ?? item.attempt + 1;
@@ -231,7 +209,7 @@ export class Dispatcher {
         ready = { ...(await prepareRun(this.deps, asked)), epoch: this.runEnd.epochOf(item) };
       } catch (error) {
         prepared();
-        if (isNoRoom(error)) await this.leave(item, next(item, { is: 'noted', start: 'failed' }));
+        if (isNoRoom(error)) await this.afterRun.leave(item, next(item, { is: 'noted', start: 'failed' }));
         else await this.endWithout(item, isLacking(error) ? 'unable' : 'error', describeError(error));
         return;
       }
@@ -242,7 +220,7 @@ export class Dispatcher {
       if (this.stopped) return;
       const step = next(item, { is: 'noted', start });
       if (step.do === 'give') this.give(item, ready, step.why);
-      else await this.leave(item, step);
+      else await this.afterRun.leave(item, step);
     } finally {
       prepared();
       this.pump();
@@ -256,51 +234,7 @@ export class Dispatcher {
       facts: { commandLine, inputBlobs, epoch, environment: item.destination?.environment },
     };
     this.events.moved(item, 'starting', why);
-    if (this.deps.executor.run(spec, this.eventsOf(item, { ...ready, spec }))) return;
-    if (item.note.loan !== undefined) {
-      this.deps.background.run('giving a job back', () => this.giveUp(item, 'the slot was gone'));
-      return;
-    }
-    // The slot was gone: the attempt is in the log, and its number is not used again.
-    this.deps.background.run('taking up a job that no handler took', async () => {
-      await this.forgive(item);
-      await this.again(item, '');
-    });
-  }
-
-  private eventsOf(item: TrackedJob, ready: ReadyRun): RunEvents {
-    const { spec } = ready;
-    const isCurrent = () => !this.stopped && item.attempt === spec.attempt && this.held.holds(item);
-    return {
-      queued: (why) => {
-        if (isCurrent()) this.events.moved(item, 'starting', why);
-      },
-      started: () => {
-        if (isCurrent()) this.events.moved(item, 'running', 'running');
-      },
-      waiting: () => {
-        if (isCurrent()) this.events.moved(item, 'running', NO_ROOM, true);
-      },
-      progress: (text) => {
-        if (isCurrent()) this.events.moved(item, 'running', text, true);
-      },
-      finished: (result) => {
-        if (!isCurrent()) return;
-        this.events.moved(item, 'ending', 'its outputs are taken in');
-        this.deps.background.run('ending a job', () => this.finish(item, ready, result));
-      },
-      lost: (reason) => {
-        if (isCurrent()) this.deps.background.run('taking up a lost job', () => this.lost(item, ready, reason));
-      },
-    };
-  }
-
-  /** An attempt that is in the log and was no crash. What cannot be written now is in the next such note. */
-  private async forgive(item: TrackedJob): Promise<void> {
-    item.note = { ...item.note, forgiven: item.note.forgiven + 1 };
-    await this.deps.store.commit([this.deps.queue.record(item.note)]).catch((error: unknown) => {
-      this.deps.logger.info({ job: item.job, reason: describeError(error) }, 'an attempt could not be forgiven yet');
-    });
+    if (!this.deps.executor.run(spec, this.afterRun.eventsOf(item, { ...ready, spec }))) this.afterRun.notTaken(item);
   }
 
   /** An upload of an account that is elsewhere starts without a record: the home knows that its bytes are here. */
@@ -323,148 +257,5 @@ export class Dispatcher {
       }
       return 'failed';
     }
-  }
-
-  /** Does a step that leads off the way to an outcome of its run. */
-  private async leave(item: TrackedJob, step: Step, ran?: Ran): Promise<void> {
-    if (step.do === 'give up') await this.giveUp(item, step.why);
-    else if (step.do === 'end') await this.endWithout(item, step.as, step.why, ran);
-    else if (step.do === 'again') await this.again(item, step.why);
-    else if (step.do === 'put back') await this.putBack(item, step.why, step.pause ? async () => true : undefined);
-    else this.letGo(item);
-  }
-
-  /** It goes where it belongs now; with `mayTry` after a pause, and when that agrees: a sealed account may leave, or go on here. */
-  private async putBack(item: TrackedJob, reason: string, mayTry?: () => Promise<boolean>): Promise<void> {
-    this.events.moved(item, 'queued', reason, reason.startsWith(NO_ROOM));
-    this.held.release(item);
-    // A limit that it counted against has room again.
-    if (mayTry !== undefined) this.pump();
-    if (mayTry !== undefined) {
-      const failures = item.startFailures;
-      item.startFailures = Math.min(failures + 1, START_FAILURES_COUNTED_MAX);
-      do await this.pause(failures);
-      while (!this.stopped && !(await mayTry()));
-    }
-    if (this.stopped) return;
-    const view = await this.deps.log.view(item.account);
-    if (this.stopped || this.held.has(item.job)) return;
-    // Whether a write that failed is there after all is known only now.
-    const inLog = Object.keys(view.get('job', item.job)?.attempts ?? {}).map(Number);
-    item.attempt = Math.max(0, item.attempt - 1, ...inLog);
-    this.events.refused(item, view);
-  }
-
-  private async finish(item: TrackedJob, ready: ReadyRun, result: RunResult): Promise<void> {
-    const blobs = takingOnce(this.deps.blobs, ready.spec);
-    const again = await this.resubmission(item, result);
-    if (result.state === 'ok' && item.lane !== 'batch')
-      this.runTimes.record(item.tool, result.endedAt - result.startedAt);
-    let outcome: JobOutcome | undefined;
-    for (let tries = 0; outcome === undefined; tries++) {
-      const step = next(item, { is: 'finished', result, resubmit: again?.reason });
-      if (step.do === 'wait for room') return this.waitForRoom(item, result);
-      if (step.do === 'resubmit' && again !== undefined) return this.resubmit(item, again);
-      if (step.do !== 'take in') return this.leave(item, step, { ready, result, blobs });
-      try {
-        outcome = await this.runEnd.outcomeOf(item, ready, result, blobs);
-      } catch (error) {
-        if (!isNoRoom(error)) {
-          await this.endWithout(item, 'error', `The outputs could not be saved: ${describeError(error)}`, {
-            ready,
-            result,
-            blobs,
-          });
-          return;
-        }
-        this.events.moved(item, 'ending', NO_ROOM, true);
-        await this.pause(Math.min(tries, ROOM_PAUSE_DOUBLED_MAX));
-        // The next start goes on with it.
-        if (this.stopped) return;
-      }
-    }
-    await this.runEnd.record(item, outcome);
-    this.letGo(item);
-  }
-
-  /** Only its account's home can start it again. */
-  private async resubmission(item: TrackedJob, result: RunResult): Promise<Resubmission | undefined> {
-    if (result.failure === undefined || this.deps.leases.current(item.account) === undefined) return undefined;
-    return this.router.resubmission(await this.deps.log.view(item.account), item, result);
-  }
-
-  private async resubmit(item: TrackedJob, { resubmitted, reason, delayMs }: Resubmission): Promise<void> {
-    this.deps.logger.info({ job: item.job, attempt: item.attempt, reason }, 'a job is resubmitted');
-    // In this order a crash runs it again as it was, and does not count the same failure twice.
-    await this.runEnd.discard(item);
-    item.note = { ...item.note, resubmitted };
-    await this.forgive(item);
-    await this.again(item, reason, delayMs);
-  }
-
-  /** Its run failed for want of room alone, and nothing of it stays. It starts again when there is what it needs. */
-  private async waitForRoom(item: TrackedJob, result: RunResult): Promise<void> {
-    const { neededBytes = 0 } = result;
-    await this.forgive(item);
-    await this.runEnd.discard(item);
-    const isMoreRoom = await this.room.lackedBy(item, neededBytes);
-    const isOver = async () => {
-      const job = (await this.deps.log.view(item.account)).get('job', item.job);
-      return job === undefined || job.cancelled || job.outcome !== undefined;
-    };
-    const mayTry = async () => (await isOver()) || isMoreRoom();
-    const needed = neededBytes > 0 ? ` (${Math.ceil(neededBytes / 1e6)} MB have to be free)` : '';
-    // Somebody may have cancelled it meanwhile.
-    const step = next(item, { is: 'finished', result });
-    if (step.do === 'wait for room') await this.putBack(item, `${step.why}${needed}`, mayTry);
-    else await this.leave(item, step);
-  }
-
-  /** Twice as long after each failure. */
-  private pause(failures: number): Promise<void> {
-    const { retryMs, retryMaxMs } = this.options;
-    const ms = pauseAfter(failures, { firstMs: retryMs, mostMs: retryMaxMs });
-    return sleep(this.deps.clock, ms, this.deps.background.signal).catch(() => {});
-  }
-
-  private async lost(item: TrackedJob, ready: ReadyRun, reason: string): Promise<void> {
-    const { leases, logger, blobs, clock } = this.deps;
-    const result = { ...(await logsIn(ready.spec.folder)), exitCode: null, startedAt: item.takenAt ?? clock.now() };
-    item.crashes += 1;
-    logger.warn({ job: item.job, attempt: item.attempt, reason }, 'a run was lost');
-    const step = next(item, { is: 'lost', reason, isHome: leases.current(item.account) !== undefined });
-    await this.leave(item, step, { ready, result, blobs });
-  }
-
-  /** Its note goes with it; the account's home runs it again. */
-  private async giveUp(item: TrackedJob, reason: string): Promise<void> {
-    await this.deps.store.commit([this.deps.queue.forget(item.job)]).catch((error: unknown) => {
-      this.deps.logger.warn({ job: item.job, err: error }, 'the note of a job that was given up could not be removed');
-    });
-    await this.runEnd.clean(item);
-    if (item.unwanted !== 'overtaken') this.events.gaveUp(item, reason);
-    this.letGo(item);
-  }
-
-  /** It is routed anew: the rules, and the machine's slots, may be others than when its run began. */
-  private async again(item: TrackedJob, reason: string, delayMs = 0): Promise<void> {
-    const { clock, background, log } = this.deps;
-    await this.runEnd.discard(item);
-    if (item.unwanted !== undefined) return this.leave(item, next(item, { is: 'noted', start: 'refused' }));
-    this.events.moved(item, 'queued', reason);
-    this.held.release(item);
-    if (delayMs > 0) {
-      this.pump();
-      await sleep(clock, delayMs, background.signal);
-    }
-    const view = await log.view(item.account);
-    if (!this.stopped) this.events.refused(item, view, reason);
-    this.pump();
-  }
-
-  private letGo(item: TrackedJob): void {
-    this.events.ended(item);
-    this.held.release(item);
-    this.pump();
   }
 }

@@ -61,7 +61,7 @@ export const MENDS: readonly Mend[] = [
   {
     name: 'full-node-upload',
     breaks: LOST,
-    edits: [['node/jobs/dispatcher.ts', 'if (!isNoRoom(error)) {', '{']],
+    edits: [['node/jobs/after-run.ts', 'if (!isNoRoom(error)) {', '{']],
   },
   {
     name: 'write-in-hand-over',
