@@ -3,15 +3,14 @@
  * and its note are fsynced in one batch; from then on it ends with exactly one visible outcome, whatever crashes.
  */
 
-import { readdir, rm } from 'node:fs/promises';
-import { basename, join, resolve } from 'node:path';
+import { rm } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 import { draftOf } from '../../protocol/account/entries.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
 import type { Draft } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { makeFolders } from '../../protocol/runtime/folders.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import type { Store } from '../../protocol/runtime/store.js';
@@ -19,7 +18,7 @@ import type { FileSource } from '../remote/file-sources.js';
 import { LinkedFiles } from '../remote/linked-files.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
-import { AcrossHomes, withElsewhereNamed } from './across-homes.js';
+import { AcrossHomes } from './across-homes.js';
 import { jobErrors } from './errors.js';
 import { GiveUps } from './give-ups.js';
 import { outcomeEpoch } from './guest-jobs.js';
@@ -36,19 +35,16 @@ import type {
 } from './job.js';
 import { type JobChange, Keeper } from './keeper.js';
 import { giveBackWaiting, type JobSide } from './lending/job-side.js';
-import { viewOfLoan } from './lending/loan.js';
 import { type HomeLine, Outbox } from './outbox.js';
 import { withoutRun } from './outcome.js';
-import { sweep } from './process-sweep.js';
-import { type JobNote, JobQueue } from './queue.js';
+import { JobQueue } from './queue.js';
+import { Recovery } from './recovery.js';
 import type { RouterDeps } from './router.js';
 import type { Route } from './routing/routing.js';
 import { partOfLog } from './run-log.js';
 import type { Programs } from './run-place.js';
 import { type Bounds, type Executor, runPaths } from './run-spec.js';
-import { type KeptRun, keptRunsIn, stateFolder } from './run-state.js';
-import { removeFence } from './runners/bounds.js';
-import { filesHere, Spool, uploadedPaths } from './spool.js';
+import { Spool, uploadedPaths } from './spool.js';
 import { Submitter } from './submitter.js';
 import type { Phase, TrackedJob } from './tracked.js';
 
@@ -203,29 +199,10 @@ export class JobManager implements JobService, Part {
   }
 
   /** Takes up every job that an earlier start accepted and did not end, with its run where that is still there. */
-  async start(): Promise<void> {
-    const folder = resolve(this.options.dataFolder);
-    const notes = (await this.queue.load()).map((note) =>
-      note.fetch === undefined ? note : { ...note, fetch: filesHere(note.fetch, folder) },
-    );
-    const runs = await this.runsFound(notes);
-    await this.clearLeftovers(notes, [...runs.values()]);
-    this.keeper.listen();
-    await this.outbox.start();
-    // What runs has its slots before anything else can start.
-    const [running, others] = [notes.filter(({ job }) => runs.has(job)), notes.filter(({ job }) => !runs.has(job))];
-    for (const note of [...running, ...others]) {
-      const view = viewOfLoan(note) ?? (await this.deps.log.view(note.account));
-      const record = view.get('job', note.job);
-      const item = this.keeper.track(withElsewhereNamed(note, record), record);
-      const run = runs.get(note.job);
-      if (run !== undefined && record !== undefined) this.keeper.follow(item, run, view, record);
-      else if (note.loan === undefined) this.keeper.consider(item, view);
-    }
-    giveBackWaiting(this.forLending, 'that node was restarted');
-    if (runs.size > 0)
-      this.deps.logger.info({ runs: runs.size }, 'runs of an earlier start were found and are followed');
-    this.background.run('looking for jobs without a note', (signal) => this.adoptAll(signal));
+  start(): Promise<void> {
+    const { forLending, across, outbox, spool, jobsFolder } = this;
+    const deps = { ...forLending, across, outbox, spool, executor: this.deps.executor };
+    return new Recovery(deps, { dataFolder: this.options.dataFolder, jobsFolder }).run();
   }
 
   /** Which accounts are at home here has been asked: jobs start from now on. */
@@ -423,50 +400,6 @@ export class JobManager implements JobService, Part {
       .catch((cause: unknown) => {
         throw jobErrors('still-running', { running: dispatcher.running().length }, { cause });
       });
-  }
-
-  /** Jobs of accounts at home here that the log has and no note names: they came from another node. */
-  private async adoptAll(signal: AbortSignal): Promise<void> {
-    for await (const account of this.deps.log.accounts()) {
-      signal.throwIfAborted();
-      if (this.deps.leases.current(account) !== undefined) await this.across.adopt(account);
-    }
-  }
-
-  /** By job: the runs on the disk that are the last attempt of a job which this node has not ended. */
-  private async runsFound(notes: readonly JobNote[]): Promise<Map<string, KeptRun>> {
-    const found = new Map<string, KeptRun>();
-    if (this.deps.executor.follow === undefined) return found;
-    const byJob = new Map(notes.map((note) => [note.job, note]));
-    for (const run of keptRunsIn(this.jobsFolder)) {
-      const { job, attempt } = run.spec;
-      const note = byJob.get(job);
-      const view = note && (viewOfLoan(note) ?? (await this.deps.log.view(note.account)));
-      const attempts = view?.get('job', job)?.attempts;
-      const isLast = Object.entries(attempts ?? {}).every(
-        ([number, { executor }]) => executor !== this.options.peerId || Number(number) <= attempt,
-      );
-      if (attempts !== undefined && isLast) found.set(job, run);
-    }
-    return found;
-  }
-
-  private async clearLeftovers(notes: readonly JobNote[], runs: readonly KeptRun[]): Promise<void> {
-    await makeFolders(this.jobsFolder, 0o700);
-    const folders = runs.map(({ spec }) => spec.folder);
-    const kept = new Set(folders.flatMap((folder) => [folder, stateFolder(folder)]).map((folder) => basename(folder)));
-    // Tools share it.
-    if (runs.length > 0) kept.add('home');
-    const ended = sweep(this.jobsFolder, folders);
-    for (const { spec } of keptRunsIn(this.jobsFolder)) if (!folders.includes(spec.folder)) removeFence(spec);
-    if (ended > 0) this.deps.logger.warn({ processes: ended }, 'processes of jobs of an earlier start were ended');
-    for (const name of await readdir(this.jobsFolder)) {
-      if (name === 'spool' || kept.has(name)) continue;
-      await rm(join(this.jobsFolder, name), { recursive: true, force: true, maxRetries: 3 }).catch((err: unknown) => {
-        this.deps.logger.warn({ name, err }, 'what an earlier job left could not be removed');
-      });
-    }
-    await this.spool.open(new Set(notes.flatMap(({ fetch }) => uploadedPaths(fetch))));
   }
 
   private deletedOutcome(view: AccountView, job: JobRecord, item: TrackedJob | undefined, reason: string | undefined) {
