@@ -8,18 +8,16 @@ import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { Applied } from '../../protocol/log/account-log.js';
 import { sleep } from '../../protocol/runtime/clock.js';
-import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Store } from '../../protocol/runtime/store.js';
 import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { Operator } from '../operations/operator.js';
-import { conversionsFor, planConversion } from './conversions.js';
+import { ConversionSubmitter } from './conversion-submitter.js';
+import { conversionsFor } from './conversions.js';
 import { Dispatcher, type DispatcherDeps, type DispatcherOptions } from './dispatcher.js';
 import type { ElsewhereJob } from './elsewhere.js';
-import { outcomeEpoch, withStandIn } from './guest-jobs.js';
 import { type JobState, jobState, type LocalJobState } from './job.js';
 import { viewOfLoan } from './lending/loan.js';
-import { withNewAccess } from './new-access.js';
+import { OperationJobs } from './operation-jobs.js';
 import { type Place, placeOf } from './placement.js';
 import { Prospects } from './prospects.js';
 import type { JobNote } from './queue.js';
@@ -43,9 +41,6 @@ export interface KeeperOptions extends DispatcherOptions {
   retryMaxMs: number;
 }
 
-/** Conversions that one write begins; a job may need many more for its inputs. */
-const CONVERSIONS_AT_ONCE = 200;
-
 export interface JobChange {
   account: string;
   job: string;
@@ -55,16 +50,13 @@ export interface JobChange {
 export class Keeper {
   readonly dispatcher: Dispatcher;
   readonly prospects: Prospects;
+  readonly operations: OperationJobs;
   /** Other nodes' jobs, for which this one lends slots. */
   readonly loans = new Set<TrackedJob>();
   private readonly table = new Map<string, TrackedJob>();
   /** With the node that has the run, or the bytes. */
   private readonly elsewhere = new Map<TrackedJob, string>();
-  /** Jobs whose conversions are being submitted. */
-  private readonly converting = new Set<string>();
-  /** Operations on collections that are being written. */
-  private readonly operating = new Map<string, Promise<void>>();
-  readonly operator: Operator;
+  private readonly conversions: ConversionSubmitter;
   private readonly waiters = new Waiters();
   private readonly listeners = new Listeners<JobChange>();
   private readonly unsubscribe: (() => void)[] = [];
@@ -74,7 +66,6 @@ export class Keeper {
     private readonly deps: KeeperDeps,
     private readonly options: KeeperOptions,
   ) {
-    this.operator = new Operator(deps, options.executor);
     this.dispatcher = new Dispatcher(deps, options, {
       moved: (...change) => this.move(...change),
       mayRun: (item, view) => this.placeOf(item, view).in === 'queue',
@@ -84,6 +75,8 @@ export class Keeper {
         if (!this.isHome(account)) this.deps.onGaveUp(account, job, reason);
       },
     });
+    this.conversions = new ConversionSubmitter({ ...deps, keeper: this }, options);
+    this.operations = new OperationJobs({ ...deps, keeper: this, dispatcher: this.dispatcher }, options);
     this.prospects = new Prospects({
       ...{ queue: deps.queue, clock: deps.clock, runTimes: this.dispatcher.runTimes },
       running: () => this.dispatcher.running(),
@@ -186,7 +179,8 @@ export class Keeper {
   /** Puts a job that is not held by the dispatcher where it belongs now; `why` is said of it while it is in the queue. */
   consider(item: TrackedJob, ofAccount: AccountView, why = ''): void {
     const view = viewOfLoan(item.note) ?? ofAccount;
-    if (this.table.get(item.job) !== item || this.dispatcher.holds(item.job) || this.operating.has(item.job)) return;
+    if (this.table.get(item.job) !== item || this.dispatcher.holds(item.job) || this.operations.isWriting(item.job))
+      return;
     this.waiters.leave(item.job);
     const place = this.placeOf(item, view);
     if (place.in === 'queue') {
@@ -200,13 +194,13 @@ export class Keeper {
     } else if (place.in === 'outcome') {
       this.deps.background.run('ending a job', () => this.dispatcher.endWithout(item, place.end, place.reason));
     } else if (place.in === 'operation') {
-      this.operate(item);
+      this.operations.begin(item);
     } else if (place.in === 'elsewhere') {
       this.elsewhere.set(item, place.peer);
       item.lender = place.lender;
       this.move(item, 'elsewhere', place.reason);
     } else {
-      if (place.convert) this.convert(item);
+      if (place.convert) this.conversions.submitFor(item);
       this.waiters.wait(item.job, 'job', place.jobs);
       this.waiters.wait(item.job, 'blob', place.blobs);
       this.move(item, place.in, place.reason);
@@ -254,7 +248,7 @@ export class Keeper {
     );
   }
 
-  private placeOf(item: TrackedJob, view: AccountView): Place {
+  placeOf(item: TrackedJob, view: AccountView): Place {
     return placeOf(item, view.get('job', item.job), view, {
       peerId: this.options.executor,
       isHome: item.note.loan !== undefined || this.isHome(item.account),
@@ -342,94 +336,9 @@ export class Keeper {
     this.listeners.tell({ account, job, state });
   }
 
-  /** Submits the conversions that a job waits for, as jobs of the same account. Who asks for the same twice finds it there. */
-  private convert(item: TrackedJob): void {
-    if (this.converting.has(item.job)) return;
-    this.converting.add(item.job);
-    const { log, clock, queue, background, logger, leases } = this.deps;
-    background.run('starting a conversion', async (signal) => {
-      let notes: JobNote[] = [];
-      try {
-        const { view } = await log.append(item.account, (before) => {
-          const place = this.placeOf(item, before);
-          const wanting = before.get('job', item.job);
-          const wanted = wanting && place.in === 'waiting' ? (place.convert ?? []) : [];
-          const epoch = outcomeEpoch(leases.current(item.account)) ?? 0;
-          const now = Math.max(clock.now(), wanting?.createdAt ?? 0);
-          // The rest of a long list follows when the job is looked at again.
-          const jobs = new Map(wanted.slice(0, CONVERSIONS_AT_ONCE).map((one) => [one.job, one]));
-          const hids = new Map<string, number>();
-          const planned = [...jobs.values()].map((one) => {
-            const { history } = one.source.record;
-            const hid = hids.get(history) ?? before.nextHid(history);
-            hids.set(history, hid + 1);
-            return planConversion(one, this.deps, hid, now, this.options.executor);
-          });
-          notes = planned.map(({ submitted: { job }, fetch }) => {
-            const note = { account: item.account, job, order: queue.nextOrder(), epoch, forgiven: 0 };
-            return fetch ? { ...note, fetch } : note;
-          });
-          const drafts = withNewAccess(
-            before,
-            planned.flatMap(({ drafts }) => withStandIn(leases.current(item.account), drafts)),
-          );
-          return { drafts, also: notes.map((note) => queue.record(note)) };
-        });
-        for (const note of notes) this.consider(this.track(note, undefined), view);
-      } catch (error) {
-        signal.throwIfAborted();
-        // Whoever is home next begins it.
-        if (isDomainError(error, 'log/not-home')) return;
-        logger.info({ job: item.job, err: error }, 'a conversion could not be started yet');
-        await sleep(clock, this.options.retryMaxMs, signal);
-      } finally {
-        this.converting.delete(item.job);
-      }
-      this.wake([item.job]);
-    });
-  }
-
-  /** One write ends the job; what cannot be written now is tried again. */
-  private operate(item: TrackedJob): void {
-    if (!this.dispatcher.isTaking) {
-      this.move(item, 'waiting', 'this node starts no jobs at the moment');
-      return;
-    }
-    const { background, queue, logger, clock } = this.deps;
-    this.move(item, 'ending', 'its outputs are put together');
-    let resolve = () => {};
-    this.operating.set(item.job, new Promise((done) => (resolve = done)));
-    background.run('an operation on collections', async (signal) => {
-      try {
-        await this.operator.perform(item.account, item.job, item.attempt + 1, [queue.forget(item.job)]);
-        this.forget(item);
-      } catch (error) {
-        if (isDomainError(error, 'operations/impossible')) {
-          await this.dispatcher.endWithout(item, 'error', describeError(error));
-          return;
-        }
-        this.move(item, 'waiting', 'its outputs could not be written yet');
-        resolve();
-        if (!isDomainError(error, 'log/not-home')) {
-          logger.info({ job: item.job, err: error }, 'an operation could not be written yet');
-        }
-        await sleep(clock, this.options.retryMaxMs, signal);
-      } finally {
-        this.operating.delete(item.job);
-        resolve();
-      }
-      this.wake([item.job]);
-    });
-  }
-
   /** The node takes jobs again. */
   wakeOperations(): void {
     this.wake([...this.table.values()].filter(({ phase }) => phase === 'waiting').map(({ job }) => job));
-  }
-
-  /** Resolves when those of these jobs that are operations, and could be done, have been. */
-  async operated(jobs: readonly string[]): Promise<void> {
-    await Promise.all(jobs.map((job) => this.operating.get(job)));
   }
 
   /** Asks for a blob until it is here or nobody waits for it. */

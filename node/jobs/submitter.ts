@@ -39,7 +39,7 @@ export interface SubmitterDeps extends ConversionDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   leases: Pick<LeaseSource, 'current'>;
   queue: JobQueue<TrackedJob>;
-  keeper: Pick<Keeper, 'operator' | 'operated' | 'consider' | 'track' | 'wake' | 'of'>;
+  keeper: Pick<Keeper, 'operations' | 'consider' | 'track' | 'wake' | 'of'>;
   /** For texts that were pasted. */
   spool: Spool;
   /** Throws for an account that may not keep more: whatever is begun for it would. */
@@ -90,7 +90,7 @@ export class Submitter {
     const running = submissions.filter(({ known }) => known === undefined);
     refuseUnrunnable(this.deps, view, running, { peerId: this.peerId, now: this.deps.clock.now() });
     for (const { tool, state: params, inputs } of running) {
-      await this.deps.keeper.operator.check(view, tool, { params, inputs });
+      await this.deps.keeper.operations.operator.check(view, tool, { params, inputs });
     }
     // Known before the first is accepted: the collections around all outputs go into the log with the first batch.
     const identities = submissions.map((_, index) => this.identityOf(jobs?.[index] ?? this.deps.ids.next()));
@@ -143,7 +143,7 @@ export class Submitter {
       throw jobErrors('partly-accepted', data, { cause: error });
     }
     // Whoever asked for an operation is answered with what it made.
-    await this.deps.keeper.operated(accepted.map(({ job }) => job));
+    await this.deps.keeper.operations.done(accepted.map(({ job }) => job));
     return accepted;
   }
 
