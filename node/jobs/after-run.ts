@@ -120,14 +120,15 @@ export class AfterRun {
 
   /** Its start is in the log, and no handler took it. */
   notTaken(item: TrackedJob): void {
-    if (item.note.loan !== undefined) {
-      this.deps.background.run('giving a job back', () => this.giveUp(item, 'the slot was gone'));
+    const step = next(item, { is: 'not taken' });
+    if (step.do === 'give up') {
+      this.deps.background.run('giving a job back', () => this.giveUp(item, step.why));
       return;
     }
     // The slot was gone: the attempt is in the log, and its number is not used again.
     this.deps.background.run('taking up a job that no handler took', async () => {
       await this.forgive(item);
-      await this.again(item, '');
+      await this.again(item, step.why);
     });
   }
 
@@ -144,7 +145,8 @@ export class AfterRun {
   async endWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
     this.deps.held.add(item);
     this.events.moved(item, 'ending', message);
-    if (item.note.loan !== undefined) return this.giveUp(item, message);
+    const step = next(item, { is: 'ending', as: end, why: message });
+    if (step.do === 'give up') return this.giveUp(item, step.why);
     await this.deps.runEnd.recordWithout(item, end, message, ran);
     this.letGo(item);
   }

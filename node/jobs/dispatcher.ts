@@ -23,7 +23,7 @@ import { RunTimes } from './estimate.js';
 import { HeldJobs } from './held-jobs.js';
 import { Intake } from './intake.js';
 import { viewOfLoan } from './lending/loan.js';
-import { next, type StartRecord } from './next.js';
+import { needsStartRecord, next, type StartRecord } from './next.js';
 import type { Outbox } from './outbox.js';
 import type { EndWithout } from './outcome.js';
 import { isLacking, prepareRun } from './prepared-run.js';
@@ -200,7 +200,7 @@ export class Dispatcher {
         await this.afterRun.leave(item, first);
         return;
       }
-      item.attempt = item.note.loan?.attempt ?? item.attempt + 1;
+      item.attempt = first.attempt;
       let ready: ReadyRun;
       try {
         const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
@@ -237,11 +237,8 @@ export class Dispatcher {
     if (!this.deps.executor.run(spec, this.afterRun.eventsOf(item, { ...ready, spec }))) this.afterRun.notTaken(item);
   }
 
-  /** An upload of an account that is elsewhere starts without a record: the home knows that its bytes are here. */
   private async recordStart(item: TrackedJob, { spec }: ReadyRun): Promise<StartRecord> {
-    if (item.note.fetch !== undefined && this.deps.leases.current(item.account) === undefined) return 'recorded';
-    // Its home has recorded the start.
-    if (item.note.loan !== undefined) return 'recorded';
+    if (!needsStartRecord(item, this.deps.leases.current(item.account) !== undefined)) return 'recorded';
     const startedAt = this.deps.clock.now();
     const payload = { id: item.job, attempt: spec.attempt, executor: this.options.executor, startedAt };
     try {

@@ -4,9 +4,9 @@
  *
  *   taken → prepare → noted → give → finished → take in
  *                       ↘ put back      ↘ wait for room, resubmit
- *                                 lost → again
+ *                      not taken, lost → again
  *
- * A job that nobody wants any more leaves this way at the next event, whichever it is.
+ * A job that nobody wants any more leaves this way at the next event; one that is `ending` has left it already.
  */
 import type { EndWithout } from './outcome.js';
 import type { RunResult } from './run-spec.js';
@@ -20,13 +20,18 @@ export type JobEvent =
   | { is: 'taken'; isKnown: boolean; mayRun: boolean }
   /** Its start is in the log, or is not. */
   | { is: 'noted'; start: StartRecord }
+  /** Its start is in the log, and no handler took it. */
+  | { is: 'not taken' }
+  /** It cannot be run to an outcome of its own, for a reason that is known already. */
+  | { is: 'ending'; as: EndWithout; why: string }
   /** `resubmit`: why the rules have it run again. */
   | { is: 'finished'; result: Pick<RunResult, 'state' | 'noRoom' | 'failure'>; resubmit?: string | undefined }
   /** Every process of its run is gone, and has left no word. `crashes` counts this one already. */
   | { is: 'lost'; reason: string; isHome: boolean };
 
 export type Step = { why: string } & (
-  | { do: 'prepare' | 'give' | 'take in' | 'wait for room' | 'resubmit' | 'again' | 'forget' }
+  | { do: 'prepare'; attempt: number }
+  | { do: 'give' | 'take in' | 'wait for room' | 'resubmit' | 'again' | 'forget' }
   /** To where it belongs; with `pause`, not at once. */
   | { do: 'put back'; pause: boolean }
   /** Its account's home runs it again. */
@@ -42,16 +47,30 @@ const NOT_RECORDED = 'its start could not be recorded yet';
 export function next(job: Held, event: JobEvent): Step {
   const step = nextOfOwn(job, event);
   if (job.note.loan === undefined) return step;
+  // The job's home has counted the attempt.
+  if (step.do === 'prepare') return { ...step, attempt: job.note.loan.attempt };
   // A lent slot is good for one run. Whatever else is to be done is for the job's home, whose bounds may be wider.
+  if (event.is === 'not taken') return { do: 'give up', why: 'the slot was gone' };
   const failure = event.is === 'finished' ? event.result.failure : undefined;
   if (failure === 'memory_limit_reached' || failure === 'walltime_reached') {
     return { do: 'give up', why: 'it needs more memory or time than it is given there' };
   }
   if (failure === 'unknown_error') return { do: 'give up', why: 'it failed there, and not by a word of its tool' };
-  return ['prepare', 'give', 'take in'].includes(step.do) ? step : { do: 'give up', why: step.why };
+  return step.do === 'give' || step.do === 'take in' ? step : { do: 'give up', why: step.why };
+}
+
+/**
+ * Whether this node has to write the job's start into the log. The home of a job in a lent slot has written it. An upload of an
+ * account that is elsewhere starts without a record: the home knows that its bytes are here.
+ */
+export function needsStartRecord({ note }: Pick<Held, 'note'>, isHome: boolean): boolean {
+  return note.loan === undefined && (isHome || note.fetch === undefined);
 }
 
 function nextOfOwn(job: Held, event: JobEvent): Step {
+  if (event.is === 'ending') return { do: 'end', as: event.as, why: event.why };
+  // Whether it is still wanted is asked on its way back to the queue.
+  if (event.is === 'not taken') return { do: 'again', why: '' };
   if (job.unwanted === 'abandoned' || job.unwanted === 'overtaken') {
     return { do: 'give up', why: 'the node that ran it gave it up because it is leaving' };
   }
@@ -63,7 +82,7 @@ function nextOfOwn(job: Held, event: JobEvent): Step {
   switch (event.is) {
     case 'taken':
       return event.mayRun
-        ? { do: 'prepare', why: 'it is its turn' }
+        ? { do: 'prepare', attempt: job.attempt + 1, why: 'it is its turn' }
         : { do: 'put back', pause: false, why: 'it may not run at the moment' };
     case 'noted':
       return event.start === 'recorded'
