@@ -22,7 +22,7 @@ export interface ElsewhereJob {
   job: string;
   /** PeerId of the node that runs it, or has its bytes. */
   peer: string;
-  /** The boot of that node in which it runs, as far as that was known. */
+  /** The boot of that node when the job was taken up here, if known. It decides nothing, because runs outlive a boot. */
   boot: number | undefined;
   /** It runs nowhere yet: its bytes are there, which only that node can take in. */
   isUpload: boolean;

@@ -26,7 +26,7 @@ export interface JobNote {
   forgiven: number;
   /** PeerId of the account's former home, where it runs on and which will report; `true` in notes of earlier versions. */
   elsewhere?: string | true;
-  /** The boot of that node in which it runs, when known: see elsewhere.ts. */
+  /** The boot of that node when this one took the job up, if known. It decides nothing; `AcrossHomes.elsewhere` tells it. */
   elsewhereBoot?: number;
   /** When it began there, ms since 1970, and whether that node was out of reach when this one took the job up. */
   elsewhereRun?: { startedAt: number; wasSilent: boolean };
