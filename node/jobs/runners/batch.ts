@@ -5,7 +5,6 @@
  *
  * All that is particular to a system is a `BatchSystem`: slurm.ts is one.
  */
-import { createHash } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -13,6 +12,7 @@ import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 import type { RunSpec } from '../run-spec.js';
 import { readMarks, readState, stateFile } from '../run-state.js';
 import { BATCH_FENCE } from './bounds.js';
+import { runName } from './run-name.js';
 import type { Runner, RunState, Starting } from './runner.js';
 import type { Start } from './start.js';
 import { supervisorScript } from './supervisor.js';
@@ -180,5 +180,5 @@ export class BatchRunner implements Runner {
 
 /** Nodes of one institution may share a batch system and a user. */
 function nameOf({ job, attempt, folder }: RunSpec): string {
-  return `galaxy-${job}-${attempt}-${createHash('sha256').update(folder).digest('hex').slice(0, 8)}`;
+  return runName(`${job}-${attempt}`, folder);
 }

@@ -2,12 +2,12 @@
  * What holds a run on this machine to its memory, cores and processes: a control group of its own where this process may make
  * one, else the limits of single processes. Groups are made below the node's own, so what bounds the node bounds its jobs.
  */
-import { createHash } from 'node:crypto';
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from 'node:fs';
 import { totalmem } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import type { Bounds, RunSpec } from '../run-spec.js';
 import { quoted } from './enclosed.js';
+import { runName } from './run-name.js';
 
 export const BOUNDS = ['cgroup v2', 'cgroup v1', 'prlimit', 'none'] as const satisfies readonly Bounds['by'][];
 
@@ -173,8 +173,7 @@ export function removeFence(spec: RunSpec): boolean {
 }
 
 function groupsOf({ bounds, folder }: RunSpec): Record<(typeof CONTROLLERS)[number], string> | undefined {
-  // Two nodes of one machine may run the same job.
-  const name = `galaxy-${basename(folder)}-${createHash('sha256').update(folder).digest('hex').slice(0, 8)}`;
+  const name = runName(basename(folder), folder);
   if (bounds?.by === 'cgroup v1') {
     return { memory: join(bounds.memory, name), pids: join(bounds.pids, name), cpu: join(bounds.cpu, name) };
   }

@@ -6,11 +6,11 @@
  * The image's entry point is passed by: the command is the wrapper's.
  * Rejected: the engines' sockets and libraries, of which each engine has another.
  */
-import { createHash } from 'node:crypto';
 import { toolErrors } from '../../toolbox/errors.js';
 import { keepsImages } from '../../toolbox/requirements/requirement-engine.js';
 import type { ContainerPlace } from '../run-spec.js';
 import { type Enclosure, marker, mounts } from './enclosed.js';
+import { runName } from './run-name.js';
 
 const PROCESSES_MAX = 4096;
 
@@ -77,8 +77,8 @@ function apptainerCommand(run: Enclosure, place: ContainerPlace): ContainerComma
 
 /** Two nodes of one machine may run the same job, one after the other. */
 export function containerName({ spec, purpose }: Pick<Enclosure, 'spec' | 'purpose'>): string {
-  const where = createHash('sha256').update(spec.folder).digest('hex').slice(0, 8);
-  return `galaxy-job-${spec.job}-${spec.attempt}-${where}${purpose === 'tool' ? '' : `-${purpose}`}`;
+  const name = runName(`job-${spec.job}-${spec.attempt}`, spec.folder);
+  return purpose === 'tool' ? name : `${name}-${purpose}`;
 }
 
 /** All engines read a mount as a line of comma separated fields. */

@@ -4,6 +4,7 @@
  */
 import { readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { hasOption } from './program-option.js';
 
 const OPTION = 'disable-userns';
 /** The program has less than a tenth of it. */
@@ -21,19 +22,12 @@ export function canSealUsers(path: string): boolean {
     if (!stat?.isFile()) continue;
     const key = `${file} ${stat.mtimeMs}`;
     const can =
-      known.get(key) ?? (stat.size <= BYTES_MAX && (stat.mode & 0o4000) === 0 && has(file) && areNamespaces());
+      known.get(key) ??
+      (stat.size <= BYTES_MAX && (stat.mode & 0o4000) === 0 && hasOption(file, OPTION) && areNamespaces());
     known.set(key, can);
     return can;
   }
   return false;
-}
-
-function has(file: string): boolean {
-  try {
-    return readFileSync(file).includes(OPTION);
-  } catch {
-    return false;
-  }
 }
 
 function areNamespaces(): boolean {

@@ -14,6 +14,7 @@ import type { RunSpec } from '../run-spec.js';
 import { readMarks, readState, stateFile } from '../run-state.js';
 import { NO_FENCE, raiseFence, removeFence } from './bounds.js';
 import { signalGroup, type WaitingShell, waitingShell } from './local.js';
+import { hasOption } from './program-option.js';
 import type { Runner, RunState } from './runner.js';
 import type { Start } from './start.js';
 import { ENV_PROGRAM, RESET_OPTION, supervisorScript } from './supervisor.js';
@@ -121,15 +122,6 @@ export class ThisMachine implements Runner {
 /** An engine with a store of images puts its containers into groups of its own. */
 function isHeldByEngine({ work }: RunSpec): boolean {
   return work.kind === 'command' && work.place?.kind === 'container' && keepsImages(work.place.engine);
-}
-
-/** Looked up in the program itself, so that no job waits for a trial. */
-function hasOption(program: string, option: string): boolean {
-  try {
-    return readFileSync(program).includes(option);
-  } catch {
-    return false;
-  }
 }
 
 function pidOf(id: string): number | undefined {
