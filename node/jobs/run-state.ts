@@ -21,6 +21,7 @@ import { appendFileSync, readdirSync, readFileSync, statSync, writeFileSync } fr
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
+import { keptSpec } from './kept-spec.js';
 import type { RunSpec } from './run-spec.js';
 
 const SUFFIX = '.run';
@@ -133,13 +134,7 @@ const keptRun = z.object({
   version: z.literal(VERSION),
   machineBoot: z.string(),
   givenAt: z.number().int(),
-  spec: z.looseObject({
-    job: z.string(),
-    attempt: z.number().int().positive(),
-    folder: z.string(),
-    work: z.looseObject({ kind: z.literal('command'), command: z.looseObject({}), outputs: z.array(z.unknown()) }),
-    limits: z.looseObject({}),
-  }),
+  spec: keptSpec,
 });
 
 export function keepRun({ spec, ...rest }: KeptRun): void {
@@ -149,10 +144,10 @@ export function keepRun({ spec, ...rest }: KeptRun): void {
   writeFileSync(stateFile(spec.folder, 'run.json'), text, { mode: 0o600 });
 }
 
-/** Undefined also in a copy of the data folder: the run belongs to the original. */
+/** Undefined when its file is absent or damaged, and also in a copy of the data folder: the run belongs to the original. */
 export function readKeptRun(folder: string): KeptRun | undefined {
   const kept = parsed(readState(folder, 'run.json'), keptRun);
-  return kept?.spec.folder === folder ? (kept as unknown as KeptRun) : undefined;
+  return kept?.spec.folder === folder ? kept : undefined;
 }
 
 export function keptRunsIn(jobsFolder: string): KeptRun[] {
