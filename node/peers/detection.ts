@@ -202,6 +202,7 @@ export class Detection implements Part {
       else if (effect.do === 'compare') this.background.run('compare', (signal) => this.compare(effect.peer, signal));
       else if (effect.do === 'accuse') this.publishLater(encodeChange({ accusation: effect.accusation }));
       else if (effect.do === 'refute') this.refute(effect.above);
+      else if (effect.do === 'warn') this.refute(this.refutation);
       else {
         const { peer, from, to, reason } = effect;
         const name = this.deps.members.get(peer)?.credential.name;

@@ -13,7 +13,8 @@
  *
  * An observer that is late itself would accuse everybody. So waits are counted in *own time*, which only goes on while this
  * process does: what was stopped for an hour has waited for a tick. Who was late lately waits longer, and who reaches nobody
- * takes himself for cut off and accuses nobody.
+ * takes himself for cut off and accuses nobody. A member that refutes again and again is slow rather than dead, and is waited
+ * for longer; one that finds itself late again and again refutes before anybody accuses it.
  *
  * Rejected: asking others to probe for one (ping-req): accusation and refutation find out the same. Phi-accrual: its verdicts
  * cannot be explained to an operator.
@@ -33,6 +34,14 @@ const ACCUSERS_ENOUGH = 3;
 /** Of so many contacts at least one must answer, or it is this node that is cut off. */
 const CUT_OFF_FROM = 3;
 const CUT_OFF_FACTOR = 3;
+/** Refutations are forgotten one after the other, each after this long. */
+const REMEMBERED_MS = 20_000;
+const REMEMBERED_MAX = 9;
+/** Each refutation but the first, which may be that of a single pause, adds this share to the waits for a member. */
+const SLOW_STEP = 0.5;
+/** So many late ticks in a row are a starved process, and no single pause. */
+const STARVED_FROM = 4;
+const WARN_EVERY_MS = 2000;
 /** What is accused is probed so often by its contacts. */
 const DOUBT_EVERY_MS = 1000;
 /** What gossip missed is found so soon. */
@@ -60,6 +69,8 @@ export type Effect =
   | { do: 'compare'; peer: string }
   /** Announce this node with a refutation above that number. */
   | { do: 'refute'; above: number }
+  /** Announce this node with a higher refutation, though nobody accuses it: it is slow. */
+  | { do: 'warn' }
   | { do: 'tell'; peer: string; from: Liveness | undefined; to: Liveness; reason: string };
 
 interface Suspicion {
@@ -76,6 +87,8 @@ interface Member {
   liveness: Liveness;
   reason: string;
   suspicion: Suspicion | undefined;
+  /** The own time at which its last refutation is forgotten. */
+  slowUntil: number;
 }
 
 interface Contact {
@@ -108,6 +121,8 @@ export class Detector {
   private answeredAt = 0;
   private comparedAt = 0;
   private compared = 0;
+  private lateTicks = 0;
+  private warned = { at: Number.NEGATIVE_INFINITY, slowUntil: 0 };
 
   constructor(
     private readonly options: DetectorOptions,
@@ -130,8 +145,8 @@ export class Detector {
       word.boot > before.word.boot ||
       word.refutation > before.word.refutation ||
       word.silenceMs !== undefined;
-    const member: Member = before ?? { word, liveness: 'alive', reason: '', suspicion: undefined };
-    member.word = word;
+    const member: Member = before ?? { word, liveness: 'alive', reason: '', suspicion: undefined, slowUntil: 0 };
+    this.heard(member, word);
     this.members.set(word.peer, member);
     if (word.leaves) return this.become(member, 'left', 'it said that it stops', before === undefined);
     if (!isRefuted && before.liveness !== 'left') return [];
@@ -159,7 +174,7 @@ export class Detector {
     const member = this.members.get(peer) as Member;
     // This node has missed a refutation; what is accused is the state after it.
     if (refutation > member.word.refutation) {
-      member.word = { ...member.word, refutation };
+      this.heard(member, { ...member.word, refutation });
       member.suspicion = undefined;
     }
     return this.suspect(member, by, cause, isDead);
@@ -219,7 +234,7 @@ export class Detector {
     const elapsedMs = nowMs - this.observer.tickAt;
     this.observer = observerTick(this.observer, nowMs, DETECTOR_TICK_MS);
     this.own += Math.min(elapsedMs, 1.5 * DETECTOR_TICK_MS);
-    const effects: Effect[] = [];
+    const effects = this.warn(nowMs);
     if (this.own - this.probedAt >= PROBE_EVERY_MS) {
       this.probedAt = this.own;
       const next = this.nextInRound();
@@ -230,11 +245,11 @@ export class Detector {
       if (peer !== undefined) effects.push(...this.probe(peer), ...this.compare(peer));
     }
     for (const [peer, contact] of this.connections) {
-      if (contact.askedAt !== undefined && this.own - contact.askedAt >= PROBE_MS * this.widening) {
-        contact.askedAt = undefined;
-        const member = this.members.get(peer);
-        if (member !== undefined) effects.push(...this.accuse(member, 'silent'));
-      }
+      if (contact.askedAt === undefined) continue;
+      const member = this.members.get(peer);
+      if (this.own - contact.askedAt < PROBE_MS * (this.widening + this.slowness(member))) continue;
+      contact.askedAt = undefined;
+      if (member !== undefined) effects.push(...this.accuse(member, 'silent'));
     }
     for (const peer of this.suspects) effects.push(...this.doubt(this.members.get(peer) as Member));
     return effects;
@@ -264,6 +279,27 @@ export class Detector {
   /** Not one of several answered while this one did not: then it is hardly them. */
   private get isCutOff(): boolean {
     return this.contacts.size >= CUT_OFF_FROM && this.own - this.answeredAt >= PROBE_MS * this.widening;
+  }
+
+  private heard(member: Member, word: Word): void {
+    if (word.boot !== member.word.boot) member.slowUntil = 0;
+    else if (word.refutation > member.word.refutation) member.slowUntil = withOneMore(member.slowUntil, this.own);
+    member.word = word;
+  }
+
+  /** It goes by the clock, because the others' own time does not stand still while this process does. */
+  private warn(nowMs: number): Effect[] {
+    this.lateTicks = this.observer.lateAt === nowMs ? this.lateTicks + 1 : 0;
+    const { at, slowUntil } = this.warned;
+    if (this.lateTicks < STARVED_FROM || nowMs - at < WARN_EVERY_MS) return [];
+    if (remembered(slowUntil, nowMs) === REMEMBERED_MAX) return [];
+    this.warned = { at: nowMs, slowUntil: withOneMore(slowUntil, nowMs) };
+    return [{ do: 'warn' }];
+  }
+
+  /** What is added to the waits for a member, as a share of them. Fewer accusations also leave it more of its time. */
+  private slowness(member: Member | undefined): number {
+    return SLOW_STEP * Math.max(0, remembered(member?.slowUntil ?? 0, this.own) - 1);
   }
 
   private compare(peer: string): Effect[] {
@@ -316,15 +352,17 @@ export class Detector {
     return effects;
   }
 
-  private patienceMs({ word }: Member, { accusers, cause, isSure }: Suspicion): number {
+  private patienceMs(member: Member, { accusers, cause, isSure }: Suspicion): number {
     const enough = this.enough();
     const agreed = isSure || enough === 1 ? 1 : Math.log(accusers.size) / Math.log(enough);
     // News takes a step more for every some ten times as many members.
     const reach = 1 + Math.max(0, Math.log10((this.members.size + 1) / CONTACTS_NEAR));
     const least = REFUTE_MS[cause] * reach;
-    const patience = least * (ALONE_FACTOR - (ALONE_FACTOR - 1) * Math.min(1, agreed)) * this.widening;
+    // Slowness does not explain a port that is closed.
+    const slow = cause === 'silent' ? this.slowness(member) : 0;
+    const patience = least * (slow + ALONE_FACTOR - (ALONE_FACTOR - 1) * Math.min(1, agreed)) * this.widening;
     const isOwnFault = cause === 'silent' && this.isCutOff;
-    return Math.max(isOwnFault ? CUT_OFF_FACTOR * patience : patience, word.silenceMs ?? 0);
+    return Math.max(isOwnFault ? CUT_OFF_FACTOR * patience : patience, member.word.silenceMs ?? 0);
   }
 
   /** How many accusers there can be, and need to be. */
@@ -370,6 +408,14 @@ export class Detector {
 
 /** Members that hear each other's news at once. */
 const CONTACTS_NEAR = 50;
+
+function remembered(slowUntil: number, now: number): number {
+  return Math.ceil(Math.max(0, slowUntil - now) / REMEMBERED_MS);
+}
+
+function withOneMore(slowUntil: number, now: number): number {
+  return Math.min(Math.max(slowUntil, now) + REMEMBERED_MS, now + REMEMBERED_MAX * REMEMBERED_MS);
+}
 
 function accusationOf({ word }: Member, cause: Accusation['cause'], isDead: boolean): Accusation {
   return { peer: word.peer, boot: word.boot, refutation: word.refutation, cause, isDead };

@@ -206,9 +206,10 @@ export class NetworkSim {
       if (effect.do === 'tell') this.told.push({ at: this.now, by: node.peer, peer: effect.peer, to: effect.to });
       else if (effect.do === 'probe') this.probe(node, effect.peer);
       else if (effect.do === 'compare') this.compare(node, effect.peer);
-      else if (effect.do === 'refute') {
-        if (effect.above < node.refutation) continue;
-        node.refutation = effect.above + 1;
+      else if (effect.do === 'refute' || effect.do === 'warn') {
+        const above = effect.do === 'warn' ? node.refutation : effect.above;
+        if (above < node.refutation) continue;
+        node.refutation = above + 1;
         this.announce(node);
       } else {
         const { accusation } = effect;

@@ -113,6 +113,59 @@ describe('the members’ detector', () => {
     expect(three).toBeGreaterThanOrEqual(2 * PROBE_MS);
   });
 
+  it('waits longer for a member that has refuted lately, up to a bound, unless its port is closed or it has started anew', () => {
+    const deadAfter = (before: (at: Observer) => void, cause: Accusation['cause'] = 'silent') => {
+      const at = new Observer();
+      before(at);
+      at.silent.add('b');
+      const since = at.now;
+      const { boot = 0, refutation = 0 } = at.detector.get('b')?.word ?? {};
+      for (const by of ['c', 'd', 'e']) at.detector.accused(by, accusation({ boot, refutation, cause }));
+      while (at.liveness() === 'suspect') at.run(DETECTOR_TICK_MS);
+      // In a tick in which it doubts itself it takes nobody for dead.
+      return Math.floor((at.now - since) / PROBE_MS) * PROBE_MS;
+    };
+    const refutes = (times: number, then?: (at: Observer) => void) => (at: Observer) => {
+      for (let n = 1; n <= times; n++) at.detector.announced(word({ refutation: n, sequence: 1 + n }));
+      then?.(at);
+    };
+    expect([0, 1, 2, 3, 9, 20].map((times) => deadAfter(refutes(times)))).toEqual([
+      3000, 3000, 4500, 6000, 15_000, 15_000,
+    ]);
+    expect(deadAfter(refutes(5, (at) => at.run(40_000)))).toBe(6000);
+    expect(deadAfter(refutes(9, (at) => at.run(180_000)))).toBe(3000);
+    expect(deadAfter(refutes(3, (at) => at.detector.announced(word({ boot: 2 }))))).toBe(3000);
+    expect(deadAfter(refutes(3), 'refused')).toBe(1500);
+  });
+
+  it('gives a slow member longer to answer a probe', () => {
+    const at = new Observer(['b']);
+    for (let n = 1; n <= 9; n++) at.detector.announced(word({ refutation: n, sequence: 1 + n }));
+    at.silent.add('b');
+    while (!does(at.done).includes('probe')) at.run(DETECTOR_TICK_MS);
+    at.run(5 * PROBE_MS - DETECTOR_TICK_MS);
+    expect(at.liveness()).toBe('alive');
+    at.run(DETECTOR_TICK_MS);
+    expect(at.liveness()).toBe('suspect');
+  });
+
+  it('warns the others when it is late again and again, no more often than they remember, and not after one pause', () => {
+    const warnings = (gapsMs: number[]) => {
+      const { detector } = new Observer();
+      let now = 0;
+      const effects = gapsMs.flatMap((gap) => {
+        now += gap;
+        return detector.tick(now);
+      });
+      return effects.filter((effect) => effect.do === 'warn').length;
+    };
+    const ticks = (count: number, gapMs: number) => Array.from({ length: count }, () => gapMs);
+    expect(warnings([60_000, ...ticks(20, DETECTOR_TICK_MS), 2000])).toBe(0);
+    expect(warnings(ticks(4, 500))).toBe(1);
+    expect(warnings(ticks(40, 500))).toBe(9);
+    expect(warnings(ticks(440, 500))).toBe(19);
+  });
+
   it('a closed connection and a refused redial are at once an accusation, of contacts only', () => {
     const at = new Observer();
     at.detector.disconnected('b');
