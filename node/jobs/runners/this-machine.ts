@@ -20,8 +20,8 @@ import type { Start } from './start.js';
 import { ENV_PROGRAM, RESET_OPTION, supervisorScript } from './supervisor.js';
 
 const LOOK_MS = 250;
-/** The next shell is made when the run that took the last one is under way. */
-const SPARE_AFTER_MS = 20;
+/** Making a shell holds this process for milliseconds: the node hears of the run first, and the next job must not wait for it. */
+const SPARE_AFTER_MS = 1;
 /** Processes that were killed leave their group within moments. */
 const FENCE_TRIES = 100;
 const FENCE_PAUSE_MS = 20;
