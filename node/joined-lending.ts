@@ -23,7 +23,7 @@ export interface JoinedLendingDeps {
 /** The parts with their names, in the order in which they start. None where it is switched off and no lent slot is in use. */
 export function createLending(deps: JoinedLendingDeps): [string, Part][] {
   const { options, runtime } = deps.core;
-  const side = deps.domain.jobs.forLending;
+  const side = deps.domain.jobs.jobSide;
   if (!options['jobs.offload'] && !options['jobs.lend'] && side.keeper.loans.size === 0) return [];
   const { host, peers } = deps.network;
   const { coordinator } = deps.record;

@@ -33,7 +33,6 @@ import type { HolderWatch } from './replication/holder-watch.js';
 import type { LogReplicator } from './replication/log-replicator.js';
 
 export { DHT_BLOB_BYTES_MIN, type JoinedDeps } from './joined-network.js';
-export { logPartners } from './joined-parts.js';
 
 /** Somebody waits for the prompt, or a supervisor for the process. */
 const BRING_AWAY_MS = 10_000;

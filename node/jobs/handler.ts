@@ -30,7 +30,7 @@ import {
   runPaths,
   type ToHandler,
 } from './run-spec.js';
-import { type KeptRun, keepRun, readKeptRun, readMarks } from './run-state.js';
+import { damageOfRun, type KeptRun, keepRun, readKeptRun, readMarks } from './run-state.js';
 import { BatchRunner } from './runners/batch.js';
 import { asking } from './runners/local.js';
 import type { Runner, Starting } from './runners/runner.js';
@@ -156,7 +156,8 @@ export class Handler {
   private async followTool(spec: RunSpec, work: CommandWork, active: ActiveRun): Promise<Ending> {
     const run = readKeptRun(spec.folder);
     const id = run && (await this.runnerOf(spec).find(run.spec, this.starting(spec, active)));
-    if (run === undefined || id === undefined) return { lost: 'its handler ended before it had begun' };
+    if (run === undefined || id === undefined)
+      return { lost: damageOfRun(spec.folder) ?? 'its handler ended before it had begun' };
     // After a power cut a file may be there and its bytes not.
     const { isSynced, collectedIn } = readMarks(spec.folder);
     const isWhole = run.machineBoot === machineBoot() || isSynced || spec.batch !== undefined;

@@ -130,8 +130,8 @@ export interface RunningJob {
 export class JobManager implements JobService, Part {
   /** What follows when accounts change their home. */
   readonly across: AcrossHomes;
-  /** What lending works on, when the node is in a network and has it switched on. */
-  readonly forLending: JobSide;
+  /** What recovery works on; and lending, when the node is in a network and has it switched on. */
+  readonly jobSide: JobSide;
   private readonly queue: JobQueue<TrackedJob>;
   private readonly outbox: Outbox;
   private readonly giveUps: GiveUps;
@@ -188,7 +188,7 @@ export class JobManager implements JobService, Part {
     const { queue, outbox, keeper } = this;
     this.submitter = new Submitter({ ...deps, queue, keeper, spool: this.spool }, options.peerId);
     this.across = new AcrossHomes({ ...deps, queue, outbox, keeper, tellGaveUp });
-    this.forLending = {
+    this.jobSide = {
       ...deps,
       queue,
       keeper,
@@ -200,8 +200,8 @@ export class JobManager implements JobService, Part {
 
   /** Takes up every job that an earlier start accepted and did not end, with its run where that is still there. */
   start(): Promise<void> {
-    const { forLending, across, outbox, spool, jobsFolder } = this;
-    const deps = { ...forLending, across, outbox, spool, executor: this.deps.executor };
+    const { jobSide, across, outbox, spool, jobsFolder } = this;
+    const deps = { ...jobSide, across, outbox, spool, executor: this.deps.executor };
     return new Recovery(deps, { dataFolder: this.options.dataFolder, jobsFolder }).run();
   }
 
@@ -342,7 +342,7 @@ export class JobManager implements JobService, Part {
   /** A drain begins: nothing is given to handlers any more, with `keepUploads` but uploads, whose bytes are only here. */
   stopTaking(options: { keepUploads?: boolean } = {}): void {
     this.keeper.dispatcher.intake.stop(options);
-    giveBackWaiting(this.forLending, 'that node is leaving');
+    giveBackWaiting(this.jobSide, 'that node is leaving');
   }
 
   /** The drain was called off. */

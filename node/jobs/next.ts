@@ -1,6 +1,6 @@
 /**
- * What follows for a job that the dispatcher holds when something has happened to it. Pure: the dispatcher does what this
- * says, and decides nothing by itself.
+ * What follows for a job that the dispatcher holds when something has happened to it. Pure: dispatcher.ts and after-run.ts
+ * do what this says, and decide nothing by themselves.
  *
  *   taken → prepare → noted → give → finished → take in
  *                       ↘ put back      ↘ wait for room, resubmit

@@ -12,7 +12,7 @@ import type { Outbox } from './outbox.js';
 import { sweep } from './process-sweep.js';
 import type { JobNote } from './queue.js';
 import type { Executor } from './run-spec.js';
-import { type KeptRun, keptRunsIn, stateFolder } from './run-state.js';
+import { damageOfRun, type KeptRun, keptRunsIn, runFoldersIn, stateFolder } from './run-state.js';
 import { removeFence } from './runners/bounds.js';
 import { filesHere, type Spool, uploadedPaths } from './spool.js';
 
@@ -86,6 +86,10 @@ export class Recovery {
     const kept = new Set(folders.flatMap((folder) => [folder, stateFolder(folder)]).map((folder) => basename(folder)));
     // Tools share it.
     if (runs.length > 0) kept.add('home');
+    for (const folder of runFoldersIn(this.options.jobsFolder)) {
+      const reason = folders.includes(folder) ? undefined : damageOfRun(folder);
+      if (reason !== undefined) this.deps.logger.warn({ folder, reason }, 'a run cannot be followed, and is ended');
+    }
     const ended = sweep(this.options.jobsFolder, folders);
     for (const { spec } of keptRunsIn(this.options.jobsFolder)) if (!folders.includes(spec.folder)) removeFence(spec);
     if (ended > 0) this.deps.logger.warn({ processes: ended }, 'processes of jobs of an earlier start were ended');

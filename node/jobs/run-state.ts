@@ -150,10 +150,25 @@ export function readKeptRun(folder: string): KeptRun | undefined {
   return kept?.spec.folder === folder ? kept : undefined;
 }
 
-export function keptRunsIn(jobsFolder: string): KeptRun[] {
+/** Why a run's file is there and cannot be used; undefined when it is absent or sound. */
+export function damageOfRun(folder: string): string | undefined {
+  const text = readState(folder, 'run.json');
+  if (text === undefined) return undefined;
+  const json = parsed(text, z.unknown());
+  if (json === undefined) return 'its run.json is no JSON';
+  const [issue] = keptRun.safeParse(json).error?.issues ?? [];
+  return issue && `its run.json is damaged at ${issue.path.join('.')}: ${issue.message}`;
+}
+
+/** The folders of all runs that have a state. */
+export function runFoldersIn(jobsFolder: string): string[] {
   return namesIn(jobsFolder)
     .filter((name) => name.endsWith(SUFFIX))
-    .flatMap((name) => readKeptRun(join(jobsFolder, name.slice(0, -SUFFIX.length))) ?? []);
+    .map((name) => join(jobsFolder, name.slice(0, -SUFFIX.length)));
+}
+
+export function keptRunsIn(jobsFolder: string): KeptRun[] {
+  return runFoldersIn(jobsFolder).flatMap((folder) => readKeptRun(folder) ?? []);
 }
 
 /** The state goes first: a supervisor that is still there ends its tool then, and nobody finds half a run. */

@@ -32,7 +32,7 @@ import type { Contacts } from './contacts.js';
 const PING = '/ipfs/ping/1.0.0';
 const PING_BYTES = 32;
 /** A late answer is one, too: the detector decides what is late. */
-const PING_WAIT_MS = 8 * PROBE_MS;
+const PING_WAIT_MS = 10 * PROBE_MS;
 const LOOK_MS = 1000;
 /** Free space alone is told no more often. */
 const SPACE_EVERY_MS = 60_000;

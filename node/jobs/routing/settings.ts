@@ -1,6 +1,6 @@
 /** The parts that an environment of job_conf and an entity of TPV have in common. `T`: a text, or an f-string that gives one. */
 import { z } from 'zod';
-import { misspelling } from './keys.js';
+import { isRemark, misspelling } from './keys.js';
 import { flag, isMapping, scalar } from './source.js';
 
 export type EnvItem<T = string> =
@@ -22,17 +22,25 @@ export const USED_PARAMS: ReadonlySet<string> = new Set([
   'walltime',
 ]);
 
-const envItem = z
-  .strictObject({
-    name: z
-      .string()
-      .regex(/^[A-Za-z_]\w*$/, 'is no name of a variable')
-      .nullish(),
-    value: scalar.nullish(),
-    raw: flag.nullish(),
-    file: scalar.nullish(),
-    execute: scalar.nullish(),
-  })
+/** Takes these keys and remarks, and no others. */
+function withOnly<Shape extends z.ZodRawShape>(shape: Shape) {
+  const isKept = ([key]: [string, unknown]) => Object.hasOwn(shape, key) || !isRemark(key);
+  return z.preprocess(
+    (item) => (isMapping(item) ? Object.fromEntries(Object.entries(item).filter(isKept)) : item),
+    z.strictObject(shape),
+  );
+}
+
+const envItem = withOnly({
+  name: z
+    .string()
+    .regex(/^[A-Za-z_]\w*$/, 'is no name of a variable')
+    .nullish(),
+  value: scalar.nullish(),
+  raw: flag.nullish(),
+  file: scalar.nullish(),
+  execute: scalar.nullish(),
+})
   .refine((item) => item.name || item.file || item.execute, 'needs name, file or execute')
   .transform(({ name, value, raw, file, execute }): EnvItem => {
     if (file) return { kind: 'file', text: file };
@@ -46,21 +54,19 @@ export const envList = z.preprocess(
   z.array(envItem),
 );
 
-export const resubmitItem = z
-  .strictObject({
-    handler: z.unknown().optional(),
-    condition: scalar.nullish(),
-    environment: scalar.nullish(),
-    destination: scalar.nullish(),
-    delay: scalar.nullish(),
-  })
-  .transform(
-    (item): ResubmitItem => ({
-      condition: item.condition ?? undefined,
-      environment: item.environment ?? item.destination ?? undefined,
-      delay: item.delay ?? undefined,
-    }),
-  );
+export const resubmitItem = withOnly({
+  handler: z.unknown().optional(),
+  condition: scalar.nullish(),
+  environment: scalar.nullish(),
+  destination: scalar.nullish(),
+  delay: scalar.nullish(),
+}).transform(
+  (item): ResubmitItem => ({
+    condition: item.condition ?? undefined,
+    environment: item.environment ?? item.destination ?? undefined,
+    delay: item.delay ?? undefined,
+  }),
+);
 
 /** The parameters that are used, and the names of the others. */
 export const paramsOf = z

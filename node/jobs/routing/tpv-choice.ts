@@ -2,18 +2,22 @@
  * TPV's way from a job to a destination: combine the entities of tool, roles and user; apply their rules; keep the
  * destinations that accept the result; rank them; lay the first over the job, and only then evaluate its texts.
  */
+import { nearMiss } from '../../../protocol/runtime/near-miss.js';
 import { str } from '../../toolbox/cheetah/template.js';
 import { Callable, isSequence, itemsOf, truth, type Value } from '../../toolbox/cheetah/values.js';
 import { type Code, Thing } from './code.js';
 import type { JobFacts } from './facts.js';
 import { Halt, placeText, waitsFor } from './problems.js';
 import type { Target } from './target.js';
-import { type Entity, emptyEntity, over, RESOURCES } from './tpv-entity.js';
+import { type Entity, emptyEntity, FIGURES, over, RESOURCES } from './tpv-entity.js';
 import { numberOf, Scope } from './tpv-names.js';
 import { NO_CONDITION, type TpvRules } from './tpv-rules.js';
 import { combinedTags, tagMismatch, tagScore } from './tpv-tags.js';
 
 type ScopeOf = (entity: Entity, before?: Scope) => Scope;
+
+/** These keys decide which jobs a destination takes, so a slip in one of them may touch every job. */
+const ADMITTING = ['abstract', 'inherits', 'scheduling', ...FIGURES.filter((name) => name.includes('_accepted_'))];
 
 /** Throws Halt. `cores`: of a job of which no entity says it. `only`: the destination that a resubmission has named. */
 export function chooseByTpv(rules: TpvRules, facts: JobFacts, cores: number, steps: string[], only?: string): Target {
@@ -29,7 +33,8 @@ export function chooseByTpv(rules: TpvRules, facts: JobFacts, cores: number, ste
 
   const candidates = rules.destinations.filter((destination) => {
     if (only !== undefined) return destination.id === only;
-    const why = tagMismatch(job.entity.tags, sound(destination).tags) ?? sizeMismatch(job, scopeOf(destination));
+    const { tags } = sound(destination, (stray) => nearMiss(stray, ADMITTING) !== undefined);
+    const why = tagMismatch(job.entity.tags, tags) ?? sizeMismatch(job, scopeOf(destination));
     if (why) steps.push(`${placeText(destination.place)} does not take it: ${why}.`);
     return why === undefined;
   });
@@ -53,8 +58,9 @@ export function chooseByTpv(rules: TpvRules, facts: JobFacts, cores: number, ste
   return targetOf(scopeOf(there, job), chosen);
 }
 
-function sound(entity: Entity): Entity {
-  const problem = entity.broken ?? [...entity.strays.values()].find((one) => one !== undefined);
+/** `matters`: whether a key that nothing reads may be meant for what is being decided. */
+function sound(entity: Entity, matters: (stray: string) => boolean = () => true): Entity {
+  const problem = entity.broken ?? [...entity.strays].find(([key, one]) => one !== undefined && matters(key))?.[1];
   if (problem) throw waitsFor(problem, problem.message);
   return entity;
 }

@@ -44,9 +44,9 @@ export class Scope {
   /** For texts that reach a shell or sbatch: there a user must not be able to say anything of her own. */
   readonly lookupForCommand: Lookup = (name) => this.named(name, true);
 
-  /** For a rule's `if`. At a destination it asks what the job came with, not what it is about to get. */
+  /** For a rule's `if` and `fail`. At a destination a bare `cores` is what the job came with, not what it is about to get. */
   readonly lookupForRule: Lookup = (name) =>
-    this.before && RESOURCES.some((resource) => resource === name) ? this.before.figure(name) : this.lookup(name);
+    this.before && RESOURCES.some((resource) => resource === name) ? this.before.lookup(name) : this.lookup(name);
 
   /** Within its `min_` and `max_`; null when nobody has said it. Throws Halt. */
   figure(name: string): Value {

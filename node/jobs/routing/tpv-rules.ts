@@ -258,7 +258,7 @@ function withParents(written: ReadonlyMap<string, readonly Entity[]>, problems: 
       if (written.has(inherits) && !line.includes(inherits) && line.length <= PARENTS_MAX) {
         return [resolve(inherits, line), entity];
       }
-      // A later file has named another parent in its place.
+      // A parent that is missing does no harm when a later file names another.
       if (entity !== last) return [entity];
       const why = written.has(inherits) ? 'and so on without end' : 'which no file has';
       return [{ ...entity, broken: problems.add('error', entity.place, `It inherits ${inherits}, ${why}. Mend it.`) }];

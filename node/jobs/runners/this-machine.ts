@@ -20,7 +20,7 @@ import type { Start } from './start.js';
 import { ENV_PROGRAM, RESET_OPTION, supervisorScript } from './supervisor.js';
 
 const LOOK_MS = 250;
-/** Making a shell holds this process for milliseconds: the node hears of the run first, and the next job must not wait for it. */
+/** Making a shell blocks for milliseconds, so the start is reported first. Were it much later, the next job would find none. */
 const SPARE_AFTER_MS = 1;
 /** Processes that were killed leave their group within moments. */
 const FENCE_TRIES = 100;

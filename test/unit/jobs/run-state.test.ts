@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { RunSpec, RunWork } from '../../../node/jobs/run-spec.js';
-import { keepRun, readKeptRun, stateFolder } from '../../../node/jobs/run-state.js';
+import { damageOfRun, keepRun, readKeptRun, stateFolder } from '../../../node/jobs/run-state.js';
 import { runName } from '../../../node/jobs/runners/run-name.js';
 import type { DiscoverRule } from '../../../node/toolbox/tool.js';
 import { POINT } from '../interactive/spec.js';
@@ -74,8 +74,9 @@ describe('a run that is kept on the disk', () => {
     ['an unknown engine', { work: { ...work, place: { ...work.place, engine: 'rm' } } }],
     ['a control group without a folder', { bounds: { by: 'cgroup v2' } }],
     ['no limits', { limits: {} }],
-  ])('is not taken up with %s', (_case, changes) => {
+  ])('is not taken up with %s, and says where it is damaged', (_case, changes) => {
     expect(readBack(changes)).toBeUndefined();
+    expect(damageOfRun(folder)).toMatch(new RegExp(`^its run.json is damaged at spec.${Object.keys(changes)[0]}`));
   });
 
   it('has the name under which every version looks for it', () => {

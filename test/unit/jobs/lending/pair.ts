@@ -87,7 +87,7 @@ export class Pair {
     });
     const offloader = new Offloader(
       {
-        side: home.jobs.forLending,
+        side: home.jobs.jobSide,
         line: {
           slot: (_peer, question) => this.over(async () => this.lender.slot(home.node, question)),
           offer: async (_peer, offer) => {
@@ -126,10 +126,10 @@ export class Pair {
     };
     await peer.open();
     const ofHome = () =>
-      new Lender({ ...names, side: home.jobs.forLending, renew: async () => false }, this.lenderOptions);
+      new Lender({ ...names, side: home.jobs.jobSide, renew: async () => false }, this.lenderOptions);
     const names = { nameOf: () => 'Uppsala', epochOf: (lease: string) => Number(lease.split(':')[2]) };
     this.lender = new Lender(
-      { ...names, side: peer.jobs.forLending, renew: (attempt) => this.over(() => ofHome().isOver(attempt)) },
+      { ...names, side: peer.jobs.jobSide, renew: (attempt) => this.over(() => ofHome().isOver(attempt)) },
       this.lenderOptions,
     );
     await this.begin(peer, [this.lender]);
@@ -205,7 +205,7 @@ export class Pair {
   /** The lender has nothing of any other node's job. */
   peerIsFree(): Promise<void> {
     const { jobs } = this.peer;
-    return this.until(() => jobs.forLending.keeper.loans.size === 0 && jobs.running().length === 0);
+    return this.until(() => jobs.jobSide.keeper.loans.size === 0 && jobs.running().length === 0);
   }
 
   private async begin(world: World, parts: Running[]): Promise<void> {

@@ -152,3 +152,24 @@ destinations: {off: {runner: local, params: {weight: 0}}, a: {runner: local}, b:
     expect(Math.abs(all().filter((id) => id === 'b').length - 300)).toBeLessThan(30);
   });
 });
+
+describe('a key that nothing reads, at a destination', () => {
+  const withKey = (key: string) =>
+    fromTpv(`
+tools: {big: {scheduling: {require: [far]}}}
+destinations: {here: {runner: local}, far: {runner: local, scheduling: {require: [far]}, ${key}}}`);
+
+  it('holds only the jobs that go there, unless it may say which those are', async () => {
+    const states = async (key: string) => {
+      const routing = await withKey(key);
+      return ['big', 'small'].map((tool) => routing.route(job(tool)).is);
+    };
+    expect(await states('memory: 4')).toEqual(['waits', 'placed']);
+    expect(await states('max_acepted_cores: 4')).toEqual(['waits', 'waits']);
+  });
+
+  it('may be a remark in an entry of env', async () => {
+    expect((await withKey('env: [{name: A, value: b, comment: for Java}]')).problems).toEqual([]);
+    expect((await withKey('env: [{name: A, valeu: b}]')).problems).toHaveLength(1);
+  });
+});
