@@ -19,7 +19,7 @@
 import type { NamedBlob } from '../../protocol/account/kind.js';
 import { type AccountView, blobsNeededBy } from '../../protocol/account/records.js';
 import type { AccountLog, Applied } from '../../protocol/log/account-log.js';
-import { type Clock, sleep } from '../../protocol/runtime/clock.js';
+import { type Clock, nextTurn, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
@@ -422,6 +422,8 @@ export class Homes implements Part {
   private async settleIn(account: string, epoch: number, signal: AbortSignal): Promise<void> {
     const { log, leases, followers, logger, clock } = this.deps;
     const isMine = () => this.settling.get(account) === epoch && leases.current(account)?.epoch === epoch;
+    // It begins by sorting all datasets, and who has waited for the account is answered before that.
+    await nextTurn();
     while (!signal.aborted && isMine()) {
       try {
         const view = await log.view(account);

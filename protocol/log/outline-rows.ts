@@ -5,7 +5,7 @@
  */
 import type { Store, StoreOp } from '../runtime/store.js';
 import { below, LOG_NAMESPACE, numberKey } from './namespaces.js';
-import { type Outline, Outlines } from './outline.js';
+import { addOutlines, type Outline, Outlines } from './outline.js';
 import { putJson, type RowReader } from './rows.js';
 import type { ViewNews } from './view.js';
 
@@ -46,12 +46,12 @@ export async function readOutlines(
   const outlines = new Outlines();
   const times = new Map<string, number>();
   let last = 0;
-  let small: { key: string; found: [kind: string, Outline][] }[] = [];
+  let small: { key: string; found: [kind: string, Outline[]][] }[] = [];
   for await (const [key, bytes] of store.iterate(LOG_NAMESPACE.outline, below(account))) {
     const all = rows.outlines(key, bytes);
-    for (const [kind, one] of all) outlines.load(kind, one);
+    for (const [kind, some] of all) outlines.load(kind, some);
     last = Number(key.slice(account.length + 1));
-    if (all.length >= OUTLINES_PER_ROW) small = [];
+    if (all.reduce((size, [, some]) => size + some.length, 0) >= OUTLINES_PER_ROW) small = [];
     else small.push({ key, found: all });
   }
   const ns = LOG_NAMESPACE.changed;
@@ -63,7 +63,7 @@ export async function readOutlines(
   const joining: StoreOp[] = [];
   if (small.length > SMALL_ROWS_MAX) {
     const joined: OutlinesByKind = new Map();
-    for (const { found } of small) for (const [kind, one] of found) into(joined, kind, one);
+    for (const { found } of small) for (const [kind, some] of found) addOutlines(joined, kind, some);
     for (const { key } of small) joining.push({ ns: LOG_NAMESPACE.outline, key, delete: true });
     const written = newsOps(account, { outlines: joined, times: new Map() }, last);
     joining.push(...written.ops);
@@ -79,12 +79,6 @@ export async function deleteOutlines(store: Pick<Store, 'iterate'>, account: str
     for await (const [key] of store.iterate(ns, below(account))) ops.push({ ns, key, delete: true });
   }
   return ops;
-}
-
-function into(outlines: OutlinesByKind, kind: string, one: Outline): void {
-  const ofKind = outlines.get(kind);
-  if (ofKind) ofKind.set(one.id, one);
-  else outlines.set(kind, new Map([[one.id, one]]));
 }
 
 function* inPieces(outlines: OutlinesByKind): Generator<{ [kind: string]: Outline[] }> {

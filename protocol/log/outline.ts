@@ -65,6 +65,12 @@ export function outlineOf(record: StoredRecord, outcomeOf: (job: string) => Made
   return outline;
 }
 
+export function addOutlines(kinds: Map<string, Map<string, Outline>>, kind: string, some: readonly Outline[]): void {
+  const ofKind = kinds.get(kind) ?? new Map<string, Outline>();
+  kinds.set(kind, ofKind);
+  for (const one of some) ofKind.set(one.id, one);
+}
+
 export interface Items {
   readonly datasets: ReadonlySet<string>;
   readonly collections: ReadonlySet<string>;
@@ -93,11 +99,9 @@ export class Outlines {
   private dependents: Dependents | undefined;
   private uses: Uses | undefined;
 
-  /** As it was written: a later one takes the place of an earlier one. Only before anything is asked. */
-  load(kind: string, outline: Outline): void {
-    const ofKind = this.kinds.get(kind);
-    if (ofKind) ofKind.set(outline.id, outline);
-    else this.kinds.set(kind, new Map([[outline.id, outline]]));
+  /** As they were written: a later one takes the place of an earlier one. Only before anything is asked. */
+  load(kind: string, some: readonly Outline[]): void {
+    addOutlines(this.kinds, kind, some);
   }
 
   /** Records, shown or not. */

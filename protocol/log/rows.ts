@@ -92,16 +92,16 @@ export class RowReader {
   }
 
   /** Also by hand. */
-  outlines(key: string, bytes: Uint8Array): [kind: string, Outline][] {
+  outlines(key: string, bytes: Uint8Array): [kind: string, Outline[]][] {
     const ns = LOG_NAMESPACE.outline;
     const value = this.parse(ns, key, bytes);
-    const all: [string, Outline][] = [];
+    const all: [string, Outline[]][] = [];
     for (const [kind, outlines] of isObject(value) ? Object.entries(value) : [['', undefined]]) {
       if (!Array.isArray(outlines)) throw this.corrupt(ns, key, 'it is no list of outlines');
       for (const outline of outlines) {
         if (typeof outline?.id !== 'string') throw this.corrupt(ns, key, 'it is no list of outlines');
-        all.push([kind as string, outline]);
       }
+      all.push([kind as string, outlines]);
     }
     return all;
   }
