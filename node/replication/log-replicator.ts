@@ -4,8 +4,7 @@
  * highest contiguous journal position that is fsynced there. Logs are small and come first: no bandwidth cap and no hours
  * hold for them.
  */
-import type { AccountLog, SegmentRun } from '../../protocol/log/account-log.js';
-import { type SegmentKey, segmentKeyText } from '../../protocol/log/entry.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
@@ -17,7 +16,8 @@ import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 import { LIMITS } from '../../protocol/wire/limits.js';
 import type { HeldLeases } from '../accounts/held-leases.js';
 import { ForeignSegments } from './foreign-segments.js';
-import { canReach, type Holders, type LogLane, type LogPush, type SegmentLane } from './holders.js';
+import { canReach, type Holders, type LogLane, type SegmentLane } from './holders.js';
+import { nextPush } from './journal-push.js';
 import type { Ledger } from './ledger.js';
 import { place, siblingsFor } from './placement.js';
 
@@ -30,10 +30,6 @@ export interface LogReplicatorOptions {
   maySendTo: readonly string[] | null;
   paused: boolean;
 }
-
-const ITEMS_PER_PUSH = 512;
-/** Counts entries and what goes with each run; base64 makes a third more of it. */
-const BYTES_PER_PUSH = LIMITS.log.messageBytesMax / 4;
 
 const COUNT_AGAIN_MS = 5000;
 
@@ -233,7 +229,7 @@ export class LogReplicator implements Part {
       }
       const position = ledger.logConfirmation(writer, peer)?.position ?? 0;
       if (position >= last) continue;
-      const push = await this.nextPush(writer, position);
+      const push = await nextPush(log, writer, position);
       if (push === undefined) continue;
       const answer = await this.limited(signal, (limit) => lane.push(peer, push, limit));
       await this.confirm(writer, peer, answer.position, answer.storeId);
@@ -250,50 +246,4 @@ export class LogReplicator implements Part {
   private limited<T>(signal: AbortSignal, work: (limit: AbortSignal) => Promise<T>): Promise<T> {
     return within(this.deps.clock, LIMITS.log.deadlineMs, signal, work);
   }
-
-  /**
-   * The next stretch of the journal: of each segment that it touches what it needs, and as many positions as that covers.
-   * Room is shared out evenly among the segments, or two busy accounts would take turns at one entry a push.
-   */
-  private async nextPush(writer: string, after: number): Promise<LogPush | undefined> {
-    const items = await this.deps.log.journal(writer, after + 1, ITEMS_PER_PUSH);
-    const segments = new Map<string, { key: SegmentKey; from: number; through: number }>();
-    for (const { key, seq } of items) {
-      const name = segmentKeyText(key);
-      const before = segments.get(name);
-      if (before === undefined) segments.set(name, { key, from: seq, through: seq });
-      else before.through = seq;
-    }
-    const covered = new Map<string, number>();
-    const runs: SegmentRun[] = [];
-    let room = BYTES_PER_PUSH;
-    let left = segments.size;
-    for (const [name, { key, from, through }] of segments) {
-      if (room <= 0) break;
-      const run = await this.deps.log.read(key, from, Math.ceil(room / left), through);
-      if (run === undefined || run.entries.length === 0) break;
-      const bytes = bytesOf(run);
-      // The first one goes whatever it weighs; one entry and what belongs to it fit a message.
-      if (runs.length > 0 && bytes > 2 * room) break;
-      runs.push(run);
-      covered.set(name, run.from + run.entries.length - 1);
-      room -= bytes;
-      left -= 1;
-    }
-    let through = after;
-    for (const { key, seq, position } of items) {
-      if ((covered.get(segmentKeyText(key)) ?? 0) < seq) break;
-      through = position;
-    }
-    if (through === after) return undefined;
-    // What lies behind the first gap would be sent for nothing.
-    const needed = new Set(items.filter(({ position }) => position <= through).map(({ key }) => segmentKeyText(key)));
-    return { writer, after, through, runs: runs.filter(({ key }) => needed.has(segmentKeyText(key))) };
-  }
-}
-
-/** As it travels, before base64. */
-function bytesOf({ lease, base, head, entries }: SegmentRun): number {
-  const around = lease.length + head.length + JSON.stringify(base).length + 200;
-  return entries.reduce((sum, entry) => sum + entry.byteLength, around);
 }

@@ -39,7 +39,9 @@ export const exchangeErrors = defineErrors('exchange', {
 });
 
 const protocol = 'log';
-const RUNS_MAX = 512;
+export const RUNS_MAX = 512;
+/** Each may be a question to the directory. */
+const ORIGINS_AT_ONCE = 128;
 const ACCOUNTS_PAGE_MAX = 1000;
 /** What is no base64 gives other bytes, and those break the chain. */
 const base64 = z.string().max(LIMITS.log.messageBytesMax);
@@ -141,8 +143,9 @@ export async function serveLog(deps: {
   const take = async (peer: string, runs: z.output<typeof wireRun>[]) => {
     const reason = policy.mayPush(peer);
     if (reason !== undefined) throw exchangeErrors('not-allowed', { reason });
-    for (const run of runs) {
-      await checkOrigin(log, run, async (segment) => policy.mayStore?.(peer, segment));
+    for (let first = 0; first < runs.length; first += ORIGINS_AT_ONCE) {
+      const some = runs.slice(first, first + ORIGINS_AT_ONCE);
+      await Promise.all(some.map((run) => checkOrigin(log, run, async (segment) => policy.mayStore?.(peer, segment))));
     }
     // Side by side, so that many small segments share their fsyncs.
     const taken = await Promise.allSettled(runs.map((run) => log.receive(fromWire(run))));

@@ -90,7 +90,9 @@ export class LogReader {
     let hash = start;
     let bytesRead = 0;
     const limit = Math.min(maxBytes, RUN_BYTES_MAX);
-    const range = { gte: entryKey(text, first), lte: entryKey(text, last), limit: last - first + 1 };
+    // A run of this node's own may end at any entry, so none behind `through` is read.
+    const until = heads ? last : Math.min(last, Math.max(first, through));
+    const range = { gte: entryKey(text, first), lte: entryKey(text, until), limit: until - first + 1 };
     for await (const [name, row] of first > last ? [] : store.iterate(LOG_NAMESPACE.entry, range)) {
       const stored = rows.entry(name, row);
       const seq = first + entries.length;

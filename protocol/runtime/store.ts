@@ -100,6 +100,9 @@ interface Waiting {
 
 export type Db = Level<string, Uint8Array>;
 
+/** Each piece of a range takes a turn of the event loop, which is long on a busy node. */
+const READ_AHEAD = { highWaterMarkBytes: 64 * 1024 };
+
 /** What an opening of the database writes at most before it is done: its buffer, once. */
 const ROOM_TO_OPEN_BYTES = 4 * 1024 * 1024;
 
@@ -191,7 +194,7 @@ class LevelStore implements Store {
     while (limit !== 0) {
       const db = await this.readable();
       try {
-        for await (const [key, value] of db.iterator({ reverse, limit, ...lower, ...upper })) {
+        for await (const [key, value] of db.iterator({ reverse, limit, ...lower, ...upper, ...READ_AHEAD })) {
           if (limit > 0) limit -= 1;
           if (reverse) upper = { lt: key };
           else lower = { gt: key };

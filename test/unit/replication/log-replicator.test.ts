@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { servingDomains } from '../../../node/replication/holders.js';
+import { nextPush } from '../../../node/replication/journal-push.js';
 import { Ledger } from '../../../node/replication/ledger.js';
 import { LogReplicator } from '../../../node/replication/log-replicator.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
@@ -109,6 +110,24 @@ describe('sending the journal', () => {
     const entries = lanes.pushed.flatMap(({ push }) => push.runs).reduce((sum, run) => sum + run.entries.length, 0);
     expect(entries).toBeLessThan((journal?.last ?? 0) * 1.3);
     await replicator.stop();
+  });
+
+  it('sends a rush of hundreds of users in one push, without a turn of the event loop for each', async () => {
+    const { mine } = await world();
+    const accounts = Array.from({ length: 300 }, (_, number) => hex(0x1000 + number));
+    for (const draft of [historyCreated(), historyRenamed('a'), historyRenamed('b')]) {
+      await Promise.all(accounts.map((account) => mine.log.append(account, () => [draft])));
+    }
+    let [reading, most] = [0, 0];
+    const log: Parameters<typeof nextPush>[0] = {
+      journal: (...asked) => mine.log.journal(...asked),
+      read: (...asked) => {
+        most = Math.max(most, ++reading);
+        return mine.log.read(...asked).finally(() => reading--);
+      },
+    };
+    expect((await nextPush(log, mine.log.writer, 0))?.through).toBe(900);
+    expect(most).toBe(300);
   });
 
   it('fits each push into a message, with hundreds of accounts and with the largest entries', async () => {
