@@ -17,6 +17,9 @@ import type { Ledger } from './ledger.js';
 /** One account may have a long past. */
 const OFFER_MS = 10 * 60_000;
 
+/** A node that dies leaves hundreds of accounts at once. Each may have a message of a mebibyte under way. */
+const ACCOUNTS_AT_ONCE = 16;
+
 export interface ForeignSegmentsDeps {
   log: Pick<AccountLog, 'accounts' | 'vector' | 'writers'>;
   leases: LeaseSource;
@@ -97,21 +100,26 @@ export class ForeignSegments {
     this.waiting.delete(peer);
   }
 
-  /** True when something was sent and there may be more. Errors: the lane's; the account stays to do. */
+  /** Looks at some accounts side by side; true when more wait. Errors: the lane's; that account stays to do. */
   async sendNext(peer: string, signal: AbortSignal): Promise<boolean> {
     const accounts = this.waiting.get(peer) ?? (await this.all(peer));
+    signal.throwIfAborted();
+    const sends: Promise<void>[] = [];
     for (const account of accounts) {
-      signal.throwIfAborted();
+      if (sends.length === ACCOUNTS_AT_ONCE) break;
       // Taken out first: what changes while it is sent is to do again.
       accounts.delete(account);
-      try {
-        if (await this.send(peer, account, signal)) return true;
-      } catch (error) {
-        accounts.add(account);
-        throw error;
-      }
+      if (this.deps.leases.current(account) === undefined) continue;
+      sends.push(
+        this.send(peer, account, signal).catch((error: unknown) => {
+          accounts.add(account);
+          throw error;
+        }),
+      );
     }
-    return false;
+    const failed = (await Promise.allSettled(sends)).find((sent) => sent.status === 'rejected');
+    if (failed !== undefined) throw failed.reason;
+    return accounts.size > 0;
   }
 
   private toCount(account: string): void {
@@ -131,14 +139,12 @@ export class ForeignSegments {
     return accounts;
   }
 
-  private async send(peer: string, account: string, signal: AbortSignal): Promise<boolean> {
-    const { leases, ledger, lane, clock } = this.deps;
-    if (leases.current(account) === undefined) return false;
+  private async send(peer: string, account: string, signal: AbortSignal): Promise<void> {
+    const { ledger, lane, clock } = this.deps;
     const here = await this.describe(account);
-    if (here === undefined || ledger.foreignConfirmation(account, peer) === here.digest) return false;
+    if (here === undefined || ledger.foreignConfirmation(account, peer) === here.digest) return;
     const { storeId } = await within(clock, OFFER_MS, signal, (limit) => lane.offerAccount(peer, account, limit));
     await ledger.confirmForeign(account, peer, here, storeId);
-    return true;
   }
 
   /** Describes the segments that are not this node's own; undefined when there are none. */

@@ -201,11 +201,13 @@ export class LogReplicator implements Part {
     const asked = new Set<string>();
     while (!signal.aborted) {
       try {
-        const more =
-          !this.paused &&
-          ((await this.sendWhatWaits(peer, asked, signal)) || (await this.foreign.sendNext(peer, signal)));
+        // They take turns: the journal of a busy node is never empty.
+        const hasSent = !this.paused && (await this.sendWhatWaits(peer, asked, signal));
+        // An account that cannot be offered must not lengthen the rests between pushes that go well.
+        if (hasSent) failures = 0;
+        const hasMore = !this.paused && (await this.foreign.sendNext(peer, signal));
         failures = 0;
-        if (!more) await worker.wakeup.wait(signal);
+        if (!hasSent && !hasMore) await worker.wakeup.wait(signal);
       } catch (error) {
         if (signal.aborted) return;
         failures += 1;

@@ -240,6 +240,20 @@ describe('what others wrote for an account at home here', () => {
     return { ...made, former };
   }
 
+  it('goes out although the journal of this node is never empty', async () => {
+    const { clock, mine, lanes, replicator } = await withForeign();
+    await mine.log.append(OTHER, () => [historyCreated()]);
+    const push = lanes.push.bind(lanes);
+    lanes.push = async (...asked) => {
+      if (lanes.offered.length < 3) await mine.log.append(OTHER, () => [historyRenamed('again')]);
+      return push(...asked);
+    };
+    await replicator.start();
+    await driveUntil(clock, () => lanes.offered.length === 3);
+    expect(lanes.pushed.length).toBeLessThan(12);
+    await replicator.stop();
+  });
+
   it('goes to every partner once, and again when there is more of it', async () => {
     const { clock, mine, lanes, replicator, former } = await withForeign();
     await replicator.start();
