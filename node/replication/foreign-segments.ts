@@ -100,13 +100,13 @@ export class ForeignSegments {
     this.waiting.delete(peer);
   }
 
-  /** Looks at some accounts side by side; true when more wait. Errors: the lane's; that account stays to do. */
-  async sendNext(peer: string, signal: AbortSignal): Promise<boolean> {
+  /** Looks at some accounts side by side, fewer with a `width` below 1; true when more wait. Errors: the lane's; that account stays to do. */
+  async sendNext(peer: string, signal: AbortSignal, width = 1): Promise<boolean> {
     const accounts = this.waiting.get(peer) ?? (await this.all(peer));
     signal.throwIfAborted();
     const sends: Promise<void>[] = [];
     for (const account of accounts) {
-      if (sends.length === ACCOUNTS_AT_ONCE) break;
+      if (sends.length >= width * ACCOUNTS_AT_ONCE) break;
       // Taken out first: what changes while it is sent is to do again.
       accounts.delete(account);
       if (this.deps.leases.current(account) === undefined) continue;

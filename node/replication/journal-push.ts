@@ -13,10 +13,9 @@ import type { LogPush } from './holders.js';
 const ITEMS_PER_PUSH = 2048;
 /** Counts entries and what goes with each run; base64 makes a third more of it. */
 const BYTES_PER_PUSH = LIMITS.log.messageBytesMax / 2;
-/** Entries differ in size, and most stretches fit whole. So a segment is first allowed this many times its share. */
-const GENEROUS = 4;
-/** When that does not fit, half of the room is left for leases, heads, and entries that are larger than a share. */
-const SPARING = 0.5;
+/** Entries differ in size, so the first reading allows a segment some times its share, and two of the largest entries. */
+const SHARES_READ = 4;
+const READ_BYTES_MIN = 128 * 1024;
 
 interface Stretch {
   key: SegmentKey;
@@ -24,34 +23,31 @@ interface Stretch {
   through: number;
 }
 
+/** `width`: the share of a full push that the line is trusted with, above 0 and at most 1. */
 export async function nextPush(
   log: Pick<AccountLog, 'journal' | 'read'>,
   writer: string,
   after: number,
+  width = 1,
 ): Promise<LogPush | undefined> {
-  const items = await log.journal(writer, after + 1, ITEMS_PER_PUSH);
-  const stretches = stretchesOf(items);
-  const entries = stretches.reduce((sum, { from, through }) => sum + through - from + 1, 0);
-  // Room is shared out among the segments, or two busy accounts would take turns at one entry a push.
-  const read = (times: number) =>
-    Promise.all(
-      stretches.map(({ key, from, through }) => {
-        const share = (times * BYTES_PER_PUSH * (through - from + 1)) / entries;
-        return log.read(key, from, Math.ceil(Math.min(share, SPARING * BYTES_PER_PUSH)), through);
-      }),
+  const room = Math.ceil(width * BYTES_PER_PUSH);
+  const items = await log.journal(writer, after + 1, Math.ceil(width * ITEMS_PER_PUSH));
+  const read = async (some: readonly JournalItem[], bytesFor: (entries: number) => number) => {
+    const reads = stretchesOf(some).map(({ key, from, through }) =>
+      log.read(key, from, bytesFor(through - from + 1), through),
     );
-  let runs = fitting(await read(GENEROUS));
-  if (runs.length < stretches.length) runs = fitting(await read(SPARING));
-  const covered = new Map(runs.map(({ key, from, entries }) => [segmentKeyText(key), from + entries.length - 1]));
-  let through = after;
-  for (const { key, seq, position } of items) {
-    if ((covered.get(segmentKeyText(key)) ?? 0) < seq) break;
-    through = position;
+    return (await Promise.all(reads)).filter((run) => run !== undefined);
+  };
+  const shareOf = (entries: number) => Math.min(room, Math.ceil((SHARES_READ * room * entries) / items.length));
+  let runs = await read(items, (entries) => Math.max(READ_BYTES_MIN, shareOf(entries)));
+  let sent = fitting(items, runs, room);
+  if (sent.length < items.length) {
+    // A run ends at its signed head, so it is cut by reading it again.
+    runs = await read(sent, () => BYTES_PER_PUSH);
+    sent = fitting(sent, runs, room);
   }
-  if (through === after) return undefined;
-  // What lies behind the first gap would be sent for nothing.
-  const needed = new Set(items.filter(({ position }) => position <= through).map(({ key }) => segmentKeyText(key)));
-  return { writer, after, through, runs: runs.filter(({ key }) => needed.has(segmentKeyText(key))) };
+  const last = sent.at(-1);
+  return last && { writer, after, through: last.position, runs };
 }
 
 /** In the order in which they begin, and no more than a push takes. */
@@ -67,21 +63,20 @@ function stretchesOf(items: readonly JournalItem[]): Stretch[] {
   return [...stretches.values()];
 }
 
-/** The first one goes whatever it weighs; one entry and what belongs to it fit a message. */
-function fitting(runs: readonly (SegmentRun | undefined)[]): SegmentRun[] {
-  const taken: SegmentRun[] = [];
-  let room = BYTES_PER_PUSH;
-  for (const run of runs) {
-    if (run === undefined || run.entries.length === 0) break;
-    room -= bytesOf(run);
-    if (taken.length > 0 && room < 0) break;
-    taken.push(run);
+/** The longest beginning of the journal's items that was read and fits. The first goes whatever it weighs: it fits a message. */
+function fitting(items: readonly JournalItem[], runs: readonly SegmentRun[], room: number): readonly JournalItem[] {
+  const bySegment = new Map(runs.map((run) => [segmentKeyText(run.key), run]));
+  let bytes = 0;
+  for (const [index, { key, seq }] of items.entries()) {
+    const run = bySegment.get(segmentKeyText(key));
+    const entry = run?.entries[seq - run.from];
+    if (run === undefined || entry === undefined) return items.slice(0, index);
+    bytes += entry.byteLength + (seq === run.from ? bytesAround(run) : 0);
+    if (index > 0 && bytes > room) return items.slice(0, index);
   }
-  return taken;
+  return items;
 }
 
-/** As it travels, before base64. */
-function bytesOf({ lease, base, head, entries }: SegmentRun): number {
-  const around = lease.length + head.length + JSON.stringify(base).length + 200;
-  return entries.reduce((sum, entry) => sum + entry.byteLength, around);
+function bytesAround({ lease, base, head }: SegmentRun): number {
+  return lease.length + head.length + JSON.stringify(base).length + 200;
 }

@@ -1,6 +1,6 @@
 /**
- * Sends this node's journals to the repository and to two log partners, then what other nodes wrote for accounts that
- * are at home here. One loop per partner, woken by appends; a confirmation is one integer per writer and holder: the
+ * Sends this node's journals to the repository and to two log partners, and beside them what other nodes wrote for accounts that
+ * are at home here. The loops of each partner are woken by appends; a confirmation is one integer per writer and holder: the
  * highest contiguous journal position that is fsynced there. Logs are small and come first: no bandwidth cap and no hours
  * hold for them.
  */
@@ -33,8 +33,16 @@ export interface LogReplicatorOptions {
 
 const COUNT_AGAIN_MS = 5000;
 
+const WIDTH_MIN = 1 / 16;
+/** Twice as much still comes through well before a call's deadline. */
+const QUICK_MS = LIMITS.log.deadlineMs / 3;
+
+/** One round, with that share of what a round may carry. True when more may wait. */
+type Send = (width: number, signal: AbortSignal) => Promise<boolean>;
+
 interface Worker {
-  wakeup: Wakeup;
+  journal: Wakeup;
+  foreign: Wakeup;
   controller: AbortController;
 }
 
@@ -69,7 +77,7 @@ export class LogReplicator implements Part {
     this.releases.push(
       this.deps.log.onApplied(({ account, own }) => {
         if (!own) this.cameIn(account);
-        else this.wakeAll();
+        else for (const { journal } of this.workers.values()) journal.wake();
       }),
       this.deps.leases.onChange((account) => this.cameIn(account)),
       this.deps.holders.onChange(() => this.assign()),
@@ -77,7 +85,7 @@ export class LogReplicator implements Part {
         // Its confirmations have lapsed, whoever found out: all accounts are offered to it again.
         if (holder === undefined) return;
         this.foreign.forget(holder);
-        this.workers.get(holder)?.wakeup.wake();
+        this.wake(holder);
       }),
     );
     this.background.run('count entries of others', (signal) => this.count(signal));
@@ -115,7 +123,7 @@ export class LogReplicator implements Part {
 
   /** Sends at once what waits, for instance when an account is sealed. */
   wakeAll(): void {
-    for (const worker of this.workers.values()) worker.wakeup.wake();
+    for (const peer of this.workers.keys()) this.wake(peer);
   }
 
   /** Resolves when every partner has confirmed everything written up to now; rejects with the signal's reason. */
@@ -138,6 +146,12 @@ export class LogReplicator implements Part {
     } finally {
       for (const release of releases) release();
     }
+  }
+
+  private wake(peer: string): void {
+    const worker = this.workers.get(peer);
+    worker?.journal.wake();
+    worker?.foreign.wake();
   }
 
   /** What others wrote for an account that is at home here. */
@@ -169,14 +183,7 @@ export class LogReplicator implements Part {
       worker.controller.abort(new Error('no longer a log partner'));
       this.workers.delete(peer);
     }
-    for (const peer of wanted) {
-      if (this.workers.has(peer)) continue;
-      const worker: Worker = { wakeup: new Wakeup(this.deps.clock), controller: new AbortController() };
-      this.workers.set(peer, worker);
-      this.background.run(`log to ${peer}`, (signal) =>
-        this.follow(peer, worker, AbortSignal.any([signal, worker.controller.signal])),
-      );
-    }
+    for (const peer of wanted) if (!this.workers.has(peer)) this.startWorker(peer);
   }
 
   private async count(signal: AbortSignal): Promise<void> {
@@ -196,31 +203,53 @@ export class LogReplicator implements Part {
     }
   }
 
-  private async follow(peer: string, worker: Worker, signal: AbortSignal): Promise<void> {
+  /**
+   * Sends until nothing waits, and again when woken. A slow line would never get a full message through in time, so after a
+   * failure it is given little, and more as long as that goes quickly.
+   */
+  private async follow(peer: string, wakeup: Wakeup, send: Send, signal: AbortSignal): Promise<void> {
+    const { clock, random, logger } = this.deps;
     let failures = 0;
-    const asked = new Set<string>();
+    let width = 1;
     while (!signal.aborted) {
       try {
-        // They take turns: the journal of a busy node is never empty.
-        const hasSent = !this.paused && (await this.sendWhatWaits(peer, asked, signal));
-        // An account that cannot be offered must not lengthen the rests between pushes that go well.
-        if (hasSent) failures = 0;
-        const hasMore = !this.paused && (await this.foreign.sendNext(peer, signal));
+        const since = clock.monotonic();
+        const more = !this.paused && (await send(width, signal));
         failures = 0;
-        if (!hasSent && !hasMore) await worker.wakeup.wait(signal);
+        if (more && clock.monotonic() - since < QUICK_MS) width = Math.min(1, 2 * width);
+        if (!more) await wakeup.wait(signal);
       } catch (error) {
         if (signal.aborted) return;
         failures += 1;
-        // Ask again where the holder stands: it may have restarted or been set up anew.
-        asked.clear();
-        this.deps.logger.warn({ peer, reason: describeError(error), failures }, 'a log partner could not be reached');
+        width = WIDTH_MIN;
+        logger.warn({ peer, reason: describeError(error), failures }, 'a log partner could not be reached');
         // An append does not cut this short: a busy node would knock at every change.
-        await sleep(this.deps.clock, backoffMs(failures, this.deps.random.float()), signal).catch(() => {});
+        await sleep(clock, backoffMs(failures, random.float()), signal).catch(() => {});
       }
     }
   }
 
-  private async sendWhatWaits(peer: string, asked: Set<string>, signal: AbortSignal): Promise<boolean> {
+  /** Two loops, because a large account that was adopted takes minutes, and new entries must not wait for it. */
+  private startWorker(peer: string): void {
+    const { clock } = this.deps;
+    const worker = { journal: new Wakeup(clock), foreign: new Wakeup(clock), controller: new AbortController() };
+    this.workers.set(peer, worker);
+    const run = (what: string, wakeup: Wakeup, send: Send) =>
+      this.background.run(`${what} to ${peer}`, (signal) =>
+        this.follow(peer, wakeup, send, AbortSignal.any([signal, worker.controller.signal])),
+      );
+    const asked = new Set<string>();
+    run('log', worker.journal, (width, signal) =>
+      this.sendWhatWaits(peer, asked, width, signal).catch((error: unknown) => {
+        // Ask again where the holder stands: it may have restarted or been set up anew.
+        asked.clear();
+        throw error;
+      }),
+    );
+    run('entries of others', worker.foreign, (width, signal) => this.foreign.sendNext(peer, signal, width));
+  }
+
+  private async sendWhatWaits(peer: string, asked: Set<string>, width: number, signal: AbortSignal): Promise<boolean> {
     const { lane, ledger, log } = this.deps;
     let sent = false;
     for (const { writer, last } of await log.writers()) {
@@ -231,7 +260,7 @@ export class LogReplicator implements Part {
       }
       const position = ledger.logConfirmation(writer, peer)?.position ?? 0;
       if (position >= last) continue;
-      const push = await nextPush(log, writer, position);
+      const push = await nextPush(log, writer, position, width);
       if (push === undefined) continue;
       const answer = await this.limited(signal, (limit) => lane.push(peer, push, limit));
       await this.confirm(writer, peer, answer.position, answer.storeId);

@@ -40,8 +40,8 @@ export const exchangeErrors = defineErrors('exchange', {
 
 const protocol = 'log';
 export const RUNS_MAX = 512;
-/** Each may be a question to the directory. */
-const ORIGINS_AT_ONCE = 128;
+/** Each may be a question to the directory, which has so many streams for a node. */
+const ORIGINS_AT_ONCE = LIMITS.directory.outboundStreamsMax;
 const ACCOUNTS_PAGE_MAX = 1000;
 /** What is no base64 gives other bytes, and those break the chain. */
 const base64 = z.string().max(LIMITS.log.messageBytesMax);

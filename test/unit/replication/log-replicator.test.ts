@@ -130,6 +130,28 @@ describe('sending the journal', () => {
     expect(most).toBe(300);
   });
 
+  it('fills its pushes when the entries of hundreds of accounts do not fit into one', async () => {
+    const { mine } = await world();
+    const drafts = [1, 2, 3].map((hid) => datasetCreated(hex(0xc000 + hid), hid, { annotation: 'x'.repeat(3000) }));
+    await Promise.all(Array.from({ length: 300 }, (_, number) => mine.log.append(hex(0x1000 + number), () => drafts)));
+    const first = await nextPush(mine.log, mine.log.writer, 0);
+    expect(first?.runs.flatMap(({ entries }) => entries)).toHaveLength(first?.through ?? 0);
+    expect(first?.through).toBeLessThan(900);
+    expect((await nextPush(mine.log, mine.log.writer, first?.through ?? 0))?.through).toBe(900);
+  });
+
+  it('gets through a line that is too slow for a full push', async () => {
+    const { clock, mine, replicator, position, lanes } = await world([new FakeHolder('repo', 'r', 'repository')]);
+    const large = (hid: number) => datasetCreated(hex(0xc000 + hid), hid, { annotation: 'x'.repeat(30_000) });
+    await mine.log.append(ACCOUNT, () => Array.from({ length: 40 }, (_, index) => large(index + 1)));
+    const push = lanes.push.bind(lanes);
+    lanes.push = (peer, one, signal) =>
+      one.through - one.after > 5 ? Promise.reject(new Error('too late')) : push(peer, one, signal);
+    await replicator.start();
+    await driveUntil(clock, () => position('repo') === 40);
+    await replicator.stop();
+  });
+
   it('fits each push into a message, with hundreds of accounts and with the largest entries', async () => {
     const { clock, mine, replicator, position, lanes } = await world([new FakeHolder('repo', 'r', 'repository')]);
     for (let i = 0; i < 600; i++) {
@@ -240,17 +262,18 @@ describe('what others wrote for an account at home here', () => {
     return { ...made, former };
   }
 
-  it('goes out although the journal of this node is never empty', async () => {
-    const { clock, mine, lanes, replicator } = await withForeign();
-    await mine.log.append(OTHER, () => [historyCreated()]);
-    const push = lanes.push.bind(lanes);
-    lanes.push = async (...asked) => {
-      if (lanes.offered.length < 3) await mine.log.append(OTHER, () => [historyRenamed('again')]);
-      return push(...asked);
+  it('does not hold the journal up', async () => {
+    const { clock, mine, lanes, replicator, position } = await withForeign();
+    let offers = 0;
+    lanes.offerAccount = (_peer, _account, signal) => {
+      offers += 1;
+      return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
     };
     await replicator.start();
-    await driveUntil(clock, () => lanes.offered.length === 3);
-    expect(lanes.pushed.length).toBeLessThan(12);
+    await driveUntil(clock, () => offers === 3, 1);
+    await mine.log.append(OTHER, () => [historyCreated()]);
+    await driveUntil(clock, () => position('repo') === 1, 1);
+    expect(offers).toBe(3);
     await replicator.stop();
   });
 
