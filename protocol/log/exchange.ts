@@ -4,7 +4,7 @@
  * (account-log.ts), so this file only carries, bounds and authorises. See docs/protocol/log.md.
  */
 import { z } from 'zod';
-import type { Clock } from '../runtime/clock.js';
+import { type Clock, nextTurn } from '../runtime/clock.js';
 import { defineErrors, isDomainError } from '../runtime/errors.js';
 import type { Host } from '../runtime/host.js';
 import type { Logger } from '../runtime/logger.js';
@@ -42,6 +42,8 @@ const protocol = 'log';
 export const RUNS_MAX = 512;
 /** Each may be a question to the directory, which has so many streams for a node. */
 const ORIGINS_AT_ONCE = LIMITS.directory.outboundStreamsMax;
+/** Checking and folding so many takes about a tenth of a second. */
+const ENTRIES_PER_TURN = 200;
 const ACCOUNTS_PAGE_MAX = 1000;
 /** What is no base64 gives other bytes, and those break the chain. */
 const base64 = z.string().max(LIMITS.log.messageBytesMax);
@@ -147,9 +149,13 @@ export async function serveLog(deps: {
       const some = runs.slice(first, first + ORIGINS_AT_ONCE);
       await Promise.all(some.map((run) => checkOrigin(log, run, async (segment) => policy.mayStore?.(peer, segment))));
     }
-    // Side by side, so that many small segments share their fsyncs.
-    const taken = await Promise.allSettled(runs.map((run) => log.receive(fromWire(run))));
-    const failed = taken.find((result) => result.status === 'rejected');
+    // Side by side, so that many small segments share their fsyncs; and in slices, so that heartbeats go on meanwhile.
+    const slices = [];
+    for (const slice of slicesOf(runs)) {
+      if (slices.length > 0) await nextTurn();
+      slices.push(Promise.allSettled(slice.map((run) => log.receive(fromWire(run)))));
+    }
+    const failed = (await Promise.all(slices)).flat().find((result) => result.status === 'rejected');
     if (failed !== undefined) throw failed.reason;
   };
   await serveCalls({ host: deps.host, clock: deps.clock, log: deps.logger }, protocol, [
@@ -357,6 +363,21 @@ function whyIncomplete(push: {
   const entries = runs.reduce((sum, run) => sum + run.entries.length, 0);
   if (entries < through - after) return `it covers ${through - after} positions with ${entries} entries`;
   return undefined;
+}
+
+function* slicesOf<Run extends { entries: readonly unknown[] }>(runs: readonly Run[]): Generator<Run[]> {
+  let slice: Run[] = [];
+  let entries = 0;
+  for (const run of runs) {
+    slice.push(run);
+    // Its signatures cost as much as an entry does.
+    entries += 1 + run.entries.length;
+    if (entries < ENTRIES_PER_TURN) continue;
+    yield slice;
+    slice = [];
+    entries = 0;
+  }
+  if (slice.length > 0) yield slice;
 }
 
 function allow(reason: string | undefined): void {
