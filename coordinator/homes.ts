@@ -12,7 +12,7 @@ import type { Peer } from './peer.js';
 import { RecentVisitors } from './recent-visitors.js';
 import type { Registry } from './registry.js';
 import { decideRehome, type RehomeQuestion } from './rehome.js';
-import { nearest, type Route, type RoutingNode } from './routing.js';
+import { nearest, type Route, type RoutingNode, weightOfUser } from './routing.js';
 import type { Witnesses } from './witnesses.js';
 
 export interface Resolved {
@@ -56,7 +56,7 @@ export class Homes {
 
   /** `mayMove` is asked when everything else says that the account has to move: whoever asks may ask too often. */
   async resolve(account: Account, client?: LatLon, mayMove: () => boolean = () => true): Promise<Resolved> {
-    const { registry, directory } = this.deps;
+    const { registry } = this.deps;
     const home = registry.get(account.home);
     // The common case, for every request: nothing has to be weighed.
     const isLeaving =
@@ -64,6 +64,9 @@ export class Homes {
     if (home?.presence === 'alive' && !isLeaving) {
       return { account, home, reasons: [`${home.record.name} is the home and answers`], retryAfterMs: 0 };
     }
+    const missing = await this.deps.missing(account);
+    const logEntries = await this.deps.logEntries(account.account);
+    const nodes = this.nodes(account.home);
     const decision = decideRehome({
       nowMs: this.deps.clock.monotonic(),
       ...(client ? { client } : {}),
@@ -76,7 +79,7 @@ export class Homes {
         awaySinceMs: home?.awaySinceMs,
         ...(home?.lostAtMs !== undefined ? { lostAtMs: home.lostAtMs } : {}),
       },
-      nodes: this.nodes(account.home),
+      nodes,
       servers: registry
         .list()
         .filter((peer) => peer.record.state === 'serving' || peer.record.state === 'draining')
@@ -86,8 +89,8 @@ export class Homes {
           ...(peer.lostAtMs !== undefined && peer.awayUntil === undefined ? { lostAtMs: peer.lostAtMs } : {}),
         })),
       witnesses: this.deps.witnesses.about(account.home),
-      missing: await this.deps.missing(account),
-      logEntries: await this.deps.logEntries(account.account),
+      missing,
+      logEntries,
       self: { startedAtMs: registry.startedAtMs, loopLateMs: registry.loopLateMs },
       thresholds: this.options.thresholds,
     });
@@ -98,12 +101,11 @@ export class Homes {
       return { account, home: serves, reasons, retryAfterMs, ...(isHold ? { hold } : {}) };
     }
     if (!mayMove()) return { account, home: undefined, reasons: decision.reasons, retryAfterMs: MOVE_AGAIN_MS };
-    const moved = await directory.rehome(account.account, account.home, decision.to);
+    const moved = await this.send(account, decision.to, nodes);
     this.deps.log.info(
       { account: moved.account, from: account.home, to: moved.home, epoch: moved.epoch, reasons: decision.reasons },
       'an account has a new home',
     );
-    registry.assigned(moved.home, moved.account);
     return { account: moved, home: registry.get(moved.home), reasons: decision.reasons, retryAfterMs: 0 };
   }
 
@@ -134,10 +136,10 @@ export class Homes {
 
   /** A drain: the home itself gives the account up. Error: `handover/no-new-home`. */
   async handOver(account: Account): Promise<{ account: Account; route: Route }> {
-    const { registry, directory } = this.deps;
-    const home = registry.get(account.home);
+    const home = this.deps.registry.get(account.home);
     const location = home?.location;
     const logEntries = await this.deps.logEntries(account.account);
+    const nodes = this.nodes(account.home);
     const route = nearest(
       {
         ...(location ? { client: location } : {}),
@@ -145,12 +147,10 @@ export class Homes {
         exclude: [account.home],
         logEntries,
       },
-      this.nodes(account.home),
+      nodes,
     );
     if (route.node === undefined) throw handoverErrors('no-new-home', { account: account.account });
-    const moved = await directory.rehome(account.account, account.home, route.node);
-    registry.assigned(moved.home, moved.account);
-    return { account: moved, route };
+    return { account: await this.send(account, route.node, nodes), route };
   }
 
   /** For somebody without an account. */
@@ -161,6 +161,19 @@ export class Homes {
   /** Somebody without an account was sent to that node. */
   visitorSent(peer: string): void {
     this.visitors.add(peer);
+  }
+
+  /**
+   * She counts at her new home from the moment of the choice, with no wait in between: the users of a dead node all ask at once,
+   * and would else all find the same node the best.
+   */
+  private async send({ account, home }: Account, to: string, nodes: readonly RoutingNode[]): Promise<Account> {
+    const { registry, directory } = this.deps;
+    registry.assigned(to, account, weightOfUser(nodes));
+    const moved = await directory.rehome(account, home, to);
+    // Another request of hers was first.
+    if (moved.home !== to) registry.arrived(to, account);
+    return moved;
   }
 
   private nodes(partnersOf?: string): RoutingNode[] {

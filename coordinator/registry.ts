@@ -287,9 +287,9 @@ export class Registry {
     this.emit(entry);
   }
 
-  /** A user was sent there and has not come yet. */
-  assigned(peerId: string, account: string): void {
-    this.peers.get(peerId)?.expected.add(account);
+  /** A user was sent there and has not come yet. She counts for `weight` waiting jobs, or for one. */
+  assigned(peerId: string, account: string, weight?: number): void {
+    this.peers.get(peerId)?.expected.add(account, weight);
   }
 
   arrived(peerId: string, account: string): void {

@@ -27,7 +27,7 @@ export interface RoutingNode {
   slots: number;
   queued: number;
   running: number;
-  /** Users sent there whose arrival the node has not reported. */
+  /** Users sent there whose arrival the node has not reported, as so many waiting jobs. */
   assigned: number;
   /** Accounts at home there, and visitors who were sent there lately. Weighed between siblings only. */
   users?: number;
@@ -125,6 +125,12 @@ export function loadPenaltyMs(node: Pick<RoutingNode, 'slots' | 'queued' | 'runn
   return (
     PENALTY_BUSY_MS * Math.min(1, node.running / slots) + (PENALTY_WAITING_MS * (node.queued + node.assigned)) / slots
   );
+}
+
+/** What somebody who changes her home counts for until she has come: herself, and the jobs that wait of an average user. */
+export function weightOfUser(nodes: readonly Pick<RoutingNode, 'queued' | 'users'>[]): number {
+  const users = nodes.reduce((sum, node) => sum + (node.users ?? 0), 0);
+  return 1 + Math.floor(nodes.reduce((sum, node) => sum + node.queued, 0) / Math.max(1, users));
 }
 
 export function nearest(question: RoutingQuestion, nodes: readonly RoutingNode[]): Route {

@@ -759,6 +759,37 @@ describe('the registry', () => {
     expect(presence()).toBe('dead');
   });
 
+  it('shares out the users of a dead node who all ask at once, by the jobs that they bring', async () => {
+    const { issueCredential } = await import('../../../protocol/trust/credential.js');
+    const { registry, members } = await build(store);
+    const directory = await directoryOn(store);
+    const thresholds = { deadMs: 5000, massWindowMs: 1, massHoldMs: 1, loopLateMs: 1000, startGraceMs: 0 };
+    const witnesses = { about: () => ({ reach: [], lack: [], isAsking: false }) };
+    const known = { missing: async () => undefined, logEntries: async () => 0 };
+    const homes = new Homes(
+      { directory, registry, witnesses, ...known, clock, log: silentLogger },
+      { thresholds, wellMs: 60_000 },
+    );
+    const peers: string[] = [];
+    for (const [nodeNumber, name] of ['Uppsala', 'Freiburg', 'Oslo'].entries()) {
+      const { peerId } = await NodeKey.generate();
+      const subject = { network: 'testnet', peerId, name, nodeNumber, location: null };
+      await members.merge([issueCredential(key, subject, clock.now()).token]);
+      await registry.admitted(peerId, hello(1), false);
+      registry.heard(peerId, { ...load(1), queued: 190 }, more);
+      peers.push(peerId);
+    }
+    const [dead = '', ...others] = peers;
+    const accounts = [];
+    for (let number = 1; number <= 20; number++) {
+      accounts.push(await directory.byId((await directory.claim(claim(number), dead)).account));
+    }
+    clock.advance(6000);
+    for (const [index, peer] of others.entries()) registry.heard(peer, { ...load(2), queued: 300 + 60 * index }, more);
+    await Promise.all(accounts.map((account) => account && homes.resolve(account)));
+    expect(peers.map((peer) => directory.homes(peer))).toEqual([0, 11, 9]);
+  });
+
   it('gives up a peer whose redial is refused at once, and not one that answers it', async () => {
     const { registry, peerId, presence } = await withPeer();
     await registry.admitted(peerId, hello(1), false);
