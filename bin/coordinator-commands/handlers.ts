@@ -1,0 +1,60 @@
+/** What a running coordinator does for the commands that reach it through its control socket. */
+import { z } from 'zod';
+import type { Coordinator } from '../../coordinator/coordinator.js';
+import type { ControlHandler } from '../../protocol/runtime/control.js';
+import { check, sentenceOf } from '../../protocol/runtime/schema-words.js';
+import { commandErrors } from './errors.js';
+
+const inviteArgs = z.object({
+  name: z
+    .string()
+    .trim()
+    .min(1)
+    .max(200)
+    .regex(/^\P{Cc}*$/u, 'must not hold control characters'),
+  at: z.string().nullable(),
+  days: z.number().positive().nullable(),
+});
+const revokeArgs = z.object({
+  who: z.string().min(1).max(200),
+  reason: z.string().trim().min(1).max(500),
+});
+const rehomeArgs = z
+  .object({
+    login: z.string().min(1).max(320).nullable(),
+    from: z.string().min(1).max(200).nullable(),
+    to: z.string().min(1).max(200),
+  })
+  .refine(({ login, from }) => (login === null) !== (from === null), 'name one user, or a node with --from');
+const withdrawArgs = z.object({ id: z.string().max(64) });
+
+export function handlers(coordinator: Coordinator, finish: () => void): Record<string, ControlHandler> {
+  return {
+    invite: async (args) => {
+      const { name, at, days } = parse(inviteArgs, args);
+      return coordinator.invite({ name, ...(at === null ? {} : { at }), ...(days === null ? {} : { days }) });
+    },
+    invitations: async () => ({ invitations: await coordinator.invitations() }),
+    withdraw: async (args) => ({ ...(await coordinator.withdraw(parse(withdrawArgs, args).id)) }),
+    peers: async ({ all }) => coordinator.peers(all === true),
+    status: async () => ({ ...coordinator.status() }),
+    revoke: async (args) => {
+      const { who, reason } = parse(revokeArgs, args);
+      return coordinator.revoke(who, reason);
+    },
+    rehome: async (args) => {
+      const { login, from, to } = parse(rehomeArgs, args);
+      return coordinator.rehome(from === null ? { login: login ?? '' } : { from }, to);
+    },
+    stop: async () => {
+      finish();
+      return {};
+    },
+  };
+}
+
+function parse<S extends z.ZodType>(schema: S, args: unknown): z.output<S> {
+  const { data, problem } = check(schema, args);
+  if (problem === undefined) return data;
+  throw commandErrors('bad-arguments', { reason: sentenceOf(problem) });
+}

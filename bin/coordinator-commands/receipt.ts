@@ -1,0 +1,40 @@
+/** `galaxy-coordinator receipt verify`: checking what a drained node was given. */
+import { readFile } from 'node:fs/promises';
+import type { Command } from 'commander';
+import { verifyReceipt } from '../../coordinator/receipts.js';
+import { counted, inBytes } from '../../protocol/runtime/amounts.js';
+import { printResult } from '../options.js';
+import { runCommand } from '../run.js';
+
+import { commandErrors } from './errors.js';
+
+export function addReceiptCommands(program: Command): void {
+  const receipt = program
+    .command('receipt')
+    .description('Receipts of drained nodes.')
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator receipt verify uppsala.receipt\n');
+  receipt
+    .command('verify')
+    .description('Check a receipt: who signed it, and what it says.')
+    .argument('<file>', 'the receipt')
+    .option('--coordinator <peer-id>', 'the coordinator that must have signed it')
+    .option('--json', 'print one JSON object for scripts')
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator receipt verify uppsala.receipt\n')
+    .action((file: string, flags: { coordinator?: string; json?: boolean }) =>
+      runCommand(async () => {
+        const text = await readFile(file, 'utf8').catch((cause: Error) => {
+          throw commandErrors('unreadable', { file, reason: cause.message }, { cause });
+        });
+        const verified = verifyReceipt(text, flags.coordinator);
+        printResult(flags, verified, () => receiptText(verified));
+        return 0;
+      }, flags),
+    );
+}
+
+function receiptText({ receipt, signer }: ReturnType<typeof verifyReceipt>): string[] {
+  return [
+    `Valid. Signed by ${signer}, the coordinator of "${receipt.network}", at ${new Date(receipt.issuedAt).toISOString()}.`,
+    `${receipt.name} (${receipt.node}) was drained: ${counted(receipt.blobs, 'blob')}, ${inBytes(receipt.bytes)}, ${counted(receipt.accounts, 'account')}.`,
+  ];
+}

@@ -1,0 +1,27 @@
+/** Where the coordinator's commands find its options, and how they reach it while it runs. */
+import {
+  COORDINATOR_ENVIRONMENT_PREFIX,
+  COORDINATOR_OPTIONS,
+  type CoordinatorOptions,
+} from '../../coordinator/options.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { type CommonFlags, readOptions } from '../options.js';
+
+export const COORDINATOR_SOURCE = {
+  specs: COORDINATOR_OPTIONS,
+  prefix: COORDINATOR_ENVIRONMENT_PREFIX,
+  configName: 'galaxy-coordinator.yml',
+} as const;
+
+export function optionsOf(flags: CommonFlags): {
+  options: CoordinatorOptions;
+  folder: string;
+  configFile: string | undefined;
+} {
+  return readOptions(COORDINATOR_SOURCE, flags);
+}
+
+export function ask(flags: CommonFlags, command: string, args: Record<string, unknown>): Promise<unknown> {
+  const { folder } = optionsOf(flags);
+  return callControl(folder, command, args);
+}

@@ -1,0 +1,117 @@
+/** `galaxy-coordinator init` and `start`: making a coordinator, and running it. */
+import { type Command, Option } from 'commander';
+import type { CoordinatorOptions } from '../../coordinator/options.js';
+import { ControlServer } from '../../protocol/runtime/control.js';
+import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
+import { createLogger } from '../../protocol/runtime/logger.js';
+import { refuseDamaged } from '../../protocol/runtime/store.js';
+import { loadNodeKey } from '../../protocol/trust/identity.js';
+import { initFolder, KEY_FILES } from '../../protocol/trust/init-folder.js';
+import { type CommonFlags, commandName, dataFlags, printResult, renderOptions } from '../options.js';
+import { type Running, runCommand, runUntilStopped } from '../run.js';
+import { handlers } from './handlers.js';
+import { COORDINATOR_SOURCE, optionsOf } from './source.js';
+
+export function addStartCommands(program: Command): void {
+  dataFlags(program.command('init'))
+    .description(
+      'Make a new coordinator: its data folder, its key and a configuration file with every option explained.',
+    )
+    .option('--network <name>', "the network's name: lower-case letters, digits and hyphens")
+    .option('--listen <host:port>', "where the network's web address listens")
+    .option('--key <file>', 'go on as the coordinator whose key this is: of it nothing else is left')
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator init --network galaxy-eu --data /srv/coordinator\n')
+    .action((flags: CommonFlags & { network?: string; listen?: string; key?: string }) =>
+      runCommand(async () => {
+        const overrides = { networkName: flags.network, listen: flags.listen };
+        const { folder } = optionsOf({ ...flags, overrides });
+        const made = await init(folder, flags, overrides, flags.key);
+        printResult(flags, { folder, peerId: made.peerId, config: made.configFile }, () => [
+          `A new coordinator is in ${folder}. Its options are in ${made.configFile}.`,
+          ...(made.isKeyKnown
+            ? [
+                `It goes on as ${made.peerId}: what that one knew comes back from the nodes. Give it the network's name and the addresses`,
+                'that it had before: nodes look for it there.',
+              ]
+            : []),
+          `Next: ${commandName('galaxy-coordinator')} start --data ${folder}`,
+        ]);
+        return 0;
+      }, flags),
+    );
+
+  dataFlags(program.command('start'))
+    .description('Run the coordinator until it is stopped.')
+    .option('--init', 'make the coordinator first when there is none yet')
+    .option('--network <name>', "the network's name, with --init")
+    .option('--listen <host:port>', "where the network's web address listens")
+    .addOption(
+      new Option('--log-level <level>', 'how much is logged').choices(['silent', 'error', 'warn', 'info', 'debug']),
+    )
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator start --data /srv/coordinator --listen 0.0.0.0:443\n')
+    .action((flags: CommonFlags & { init?: boolean; network?: string; listen?: string; logLevel?: string }) =>
+      runUntilStopped(async () => {
+        const overrides = { networkName: flags.network, listen: flags.listen, logLevel: flags.logLevel };
+        const { options, folder } = optionsOf({ ...flags, overrides });
+        if (flags.init && !DataFolder.exists(folder)) await init(folder, flags, overrides);
+        return start(options, DataFolder.open(folder, 'coordinator'), flags);
+      }, flags),
+    );
+}
+
+async function start(options: CoordinatorOptions, folder: DataFolder, flags: CommonFlags): Promise<Running> {
+  const log = createLogger({ level: options.logLevel, name: 'galaxy-coordinator' });
+  const key = await loadNodeKey(folder.file(KEY_FILES.coordinator));
+  if (key.peerId !== folder.info.peerId) {
+    throw folderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });
+  }
+  folder.lock(new Date().toISOString());
+  try {
+    refuseDamaged(folder.file('store'), { mustExist: folder.info.boot > 0, tables: false });
+    const { createCoordinator } = await import('../../coordinator/coordinator.js');
+    const coordinator = await createCoordinator(options, { folder, key, log });
+    folder.countStart();
+    let finish: () => void = () => {};
+    const done = new Promise<void>((resolve) => {
+      finish = resolve;
+    });
+    const control = new ControlServer(
+      { folder, log },
+      handlers(coordinator, () => {
+        setTimeout(finish, 50);
+      }),
+    );
+    await coordinator.start();
+    await control.start();
+    const { http, networkUrl, lobby, network } = coordinator.addresses();
+    const ready = {
+      ready: true,
+      pid: process.pid,
+      url: http,
+      networkUrl,
+      peerId: key.peerId,
+      addresses: network,
+      lobby,
+    };
+    if (flags.json) process.stdout.write(`${JSON.stringify(ready)}\n`);
+    else {
+      process.stdout.write(
+        `The network "${options.networkName}" is at ${networkUrl}; its nodes are listed at ${networkUrl}/peers\nInvite a node: galaxy-coordinator invite --name "…" --data ${folder.path}\n`,
+      );
+    }
+    const stop = async () => {
+      await control.stop();
+      await coordinator.stop();
+      folder.unlock();
+    };
+    return { stop, done };
+  } catch (error) {
+    folder.unlock();
+    throw error;
+  }
+}
+
+function init(folder: string, flags: CommonFlags, overrides: Record<string, unknown>, key?: string) {
+  const config = { name: COORDINATOR_SOURCE.configName, text: renderOptions(COORDINATOR_SOURCE, flags, overrides) };
+  return initFolder('coordinator', folder, config, new Date(), key);
+}

@@ -1,0 +1,65 @@
+/** `galaxy-coordinator peers`, `status` and `stop`: how the network is, and ending its coordinator. */
+import type { Command } from 'commander';
+import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
+import { deletionText } from '../../protocol/deletion/deletion-text.js';
+import { counted } from '../../protocol/runtime/amounts.js';
+import { printable } from '../../protocol/runtime/errors.js';
+import { type CommonFlags, dataFlags, printResult } from '../options.js';
+import { peerTable } from '../peer-table.js';
+import { damageText, rebuildText, repositoryText } from '../repository-text.js';
+import { runCommand } from '../run.js';
+
+import { ask } from './source.js';
+
+export function addStatusCommands(program: Command): void {
+  dataFlags(program.command('peers'))
+    .description('The nodes: state, place, load, when last heard, accounts, what is at risk.')
+    .option('--watch', 'show them again each second until Ctrl+C')
+    .option('--all', 'also those that left over a month ago')
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator peers --watch\n')
+    .action((flags: CommonFlags & { watch?: boolean; all?: boolean }) =>
+      runCommand(async () => {
+        for (;;) {
+          const listing = (await ask(flags, 'peers', { all: flags.all ?? false })) as Parameters<typeof peerTable>[0];
+          if (flags.watch && process.stdout.isTTY) process.stdout.write('\u001b[2J\u001b[H');
+          printResult(flags, listing, () => peerTable(listing));
+          if (!flags.watch) return 0;
+          await new Promise((resolve) => setTimeout(resolve, 1000));
+        }
+      }, flags),
+    );
+
+  dataFlags(program.command('status'))
+    .description('How the network and the main repository are: nodes, data, what is being brought back, what is wrong.')
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator status\n')
+    .action((flags: CommonFlags) =>
+      runCommand(async () => {
+        const status = (await ask(flags, 'status', {})) as CoordinatorStatus;
+        printResult(flags, status, () => statusText(status));
+        return 0;
+      }, flags),
+    );
+
+  dataFlags(program.command('stop'))
+    .description('Stop the coordinator; nodes go on serving and find it again when it starts.')
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator stop\n')
+    .action((flags: CommonFlags) =>
+      runCommand(async () => {
+        await ask(flags, 'stop', {});
+        printResult(flags, { stopped: true }, () => ['The coordinator is stopping.']);
+        return 0;
+      }, flags),
+    );
+}
+
+function statusText({ network, networkUrl, nodes, serving, problems, ...more }: CoordinatorStatus): string[] {
+  return [
+    `${network} at ${networkUrl}: ${counted(nodes, 'node')}, ${serving} serving`,
+    repositoryText(more.repository),
+    ...(more.rebuild === null ? [] : [rebuildText(more.rebuild, more.now)]),
+    ...(more.scrub === undefined ? [] : damageText(more.scrub)),
+    ...deletionText(more.deletion),
+    ...(more.notice === null ? [] : [more.notice]),
+    ...problems.map(({ name, problem }) => `Problem at ${name}: ${problem}`),
+  ].map(printable);
+}
