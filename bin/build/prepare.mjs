@@ -4,7 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 
 const root = new URL('../../', import.meta.url).pathname;
-const tools = ['node_modules/typescript/bin/tsc', 'node_modules/protons/dist/bin/protons.js'].map(
+const tools = ['node_modules/typescript-native/bin/tsc', 'node_modules/protons/dist/bin/protons.js'].map(
   (path) => root + path,
 );
 if (!tools.every((tool) => existsSync(tool))) {

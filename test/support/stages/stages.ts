@@ -62,7 +62,7 @@ export function phasesOf(scratch: string): Phase[] {
       ],
       beside: {
         name: 'types',
-        command: [node, 'node_modules/typescript/bin/tsc', '-p', 'tsconfig.json', '--noEmit'],
+        command: [node, 'node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.json', '--noEmit'],
         deadlineMinutes: 5,
       },
     },
