@@ -10,8 +10,10 @@ import { addConfigCommands } from './coordinator-commands/config.js';
 import { addInviteCommands } from './coordinator-commands/invite.js';
 import { addMemberCommands } from './coordinator-commands/members.js';
 import { addReceiptCommands } from './coordinator-commands/receipt.js';
+import { optionsOf } from './coordinator-commands/source.js';
 import { addStartCommands } from './coordinator-commands/start.js';
 import { addStatusCommands } from './coordinator-commands/status.js';
+import { addDoctorCommand } from './doctor/command.js';
 import { oneLineErrors } from './options.js';
 
 const program = oneLineErrors(new Command('galaxy-coordinator'))
@@ -30,6 +32,12 @@ Example:
 addStartCommands(program);
 addInviteCommands(program);
 addStatusCommands(program);
+addDoctorCommand(
+  program,
+  'coordinator',
+  optionsOf,
+  async () => (await import('./doctor/coordinator.js')).coordinatorChecks,
+);
 addMemberCommands(program);
 addReceiptCommands(program);
 addConfigCommands(program);

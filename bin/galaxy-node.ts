@@ -8,6 +8,7 @@ import { Command } from 'commander';
 import type { NodeOptions } from '../node/options.js';
 import { packageVersion } from '../protocol/runtime/package.js';
 import { addDataCommands } from './data-commands.js';
+import { addDoctorCommand } from './doctor/command.js';
 import { addJobCommands } from './job-commands.js';
 import { addConfigCommands } from './node-commands/config.js';
 import { addJoinCommands } from './node-commands/join.js';
@@ -40,6 +41,7 @@ Example:
 addStartCommands(program, optionsOf);
 addJoinCommands(program, optionsOf);
 addStatusCommand(program, optionsOf);
+addDoctorCommand(program, 'node', optionsOf, async () => (await import('./doctor/node.js')).nodeChecks);
 addLeaveCommands(program, optionsOf);
 addUserCommands(program, optionsOf);
 addConfigCommands(program, optionsOf);

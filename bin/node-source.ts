@@ -3,6 +3,7 @@ import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../node/options.js';
 
 export const NODE_SOURCE = {
   specs: NODE_OPTIONS,
+  kind: 'node',
   prefix: NODE_ENVIRONMENT_PREFIX,
   configName: 'galaxy-node.yml',
 } as const;

@@ -12,7 +12,7 @@ import {
   renderConfig,
   setInConfig,
 } from '../protocol/runtime/config.js';
-import { writeDurably } from '../protocol/runtime/data-folder.js';
+import { DataFolder, type FolderKind, writeDurably } from '../protocol/runtime/data-folder.js';
 import { defineErrors } from '../protocol/runtime/errors.js';
 import { collected } from './arguments.js';
 
@@ -43,25 +43,35 @@ export type OptionsOf<T> = (flags: CommonFlags) => { options: T; folder: string 
 
 export interface OptionSource<T extends OptionSpecs> {
   specs: T;
+  /** Whose data folder it must be, when it is one. */
+  kind?: FolderKind;
   prefix: string;
   /** Looked for in the data folder when --config is not given. */
   configName: string;
 }
 
+const EXIT_CODES = `Exit codes:
+  0    it is done, or the answer is yes
+  1    it failed, or the answer is no; with --json, error.code tells the cause
+  130  it was interrupted by Ctrl+C, or forced to stop by a second signal
+  143  it was interrupted by SIGTERM`;
+
 /** What is wrong with the command line in one line, like every other error; before the first subcommand is added. */
 export function oneLineErrors(program: Command): Command {
-  return program.configureOutput({
-    outputError: (text, write) => {
-      const message = text
-        .trim()
-        .replace(/\s*\n\s*/g, ' ')
-        .replace(/^error: /, '');
-      if (process.argv.includes('--json')) {
-        process.stdout.write(`${JSON.stringify({ error: { code: 'usage', message, mend: 'See --help.' } })}\n`);
-      }
-      write(`error: ${message} See --help.\n`);
-    },
-  });
+  return program
+    .addHelpText('afterAll', ({ command }) => (command === program ? EXIT_CODES : ''))
+    .configureOutput({
+      outputError: (text, write) => {
+        const message = text
+          .trim()
+          .replace(/\s*\n\s*/g, ' ')
+          .replace(/^error: /, '');
+        if (process.argv.includes('--json')) {
+          process.stdout.write(`${JSON.stringify({ error: { code: 'usage', message, mend: 'See --help.' } })}\n`);
+        }
+        write(`error: ${message} See --help.\n`);
+      },
+    });
 }
 
 export function dataFlags(command: Command): Command {
@@ -79,6 +89,7 @@ export function readOptions<T extends OptionSpecs>(
 ): { options: OptionValues<T>; folder: string; configFile: string | undefined } {
   const spec = source.specs.dataFolder as OptionSpec;
   const named = flags.data ?? process.env[environmentName(source.prefix, 'dataFolder')];
+  if (source.kind) DataFolder.refuseOtherKind(named ?? String(spec.default), source.kind);
   const beside = join(named ?? String(spec.default), source.configName);
   const configFile = flags.config ?? (existsSync(beside) ? beside : undefined);
   const options = loadConfig(source.specs, {

@@ -12,7 +12,7 @@ const STEPS = 5;
 
 /** Writes the network's record into the store; nobody takes part yet. Errors: those of `joinNetwork`. */
 export async function join(
-  { key, store, options, runtime }: NodeCore,
+  { key, store, options, runtime, neighbours }: NodeCore,
   line: string,
   onProgress: Progress,
   signal?: AbortSignal,
@@ -24,6 +24,7 @@ export async function join(
     {
       listen: options['network.listen'],
       announce: options['network.announce'],
+      listening: neighbours.isAlone ? undefined : neighbours.now.addresses(),
       publicUrl: options.publicUrl === 'listen' ? null : options.publicUrl,
     },
     onProgress,

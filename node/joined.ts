@@ -175,6 +175,10 @@ export class Joined implements NetworkNeighbours, Part {
       heardAt: network.registration.heardAt,
       problem: network.registration.refusal?.message,
       reachable: network.reachable,
+      diagnosis: {
+        ...network.registration.diagnosis,
+        credential: network.members.get(this.deps.core.key.peerId)?.credential ?? null,
+      },
       holders: network.peers.list(),
       guests: this.deps.core.guests.owed.size,
       statuses: network.peers.statuses(),

@@ -51,6 +51,8 @@ export interface NetworkFacts {
   problem: string | undefined;
   /** Whether browsers reach this node's own address, by the coordinator's trial. */
   reachable: { ok: boolean; reason: string } | undefined;
+  /** For `galaxy-node doctor`. */
+  diagnosis?: Diagnosis;
   holders: readonly Holder[];
   /** Accounts that were served in place of their home, and are not handed back yet. */
   guests?: number;
@@ -60,6 +62,15 @@ export interface NetworkFacts {
   livenessOf?: (peer: string) => Liveness | undefined;
   /** Changes of an account at home here that only another node has, as far as it is known. */
   waitingFor?: (account: string) => readonly WaitingElsewhere[];
+}
+
+export interface Diagnosis {
+  /** Why the last registration failed; null while the node is registered. */
+  failure: string | null;
+  /** How far this machine's clock is ahead of the coordinator's; null before that was heard. */
+  clockAheadMs: number | null;
+  /** Null: the member list has no credential of this node. */
+  credential: { issuedAt: number; expiresAt: number } | null;
 }
 
 export interface RepairStatus extends RepairCount {

@@ -47,6 +47,7 @@ import { Replication } from './replication/replication.js';
 import { statusText } from './status-text.js';
 import type { DataTables } from './toolbox/data-tables/data-tables.js';
 import type { Toolbox } from './toolbox/tool.js';
+import { type UserAdminCommands, userAdminCommands } from './user-admin.js';
 import { type LinkCommands, linkCommands, type UserCommands, userCommands } from './user-commands.js';
 import { workflowCommands } from './workflow-commands.js';
 
@@ -106,7 +107,7 @@ export interface NodeParts {
 
 /** The part of a node that commands beside a stopped one need. */
 export interface OpenCore {
-  commands: UserCommands & LinkCommands;
+  commands: UserCommands & LinkCommands & UserAdminCommands;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<JoinResult>;
   close(): Promise<void>;
 }
@@ -128,7 +129,11 @@ export async function openCore(
     url: () => membership.record?.networkUrl ?? own,
   });
   return {
-    commands: { ...userCommands(accounts), ...linkCommands(accounts, passwords) },
+    commands: {
+      ...userCommands(accounts),
+      ...linkCommands(accounts, passwords),
+      ...userAdminCommands({ accounts, mayHaveMoved: membership.record !== undefined }),
+    },
     join: (line, onProgress) => join(core, line, onProgress),
     close: () => core.lifecycle.stop(),
   };
@@ -352,6 +357,8 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
     entries.createControl(core, {
       ...userCommands(accounts),
       ...linkCommands(accounts, passwords),
+      ...userAdminCommands({ accounts, histories: domain.histories }),
+      diagnosis: async () => neighbours.now.facts()?.diagnosis ?? null,
       ...workflowCommands(accounts, toolbox, () => url),
       ...jobCommands({ jobs, viewWith: (job) => domain.histories.viewWithJob(job) }),
       drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),

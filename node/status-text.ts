@@ -3,7 +3,9 @@
 import type { ScrubStatus } from '../protocol/blobs/scrub.js';
 import { deletionText } from '../protocol/deletion/deletion-text.js';
 import { counted, inBytes, inDate, inTime } from '../protocol/runtime/amounts.js';
+import { printable } from '../protocol/runtime/errors.js';
 import type { NodeReport, RepairStatus } from './node-status.js';
+import { publicUrlMend } from './public-url.js';
 
 /** Peers that are named. */
 const NAMED_MAX = 5;
@@ -32,6 +34,12 @@ export function statusText(report: NodeReport, problems: readonly { file: string
     }
     if (network.guests) lines.push(`Standing in for homes that are gone: ${counted(network.guests, 'account')}`);
     if (network.problem) lines.push(`Refused by the coordinator: ${network.problem}`);
+    if (network.reachable?.ok === false) {
+      const { reason } = network.reachable;
+      lines.push(
+        `Users come through the coordinator, because the public URL failed its check: ${printable(reason)}. ${publicUrlMend(reason)}`,
+      );
+    }
     const { safe, atRisk } = copies;
     lines.push(
       `Safe (${counted(copies.wanted, 'other holder')}): ${counted(safe.objects, 'file')}, ${inBytes(safe.bytes)}`,

@@ -13,6 +13,26 @@ export const commandErrors = defineErrors('command', {
     say: 'This node has {users}, so it must be said who runs the workflow.',
     mend: 'Name her with --user EMAIL; `galaxy-node user create` makes a new user.',
   },
+  'user-elsewhere': {
+    kind: 'conflict',
+    say: '{login} is at home on another node at the moment.',
+    mend: 'Run the command there; `galaxy-coordinator rehome` brings the account here.',
+  },
+  'needs-running': {
+    kind: 'unavailable',
+    say: 'The node must run for this, because {reason}.',
+    mend: 'Start it, and run the command again.',
+  },
+  'not-confirmed': {
+    kind: 'bad-request',
+    say: 'This would delete {login} for good, with {histories} and {size}; nothing was changed.',
+    mend: 'Add --yes to do it. `galaxy-node user disable` keeps everything.',
+  },
+  'bad-amount': {
+    kind: 'bad-request',
+    say: '"{text}" is not an amount of disk space.',
+    mend: 'For example 500MB, 50GB, 2TB, "unlimited", or "default" to take a user\'s own quota away.',
+  },
   'user-exists': {
     kind: 'conflict',
     say: 'There is a user "{email}" already; nothing was changed.',

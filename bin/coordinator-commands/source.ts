@@ -9,6 +9,7 @@ import { type CommonFlags, readOptions } from '../options.js';
 
 export const COORDINATOR_SOURCE = {
   specs: COORDINATOR_OPTIONS,
+  kind: 'coordinator',
   prefix: COORDINATOR_ENVIRONMENT_PREFIX,
   configName: 'galaxy-coordinator.yml',
 } as const;

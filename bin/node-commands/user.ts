@@ -1,5 +1,6 @@
 /** `galaxy-node user …`: a node's users, whether it runs or not. */
 import type { Command } from 'commander';
+import type { OpenCore } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -7,6 +8,7 @@ import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../opt
 import { askPassword } from '../prompt.js';
 import { runCommand } from '../run.js';
 import { loadNode } from './load-node.js';
+import { addUserAdminCommands } from './user-admin.js';
 
 interface CreatedUser {
   id: string;
@@ -68,6 +70,8 @@ export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptio
         return 0;
       }, flags),
     );
+
+  addUserAdminCommands(user, (flags, command, args) => beside(optionsOf(flags), command, args));
 }
 
 function createdText({ username, created, wasAdmin }: CreatedUser, email: string, admin: boolean): string[] {
@@ -81,7 +85,7 @@ function createdText({ username, created, wasAdmin }: CreatedUser, email: string
 /** The same command on a running node and on a stopped one. */
 async function beside(
   { options, folder }: { options: NodeOptions; folder: string },
-  command: 'user-create' | 'user-passwd' | 'user-link',
+  command: keyof OpenCore['commands'],
   args: Record<string, unknown>,
 ): Promise<unknown> {
   if (DataFolder.running(folder)) return callControl(folder, command, args);

@@ -354,9 +354,10 @@ export class Registrations {
         const check = await this.deps.reachability.url(publicUrl, peer, signal);
         const before = this.deps.registry.get(peer)?.url;
         this.deps.registry.urlChecked(peer, publicUrl, check);
-        if (before?.verified === check.verified && before.reason === check.reason) return;
         const { verified, reason } = check;
-        this.deps.log.info({ peer, publicUrl, verified, reason }, 'a public URL was checked');
+        const isNews = before?.verified !== verified || before.reason !== reason;
+        if (isNews) this.deps.log.info({ peer, publicUrl, verified, reason }, 'a public URL was checked');
+        // A node that has started again has forgotten what it was told.
         const line = this.lines.get(peer);
         const url = { ok: check.verified, reason: check.reason.slice(0, 500) };
         if (line) this.send(line, { kind: 'reachable', url });
@@ -442,6 +443,16 @@ export class Registrations {
       const url = this.deps.registry.get(line.peer)?.url;
       if (url && monotonic - url.atMs > (url.verified ? URL_AGAIN_MS : URL_RETRY_MS)) this.checkUrl(line.peer);
     }
+    // A line may stay open for longer than a credential lives. One a second, because every member is told of each.
+    const due = this.welcomed().find(({ peer }) => this.isDue(peer));
+    if (due !== undefined)
+      this.background.run('renewing a credential', async () => void (await this.renewed(due.peer)));
+  }
+
+  private isDue(peer: string): boolean {
+    const { members, clock } = this.deps;
+    const member = members.get(peer);
+    return member !== undefined && members.standing(member.credential, clock.now()).state === 'renew';
   }
 
   /** A node that does not take its messages loses its line and comes back to a fresh one. */

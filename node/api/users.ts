@@ -4,6 +4,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { type AccountRecord, type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { Accounts } from '../accounts/accounts.js';
+import { purgeUser } from '../accounts/purge-user.js';
 import { requireAccount, requireAdmin, requireCaller } from './auth.js';
 import type { ApiDeps, Caller } from './context.js';
 import { apiErrors } from './errors.js';
@@ -98,11 +99,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     });
     if (purge) {
       requireAdmin(request);
-      await accounts.purge(account);
-      const ids = [...(await accounts.viewOf(account)).list('history')]
-        .filter((one) => !one.purged)
-        .map(({ id }) => id);
-      for (const id of ids) await histories.delete(account, id, { purge: true });
+      await purgeUser({ accounts, histories }, account);
     } else await accounts.setDeleted(account, true);
     return shown(accounts, account);
   });

@@ -61,7 +61,13 @@ export interface JoinResult {
 export async function joinNetwork(
   deps: { key: NodeKey; store: Store; clock: Clock; log: Logger; createHost?: CreateHost },
   line: string,
-  about: { listen: readonly string[]; announce: readonly string[]; publicUrl: string | null },
+  about: {
+    listen: readonly string[];
+    announce: readonly string[];
+    publicUrl: string | null;
+    /** Where this node listens already, as a member that runs. */
+    listening?: readonly string[] | undefined;
+  },
   onProgress: (progress: { step: number; steps: number; doing: string }) => void,
   signal?: AbortSignal,
 ): Promise<JoinResult> {
@@ -81,7 +87,10 @@ export async function joinNetwork(
   const lobby = await (deps.createHost ?? hostOnLibp2p)(
     { key, gate, log, clock },
     // Listens where the node will, so that the coordinator can try to dial it.
-    { listen: about.listen, announce: about.announce, gossip: false, dht: false },
+    {
+      ...(about.listening ? { listen: [], announce: [] } : { listen: about.listen, announce: about.announce }),
+      ...{ gossip: false, dht: false },
+    },
   );
   try {
     await lobby.start();
@@ -95,7 +104,7 @@ export async function joinNetwork(
         network: invitation.network,
         secret: invitation.secret,
         version: packageVersion(),
-        addresses: lobby.addresses().slice(0, ADDRESSES_MAX),
+        addresses: (about.listening ?? lobby.addresses()).slice(0, ADDRESSES_MAX),
         publicUrl: about.publicUrl,
       };
       return call(lobby, invitation.coordinator, joinCall, request, limit).catch((cause: unknown) => {

@@ -37,6 +37,7 @@ import type { HeldLeases } from '../accounts/held-leases.js';
 import type { DrainGate } from '../drain/gate.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 import type { NetworkRecord } from '../network-record.js';
+import { publicUrlMend } from '../public-url.js';
 import { likelyHolders } from '../replication/placement.js';
 import { dialOnDemand } from './contacts.js';
 import { Detection } from './detection.js';
@@ -259,6 +260,10 @@ export class Network implements Part {
         onPeers: (statuses) => this.peers.update(statuses),
         onWitness: (witness) => this.background.run('note the witness', () => lineage.note(WITNESS, witness)),
         onReachable: (reachable) => {
+          if (!reachable.ok && reachable.reason !== this.reached?.reason) {
+            const { reason } = reachable;
+            log.warn({ reason, mend: publicUrlMend(reason) }, 'the coordinator cannot use the public URL');
+          }
           this.reached = reachable;
           this.tried.tell(reachable);
         },
@@ -322,7 +327,7 @@ export class Network implements Part {
       addresses: host.addresses().slice(0, ADDRESSES_MAX),
       capacityBytes: options.capacityBytes,
       readsGuests: true,
-      credential: this.record.credential,
+      credential: this.members.get(host.peerId)?.token ?? this.record.credential,
     };
   }
 

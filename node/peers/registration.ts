@@ -133,6 +133,8 @@ export class Registration implements Part {
   private problem: DomainError | undefined;
   private tellSoon: (() => void) | undefined;
   private refusals = 0;
+  private lastFailure: string | undefined;
+  private aheadMs: number | undefined;
   private isStandingKnown = false;
 
   constructor(
@@ -163,6 +165,11 @@ export class Registration implements Part {
   /** Why the coordinator refused this node, while it does. */
   get refusal(): DomainError | undefined {
     return this.problem;
+  }
+
+  /** Why the last try failed, and how far this machine's clock was ahead when the coordinator last told the time. */
+  get diagnosis(): { failure: string | null; clockAheadMs: number | null } {
+    return { failure: this.isRegistered ? null : (this.lastFailure ?? null), clockAheadMs: this.aheadMs ?? null };
   }
 
   onChange(listener: (registered: boolean) => void): () => void {
@@ -197,6 +204,7 @@ export class Registration implements Part {
         if (!this.isWelcome && !isCopy(error)) this.deps.onAway();
         if (isDomainError(error, 'host/refused')) this.problem = await this.whyRefused(error, signal);
         const reason = describeError(this.problem ?? error);
+        this.lastFailure = reason;
         this.deps.log.warn({ reason, failures }, 'not registered with the coordinator');
       }
       this.setRegistered(false);
@@ -235,6 +243,7 @@ export class Registration implements Part {
       if (first?.kind !== 'welcome') throw registrationErrors('lost', { reason: 'no welcome came' });
       this.problem = undefined;
       this.isWelcome = true;
+      this.aheadMs = clock.now() - first.time;
       this.hear();
       stop.push(...this.keepAlive(line, first.digestIntervalMs));
       // Heard and read all the while: what follows a welcome may take longer than the coordinator bears a silence.
@@ -338,6 +347,7 @@ export class Registration implements Part {
     if (message.kind === 'members') await this.deps.members.merge(message.tokens);
     else if (message.kind === 'peers') this.deps.onPeers(message.peers);
     else if (message.kind === 'beat') {
+      this.aheadMs = this.deps.clock.now() - message.time;
       if (message.witness !== undefined) this.deps.onWitness?.(message.witness);
     } else if (message.kind === 'reachable') this.deps.onReachable(message.url);
     // Revoked, in the middle of everything.

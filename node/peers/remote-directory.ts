@@ -40,10 +40,12 @@ export class RemoteDirectory implements Directory {
   }
 
   async find(login: string): Promise<DirectoryAccount | undefined> {
+    if (!canAsk(directoryCalls.find, { login })) return undefined;
     return (await this.ask(directoryCalls.find, { login })).account ?? undefined;
   }
 
   async byId(account: string): Promise<DirectoryAccount | undefined> {
+    if (!canAsk(directoryCalls.byId, { account })) return undefined;
     return (await this.ask(directoryCalls.byId, { account })).account ?? undefined;
   }
 
@@ -61,7 +63,8 @@ export class RemoteDirectory implements Directory {
     await this.ask(directoryCalls.update, { account, change });
   }
 
-  signIn(login: string, password: string): Promise<{ account: DirectoryAccount; handOff: string }> {
+  async signIn(login: string, password: string): Promise<{ account: DirectoryAccount; handOff: string }> {
+    if (!canAsk(directoryCalls.signIn, { login, password })) throw directoryErrors('wrong-password');
     return this.ask(directoryCalls.signIn, { login, password });
   }
 
@@ -141,7 +144,13 @@ export class RemoteDirectory implements Directory {
     } catch (cause) {
       // What the directory itself refused goes on as it is; that it could not be asked is said as such.
       if (cause instanceof DomainError && !/^(wire|host|stream)\//.test(cause.code)) throw cause;
+      if (!canAsk(def, request)) throw cause;
       throw directoryErrors('away', {}, { cause });
     }
   }
+}
+
+/** What somebody typed may be too short or too long for any account: that is an answer, and no fault of the directory. */
+function canAsk(def: { request: z.ZodType }, request: unknown): boolean {
+  return def.request.safeParse(request).success;
 }

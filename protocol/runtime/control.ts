@@ -10,7 +10,7 @@ import { tmpdir, userInfo } from 'node:os';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { type Clock, systemClock } from './clock.js';
-import { CONTROL_SOCKET, DataFolder, outsideSocketName } from './data-folder.js';
+import { CONTROL_SOCKET, DataFolder, folderErrors, isForbidden, outsideSocketName } from './data-folder.js';
 import { DomainError, defineErrors, describeError, type ErrorData, toldError } from './errors.js';
 import type { Part } from './lifecycle.js';
 import type { Logger } from './logger.js';
@@ -22,6 +22,11 @@ export const controlErrors = defineErrors('control', {
     kind: 'unavailable',
     say: 'No process runs on {folder}{copy}.',
     mend: 'Start it first, with `start --data {folder}`.',
+  },
+  starting: {
+    kind: 'unavailable',
+    say: 'Process {pid} uses {folder} and takes no commands yet: it is starting, or is another command.',
+    mend: 'Try again in a moment.',
   },
   'unknown-command': {
     kind: 'bad-request',
@@ -182,7 +187,7 @@ export class ControlServer implements Part {
 }
 
 /** Asks the process that runs on a data folder. Errors: `control/not-running`, and whatever the command throws. */
-export function callControl(
+export async function callControl(
   folder: string,
   command: string,
   args: Record<string, unknown>,
@@ -192,7 +197,8 @@ export function callControl(
   if (lock?.control === undefined) {
     const original = DataFolder.runningOnOriginal(folder);
     const copy = original === undefined ? '' : `, which is a copy: process ${original.pid} runs on another folder`;
-    return Promise.reject(controlErrors('not-running', { folder, copy }));
+    if (lock !== undefined) throw controlErrors('starting', { folder, pid: lock.pid });
+    throw controlErrors('not-running', { folder, copy });
   }
   const path = lock.control;
   return new Promise((resolve, reject) => {
@@ -224,9 +230,11 @@ export function callControl(
       socket.write(`${JSON.stringify({ command, args })}\n`);
     });
     socket.on('error', (cause) =>
-      settle(() =>
-        reject(connected ? controlErrors('broken', {}, { cause }) : controlErrors('not-running', { folder, copy: '' })),
-      ),
+      settle(() => {
+        if (connected) reject(controlErrors('broken', {}, { cause }));
+        else if (isForbidden(cause)) reject(folderErrors('no-permission', { folder }, { cause }));
+        else reject(controlErrors('not-running', { folder, copy: '' }));
+      }),
     );
     socket.on('close', () => settle(() => reject(controlErrors('broken'))));
     socket.on('data', (chunk: Buffer) => {

@@ -24,7 +24,7 @@ import {
 } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
-import { defineErrors } from './errors.js';
+import { defineErrors, isDomainError } from './errors.js';
 import { check, sentenceOf } from './schema-words.js';
 
 export const folderErrors = defineErrors('folder', {
@@ -46,7 +46,7 @@ export const folderErrors = defineErrors('folder', {
   'other-kind': {
     kind: 'bad-request',
     say: '{folder} belongs to a {found}, not to a {kind}.',
-    mend: 'Name another folder with --data.',
+    mend: 'Use `galaxy-{found}` for it, or name another folder with --data.',
   },
   'other-owner': {
     kind: 'bad-request',
@@ -72,6 +72,11 @@ export const folderErrors = defineErrors('folder', {
     kind: 'bad-request',
     say: '{folder} cannot be written: {reason}.',
     mend: 'Check the owner and permissions of the folder, or name another one with --data.',
+  },
+  'no-permission': {
+    kind: 'forbidden',
+    say: 'You may not read {folder}; it belongs to another user.',
+    mend: 'Run the command as that user, or with sudo.',
   },
   'no-space': {
     kind: 'no-space',
@@ -137,6 +142,21 @@ export class DataFolder {
 
   static exists(path: string): boolean {
     return readInfo(resolve(path)) !== undefined;
+  }
+
+  /**
+   * Before any command: a folder that holds nothing, or is damaged, passes, because some commands mend that.
+   * Errors: `folder/other-kind`, `folder/no-permission`.
+   */
+  static refuseOtherKind(path: string, kind: FolderKind): void {
+    const folder = resolve(path);
+    let found = kind;
+    try {
+      found = readInfo(folder)?.kind ?? kind;
+    } catch (error) {
+      if (isDomainError(error, 'folder/no-permission')) throw error;
+    }
+    if (found !== kind) throw folderErrors('other-kind', { folder, found, kind });
   }
 
   static open(path: string, kind: FolderKind): DataFolder {
@@ -302,7 +322,8 @@ function readInfo(folder: string): FolderInfo | undefined {
     const { code, message } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT') return undefined;
     // Not the file's own fault.
-    if (code === 'ENOTDIR' || code === 'EACCES' || code === 'EPERM' || code === 'ELOOP' || code === 'ENAMETOOLONG') {
+    if (isForbidden(error)) throw folderErrors('no-permission', { folder }, { cause: error });
+    if (code === 'ENOTDIR' || code === 'ELOOP' || code === 'ENAMETOOLONG') {
       throw folderErrors('unwritable', { folder, reason: message }, { cause: error });
     }
     throw folderErrors('damaged', { file, reason: (error as Error).message }, { cause: error });
@@ -323,14 +344,21 @@ function readInfo(folder: string): FolderInfo | undefined {
   return data;
 }
 
-/** Undefined also for one that cannot be read: it is a hint, the store's own lock excludes. */
+/** Undefined also for a damaged one: it is a hint, the store's own lock excludes. Errors: `folder/no-permission`. */
 function readLock(folder: string): LockInfo | undefined {
   try {
     const lock = lockFile.safeParse(JSON.parse(readFileSync(join(folder, 'process.lock'), 'utf8')));
     return lock.success ? lock.data : undefined;
-  } catch {
+  } catch (cause) {
+    // Whoever may not look does not know that nothing runs.
+    if (isForbidden(cause)) throw folderErrors('no-permission', { folder }, { cause });
     return undefined;
   }
+}
+
+export function isForbidden(error: unknown): boolean {
+  const { code } = error as NodeJS.ErrnoException;
+  return code === 'EACCES' || code === 'EPERM';
 }
 
 /**

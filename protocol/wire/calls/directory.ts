@@ -9,6 +9,8 @@ import { email, entityId, hex64, passwordHash, peerId, token, username } from '.
 // Loaded with the calls, so that the calling side knows the errors that the other side throws by code.
 import './directory-errors.js';
 
+/** An e-mail address or a public name, which may be a single letter. */
+const login = username;
 const protocol = 'directory';
 /** Keys of one account asked about at once. */
 export const REVOCATIONS_ASKED_MAX = 200;
@@ -44,7 +46,7 @@ export const directoryCalls = {
     response: z.object({ account: directoryAccount, lease: token, handOff }),
   }),
   /** By e-mail or public name. */
-  find: defineCall({ protocol, name: 'find', request: z.object({ login: email }), response: found }),
+  find: defineCall({ protocol, name: 'find', request: z.object({ login }), response: found }),
   byId: defineCall({ protocol, name: 'byId', request: z.object({ account: entityId }), response: found }),
   byKeyHash: defineCall({
     protocol,
@@ -57,7 +59,7 @@ export const directoryCalls = {
   signIn: defineCall({
     protocol,
     name: 'signIn',
-    request: z.object({ login: email, password: z.string().min(1).max(1024) }),
+    request: z.object({ login, password: z.string().min(1).max(1024) }),
     response: z.object({ account: directoryAccount, handOff }),
   }),
   /** For somebody who is signed in at her home, the caller. Error: `directory/not-home`. */

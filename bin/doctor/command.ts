@@ -1,0 +1,29 @@
+/** The command `doctor` of both programs. */
+import type { Command } from 'commander';
+import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
+import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../options.js';
+import { runCommand } from '../run.js';
+import type { Checks } from './machine.js';
+
+export function addDoctorCommand<T>(
+  program: Command,
+  kind: FolderKind,
+  optionsOf: OptionsOf<T>,
+  load: () => Promise<(options: T, folder: DataFolder) => Promise<Checks>>,
+): void {
+  dataFlags(program.command('doctor'))
+    .description(
+      'Check this machine and the network, and say how to mend what is wrong. Exit code 1 when a check fails.',
+    )
+    .addHelpText('after', `\nExample:\n  $ galaxy-${kind} doctor\n`)
+    .action((flags: CommonFlags) =>
+      runCommand(async () => {
+        const { options, folder } = optionsOf(flags);
+        const [{ runChecks }, { findingsText }] = await Promise.all([import('./machine.js'), import('./findings.js')]);
+        const findings = await runChecks(await (await load())(options, DataFolder.open(folder, kind)));
+        const healthy = findings.every(({ level }) => level !== 'failed');
+        printResult(flags, { healthy, findings }, () => findingsText(findings));
+        return healthy ? 0 : 1;
+      }, flags),
+    );
+}

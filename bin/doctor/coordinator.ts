@@ -1,0 +1,55 @@
+/** The checks of `galaxy-coordinator doctor`. What concerns the nodes is asked of the running coordinator. */
+import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
+import type { PeerListing } from '../../coordinator/dashboard/pages.js';
+import type { CoordinatorOptions } from '../../coordinator/options.js';
+import { publicUrlMend } from '../../node/public-url.js';
+import { counted } from '../../protocol/runtime/amounts.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { failed, ok, unknown, type Verdict, warning } from './findings.js';
+import { type Checks, checkClock, checkDisk, checkFolder, checkKey, checkPorts } from './machine.js';
+
+export async function coordinatorChecks(options: CoordinatorOptions, folder: DataFolder): Promise<Checks> {
+  const isRunning = DataFolder.running(folder.path) !== undefined;
+  const status = isRunning ? ((await callControl(folder.path, 'status', {})) as CoordinatorStatus) : undefined;
+  const listing = isRunning ? ((await callControl(folder.path, 'peers', {})) as PeerListing) : undefined;
+  const members = listing?.peers.filter(({ presence }) => presence !== 'left');
+  const problem = listing?.repository.problem;
+  const { listen, 'lobby.listen': lobby, 'network.listen': network } = options;
+  return {
+    clock: () => checkClock(folder, null),
+    folder: () => checkFolder(folder, isRunning),
+    disk: () => checkDisk(folder.path, options['repository.minFreeBytes']),
+    ports: () =>
+      status === undefined
+        ? checkPorts({ listen, 'lobby.listen': lobby, 'network.listen': network })
+        : ok(`The coordinator listens, and is at ${status.networkUrl}.`),
+    key: () => checkKey(folder),
+    repository: () =>
+      listing && (problem ? failed(problem, 'Give it room, or mend its bucket.') : ok('It takes data.')),
+    nodes: () =>
+      members ? judgeNodes(members) : unknown('Only a running coordinator knows them.', 'Start it, and ask again.'),
+    'public URLs': () => members && judgeUrls(members),
+  };
+}
+
+function judgeNodes(members: PeerListing['peers']): Verdict {
+  const gone = members.filter(({ presence, awayUntilMs }) => presence !== 'alive' && awayUntilMs === null);
+  if (gone.length === 0) return ok(`None of ${counted(members.length, 'node')} is missing.`);
+  return warning(
+    `${gone.length} of ${counted(members.length, 'node')} cannot be reached, among them ${gone[0]?.name}.`,
+    'Ask their administrators to run `galaxy-node doctor`.',
+  );
+}
+
+function judgeUrls(members: PeerListing['peers']): Verdict {
+  const bad = members.filter(
+    ({ presence, publicUrl, urlVerified }) => presence === 'alive' && publicUrl && !urlVerified,
+  );
+  const [first] = bad;
+  if (first === undefined) return ok('None has failed its check.');
+  return warning(
+    `${bad.length} failed, among them that of ${first.name}: ${first.urlReason}.`,
+    publicUrlMend(first.urlReason),
+  );
+}

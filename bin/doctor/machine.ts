@@ -1,0 +1,115 @@
+/** The checks of `doctor` that both programs have. They look at the machine and the data folder, and change nothing. */
+import { execFile } from 'node:child_process';
+import { accessSync, constants, lstatSync, readdirSync, statfsSync, statSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { systemClock } from '../../protocol/runtime/clock.js';
+import { type DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
+import { splitHostPort } from '../../protocol/runtime/listen.js';
+import { loadNodeKey } from '../../protocol/trust/identity.js';
+import { KEY_FILES } from '../../protocol/trust/init-folder.js';
+import { type Finding, failed, failedBy, judgeClock, judgeDisk, ok, type Verdict, warning } from './findings.js';
+
+/** By name; one that gives undefined does not apply here. */
+export type Checks = Record<string, () => Verdict | undefined | Promise<Verdict | undefined>>;
+
+const PROGRAM_MS = 10_000;
+
+/** A check that throws has failed, and the others still run. */
+export async function runChecks(checks: Checks): Promise<Finding[]> {
+  const findings: Finding[] = [];
+  for (const [check, look] of Object.entries(checks)) {
+    const verdict = await Promise.resolve().then(look).catch(failedBy);
+    if (verdict !== undefined) findings.push({ check, ...verdict });
+  }
+  return findings;
+}
+
+export function tryProgram(
+  [program, ...args]: readonly [string, ...string[]],
+  path = process.env.PATH,
+): Promise<{ isThere: boolean; hasWorked: boolean; said: string }> {
+  return new Promise((resolve) => {
+    execFile(program, args, { timeout: PROGRAM_MS, env: { ...process.env, PATH: path } }, (error, stdout, stderr) =>
+      resolve({ isThere: error?.code !== 'ENOENT', hasWorked: !error, said: (error ? stderr : stdout).trim() }),
+    );
+  });
+}
+
+export async function checkClock(folder: DataFolder, aheadMs: number | null): Promise<Verdict> {
+  const { hasWorked, said } = await tryProgram(['timedatectl', 'show', '--property=NTPSynchronized', '--value']);
+  return judgeClock({
+    now: systemClock.now(),
+    folderMadeAt: Date.parse(folder.info.createdAt),
+    aheadMs,
+    isSynchronised: hasWorked ? said === 'yes' : null,
+  });
+}
+
+export function checkDisk(folder: string, minFreeBytes: number): Verdict {
+  accessSync(folder, constants.W_OK);
+  const { bsize, blocks, bavail, files, ffree } = statfsSync(folder);
+  const sizes = { freeBytes: bavail * bsize, totalBytes: blocks * bsize, freeFiles: files > 0 ? ffree : null };
+  return judgeDisk({ folder, minFreeBytes, ...sizes });
+}
+
+/** Somebody else's files in it are what keeps a service from starting. The store is read only while nobody writes it. */
+export async function checkFolder(folder: DataFolder, isRunning: boolean): Promise<Verdict> {
+  const { uid } = statSync(folder.path);
+  const store = folder.file('store');
+  const within = (path: string) => readdirSync(path).map((name) => join(path, name));
+  const paths = [...within(folder.path), ...(statSync(store, { throwIfNoEntry: false }) ? within(store) : [])];
+  const foreign = paths.find(
+    (path) => !path.endsWith('lost+found') && (lstatSync(path, { throwIfNoEntry: false })?.uid ?? uid) !== uid,
+  );
+  if (foreign !== undefined) {
+    return failed(
+      `${foreign} belongs to another user than the folder.`,
+      `chown -R --reference=${folder.path} ${folder.path}`,
+    );
+  }
+  if (isRunning) return ok(`${folder.path} is in use.`);
+  const { refuseDamaged } = await import('../../protocol/runtime/store.js');
+  refuseDamaged(store, { mustExist: folder.info.boot > 0, tables: false });
+  return ok(`${folder.path} can be opened.`);
+}
+
+export async function checkKey(folder: DataFolder): Promise<Verdict> {
+  const file = folder.file(KEY_FILES[folder.info.kind]);
+  const { peerId } = await loadNodeKey(file);
+  if (peerId !== folder.info.peerId) {
+    throw folderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: peerId });
+  }
+  if ((statSync(file).mode & 0o077) !== 0) return warning(`Other users may read ${file}.`, `chmod 600 ${file}`);
+  return ok(`It is that of ${peerId}.`);
+}
+
+const TCP_ADDRESS = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/;
+
+/** `listens` has, for the name of each option, its HOST:PORT or its multiaddrs. */
+export async function checkPorts(listens: Record<string, string | readonly string[]>): Promise<Verdict> {
+  const free: string[] = [];
+  for (const [option, value] of Object.entries(listens)) {
+    for (const address of typeof value === 'string' ? [value] : value) {
+      const [, host, port] = TCP_ADDRESS.exec(address) ?? [];
+      const code = await tryToListen(host === undefined ? splitHostPort(address) : { host, port: Number(port) });
+      if (code === 'EADDRINUSE') {
+        return failed(`${address} is used by another program.`, `Stop that program, or change the option ${option}.`);
+      }
+      if (code !== undefined) {
+        return failed(`This user cannot listen on ${address} (${code}).`, `Change the option ${option}.`);
+      }
+      free.push(address);
+    }
+  }
+  return ok(`Free: ${free.join(', ')}.`);
+}
+
+/** Gives the system's code for why not. */
+function tryToListen(at: { host: string; port: number }): Promise<string | undefined> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message));
+    server.listen(at, () => server.close(() => resolve(undefined)));
+  });
+}

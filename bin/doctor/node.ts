@@ -1,0 +1,90 @@
+/** The checks of `galaxy-node doctor`. What concerns the network is asked of the running node. */
+import { readFileSync } from 'node:fs';
+import { jobPath } from '../../node/jobs/job-path.js';
+import type { Diagnosis, NodeReport } from '../../node/node-status.js';
+import type { NodeOptions } from '../../node/options.js';
+import { listTools } from '../../node/tool-admin/tool-list.js';
+import { openToolbox } from '../../node/tool-admin/toolbox-offline.js';
+import { ownClientFolders } from '../../node/web/client-keeper.js';
+import { hasClient, requireClient } from '../../protocol/runtime/client-asset.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { silentLogger } from '../../protocol/runtime/logger.js';
+import {
+  judgeCoordinator,
+  judgeCredential,
+  judgePeers,
+  judgePrograms,
+  judgePublicUrl,
+  ok,
+  unknown,
+  type Verdict,
+  warning,
+} from './findings.js';
+import { type Checks, checkClock, checkDisk, checkFolder, checkKey, checkPorts, tryProgram } from './machine.js';
+
+export async function nodeChecks(options: NodeOptions, folder: DataFolder): Promise<Checks> {
+  const isRunning = DataFolder.running(folder.path) !== undefined;
+  const report = isRunning ? ((await callControl(folder.path, 'status', {})) as NodeReport) : undefined;
+  const network = report?.network ?? undefined;
+  const diagnosis = network && ((await callControl(folder.path, 'diagnosis', {})) as Diagnosis);
+  const shared = options['storage.sharedFolder'];
+  const passwordFile = options['mail.passwordFile'];
+  return {
+    clock: () => checkClock(folder, diagnosis?.clockAheadMs ?? null),
+    folder: () => checkFolder(folder, isRunning),
+    disk: () => checkDisk(folder.path, options['storage.minFreeBytes']),
+    'shared disk': () => (shared === null ? undefined : checkDisk(shared, options['storage.minFreeBytes'])),
+    ports: () =>
+      report === undefined
+        ? checkPorts({ listen: options.listen, 'network.listen': options['network.listen'] })
+        : ok(`The node listens, and is at ${report.node.url}.`),
+    coordinator: () => {
+      if (report === undefined) return unknown('Only a running node can try its network.', 'Start it, and ask again.');
+      return network ? judgeCoordinator(network, diagnosis?.failure ?? null) : ok('This node stands alone.');
+    },
+    peers: () => network && judgePeers(report?.peers ?? []),
+    'public URL': () => network && judgePublicUrl(network.reachable, options.publicUrl !== null),
+    key: () => checkKey(folder),
+    credential: () => diagnosis && judgeCredential(diagnosis.credential, systemClock.now()),
+    'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),
+    sandbox: () =>
+      options['tools.userTools'] === 'nobody' ? ok('Users add no tools, so none is needed.') : checkSandbox(),
+    programs: async () => {
+      const { tools, problems } = listTools(await openToolbox(options, folder.path, silentLogger));
+      return judgePrograms(tools, problems.length);
+    },
+    'web client': () => checkClient(options['client.folder'], folder.path),
+  };
+}
+
+function checkReadable(file: string): Verdict {
+  return readFileSync(file, 'utf8').trim() === ''
+    ? warning(`${file} is empty.`, 'Write it there.')
+    : ok(`It is in ${file}.`);
+}
+
+/** Being installed is not enough: many systems forbid the namespaces that it needs. */
+async function checkSandbox(): Promise<Verdict> {
+  const trial = ['bwrap', '--ro-bind', '/', '/', '--proc', '/proc', '--unshare-all', '/bin/sh', '-c', ':'] as const;
+  const { isThere, hasWorked, said } = await tryProgram(trial, jobPath());
+  if (hasWorked) return ok('bubblewrap works.');
+  const effect = "Users' own tools run only where they have a container.";
+  if (!isThere) return warning(`bubblewrap is not installed. ${effect}`, 'Install it: apt install bubblewrap');
+  return warning(
+    `bubblewrap does not work (${said.split('\n')[0]}). ${effect}`,
+    'Allow user namespaces: look at the sysctl user.max_user_namespaces, and at AppArmor.',
+  );
+}
+
+async function checkClient(own: string | null, dataFolder: string): Promise<Verdict> {
+  if (own !== null) await requireClient(own);
+  for (const folder of own === null ? ownClientFolders(dataFolder) : [own]) {
+    if (await hasClient(folder)) return ok(`It is in ${folder}.`);
+  }
+  return warning(
+    "Galaxy's web client is not here yet, so only the API works.",
+    'A running node fetches it from the npm registry. Without a way there, unpack it and set client.folder.',
+  );
+}

@@ -1,0 +1,129 @@
+/** `galaxy-node user list`, `show`, `disable`, `enable`, `delete` and `quota`: who uses what, and what they may. */
+import type { Command } from 'commander';
+import type { UserSummary } from '../../node/accounts/user-summary.js';
+import type { UserAdminCommands, UserDetails } from '../../node/user-admin.js';
+import { counted, inDate, niceSize } from '../../protocol/runtime/amounts.js';
+import { printable } from '../../protocol/runtime/errors.js';
+import { columns } from '../columns.js';
+import { type CommonFlags, dataFlags, printResult } from '../options.js';
+import { runCommand } from '../run.js';
+
+type Answer<K extends keyof UserAdminCommands> = Awaited<ReturnType<UserAdminCommands[K]>>;
+type Ask = (flags: CommonFlags, command: keyof UserAdminCommands, args: Record<string, unknown>) => Promise<unknown>;
+
+const LOGIN = 'e-mail address or public name';
+
+export function addUserAdminCommands(user: Command, ask: Ask): void {
+  const run = <K extends keyof UserAdminCommands>(
+    flags: CommonFlags,
+    command: K,
+    args: Record<string, unknown>,
+    text: (answer: Answer<K>) => string[],
+  ) =>
+    runCommand(async () => {
+      const answer = (await ask(flags, command, args)) as Answer<K>;
+      printResult(flags, answer, () => text(answer));
+      return 0;
+    }, flags);
+
+  dataFlags(user.command('list'))
+    .description('The users at home on this node, and what each keeps; the largest first.')
+    .argument('[search]', 'only those whose address or name holds this')
+    .option('--all', 'also those that were deleted')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user list\n')
+    .action((search: string | undefined, flags: CommonFlags & { all?: boolean }) =>
+      run(flags, 'user-list', { search: search ?? null, all: flags.all ?? false }, listText),
+    );
+
+  dataFlags(user.command('show'))
+    .description('One user: state, disk space, quota, histories, jobs, roles and groups.')
+    .argument('<email>', LOGIN)
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user show ada@example.org\n')
+    .action((login: string, flags: CommonFlags) => run(flags, 'user-show', { login }, detailsText));
+
+  dataFlags(user.command('disable'))
+    .description('Shut a user out: sign-ins and API keys stop working at once. All data is kept.')
+    .argument('<email>', LOGIN)
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user disable ada@example.org\n')
+    .action((login: string, flags: CommonFlags) =>
+      run(flags, 'user-disable', { login, disabled: true }, ({ email }) => [
+        `${printable(email)} is disabled. All data is kept; \`galaxy-node user enable\` lets the user in again.`,
+      ]),
+    );
+
+  dataFlags(user.command('enable'))
+    .description('Let a disabled user in again.')
+    .argument('<email>', LOGIN)
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user enable ada@example.org\n')
+    .action((login: string, flags: CommonFlags) =>
+      run(flags, 'user-disable', { login, disabled: false }, ({ email }) => [`${printable(email)} may sign in.`]),
+    );
+
+  dataFlags(user.command('delete'))
+    .description('Delete a user with all histories and keys, for good. Without --yes it says what would be lost.')
+    .argument('<email>', LOGIN)
+    .option('--yes', 'really do it')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user delete ada@example.org --yes\n')
+    .action((login: string, flags: CommonFlags & { yes?: boolean }) =>
+      run(flags, 'user-delete', { login, yes: flags.yes ?? false }, ({ email }) => [
+        `${printable(email)} is deleted. The files leave the disks after storage.graceDays.`,
+      ]),
+    );
+
+  dataFlags(user.command('quota'))
+    .description('Show or set how much disk space a user may keep on this node.')
+    .argument('<email>', LOGIN)
+    .argument('[amount]', '50GB, 2TB, "unlimited", or "default" for what others have')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user quota ada@example.org 50GB\n')
+    .action((login: string, amount: string | undefined, flags: CommonFlags) =>
+      run(flags, 'user-quota', { login, amount: amount ?? null }, ({ email, bytes, quotaBytes }) => [
+        `${printable(email)} keeps ${niceSize(bytes)}; the quota is ${quotaText(quotaBytes)}.`,
+      ]),
+    );
+
+  dataFlags(user.command('default-quota'))
+    .description('Show or set the quota of users who have none of their own.')
+    .argument('[amount]', '50GB, 2TB or "unlimited"')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user default-quota 250GB\n')
+    .action((amount: string | undefined, flags: CommonFlags) =>
+      run(flags, 'default-quota', { amount: amount ?? null }, ({ quotaBytes }) => [
+        `The default quota is ${quotaText(quotaBytes)}.`,
+      ]),
+    );
+}
+
+function listText({ users, total }: Answer<'user-list'>): string[] {
+  if (total === 0) return ['No such user is at home on this node. `galaxy-node user create` makes one.'];
+  const rows = users.map((user) => [
+    ...[user.email, user.username, stateText(user), niceSize(user.bytes), quotaText(user.quotaBytes)],
+    ...[String(user.histories), String(user.openJobs)],
+  ]);
+  const shown = total > users.length ? `; these are the ${users.length} largest` : '';
+  const header = ['E-MAIL', 'NAME', 'STATE', 'KEEPS', 'QUOTA', 'HISTORIES', 'OPEN JOBS'];
+  return [...columns([header, ...rows]), '', `${counted(total, 'user')}${shown}`];
+}
+
+function detailsText(user: UserDetails): string[] {
+  return columns([
+    ['E-mail', user.email],
+    ['Name', user.username],
+    ['Id', user.id],
+    ['State', stateText(user)],
+    ['Since', inDate(user.createdAt)],
+    ['Keeps', niceSize(user.bytes)],
+    ['Quota', quotaText(user.quotaBytes)],
+    ['Histories', String(user.histories)],
+    ['Workflows', String(user.workflows)],
+    ['Jobs', `${user.jobs}, ${user.openJobs} of them open`],
+    ['Roles', user.roles.join(', ') || '-'],
+    ['Groups', user.groups.join(', ') || '-'],
+  ]);
+}
+
+function stateText({ state, admin }: UserSummary): string {
+  return admin ? `${state}, admin` : state;
+}
+
+function quotaText(bytes: number | null): string {
+  return bytes === null ? 'unlimited' : niceSize(bytes);
+}

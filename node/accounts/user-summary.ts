@@ -1,0 +1,48 @@
+/** Who uses what: one row for each user at home here, for the administrator's commands and page. */
+import { type AccountView, isVisitor } from '../../protocol/account/records.js';
+import type { Accounts } from './accounts.js';
+
+export interface UserSummary {
+  id: string;
+  email: string;
+  username: string;
+  /** Galaxy's API calls a disabled user "deleted", and a deleted one "purged". */
+  state: 'active' | 'disabled' | 'deleted';
+  admin: boolean;
+  createdAt: number;
+  bytes: number;
+  /** Null: unlimited. */
+  quotaBytes: number | null;
+  histories: number;
+  /** Jobs that wait or run. */
+  openJobs: number;
+}
+
+type Source = Pick<Accounts, 'isAdmin' | 'usage'>;
+
+/** Undefined for a visitor, who has no name. */
+export function summaryOf(accounts: Source, view: AccountView): UserSummary | undefined {
+  const record = view.get('account', view.account);
+  if (record === undefined || isVisitor(record)) return undefined;
+  const { id, email, username, createdAt, deleted, purged } = record;
+  const living = deleted ? 'disabled' : 'active';
+  return {
+    ...{ id, email, username, createdAt },
+    state: purged ? 'deleted' : living,
+    admin: accounts.isAdmin(id),
+    bytes: view.usage().bytes,
+    quotaBytes: accounts.usage.limitOf(view) ?? null,
+    histories: [...view.list('history')].filter((history) => !history.purged).length,
+    openJobs: view.openJobs().length,
+  };
+}
+
+/** The largest first. It reads every account, so it is for a person's question and not for a poll. */
+export async function userSummaries(accounts: Source & Pick<Accounts, 'views'>): Promise<UserSummary[]> {
+  const users: UserSummary[] = [];
+  for await (const view of accounts.views()) {
+    const summary = summaryOf(accounts, view);
+    if (summary !== undefined) users.push(summary);
+  }
+  return users.sort((a, b) => b.bytes - a.bytes || (a.email < b.email ? -1 : 1));
+}

@@ -1,0 +1,150 @@
+/** An administrator's commands at a real member: users, doctor, exit codes, and messages that name the true cause. */
+import { execFileSync } from 'node:child_process';
+import { chmodSync, readFileSync } from 'node:fs';
+import { createServer, type Server } from 'node:https';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import { Visitor } from '../../bin/demo/visitor.js';
+import type { Finding } from '../../bin/doctor/findings.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
+
+const scratch = scratchFolder('galaxy-administer-');
+const network = new DemoNetwork({
+  ...{ folder: scratch.path, logLevel: 'warn', port: 0, publicUrls: false },
+  nodeArguments: ['--set', CHEAP_PASSWORDS],
+});
+const data = network.folderOf('uppsala');
+const command = (...args: string[]) => runToEnd('galaxy-node', [...args, '--data', data]);
+const json = async (...args: string[]) => JSON.parse((await command(...args, '--json')).stdout);
+const byCheck = (findings: Finding[]) => Object.fromEntries(findings.map((finding) => [finding.check, finding]));
+let selfSigned: Server;
+const listen = '127.0.31.1:18431';
+const url = `http://${listen}`;
+
+function start() {
+  const { port } = selfSigned.address() as AddressInfo;
+  return network.startNode('uppsala', PLACES.uppsala, [
+    '--listen',
+    listen,
+    '--public-url',
+    `https://127.0.0.1:${port}`,
+  ]);
+}
+
+beforeAll(async () => {
+  const [key, cert] = [join(scratch.path, 'key.pem'), join(scratch.path, 'cert.pem')];
+  const request = ['req', '-x509', '-newkey', 'ec', '-pkeyopt', 'ec_paramgen_curve:P-256', '-nodes', '-subj', '/CN=a'];
+  execFileSync('openssl', [...request, '-keyout', key, '-out', cert], { stdio: 'ignore' });
+  selfSigned = createServer({ key: readFileSync(key), cert: readFileSync(cert) });
+  await new Promise<void>((resolve) => selfSigned.listen(0, '127.0.0.1', resolve));
+  await Promise.all([network.startCoordinator(), start()]);
+  await network.join('uppsala');
+  await network.stopNode('uppsala');
+  // From here on it listens on a fixed port, as members do, and the coordinator has tried its URL before.
+  await start();
+});
+
+afterAll(async () => {
+  await endAllPrograms();
+  selfSigned.close();
+  scratch.remove();
+});
+
+describe('messages', () => {
+  it("tell a restarted node's operator that the public URL has a self-signed certificate", async () => {
+    const mend = /self.signed certificate.*NODE_EXTRA_CA_CERTS/;
+    await eventually('the log says it', async () => mend.test(network.node('uppsala').program.errors.join('\n')));
+    expect((await command('status')).stdout).toMatch(mend);
+  });
+
+  it('say to a running member with a second invitation that it is a member', async () => {
+    const { error } = await json('join', await network.invite('Second Institute', undefined));
+    expect(error.code).toBe('join/already-member');
+  });
+
+  it('do not blame the directory for a wrong address, and let a short name in', async () => {
+    for (const login of ['', 'x', 'y'.repeat(300)]) {
+      await expect(callControl(data, 'user-link', { login })).rejects.toMatchObject({ code: 'command/no-user' });
+      await expect(new Visitor(url).signIn(login || 'ada', login)).rejects.toThrow(/invalid password|400/);
+    }
+    await newVisitor(url, 'al');
+    await new Visitor(url).signIn('al', passwordOf('al'));
+  });
+
+  it("name the other program for the other program's folder", async () => {
+    const asked = await runToEnd('galaxy-node', ['status', '--data', network.folderOf('coordinator')]);
+    expect(asked).toMatchObject({ code: 1, stderr: expect.stringContaining('Use `galaxy-coordinator` for it') });
+  });
+
+  it('say that a folder may not be read, and not that nothing runs there', async () => {
+    // Root reads everything, unless it gives that right up.
+    const launcher = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-dac_override,-dac_read_search'] : [];
+    chmodSync(data, 0);
+    const asked = await runToEnd('galaxy-node', ['status', '--data', data], { launcher }).finally(() =>
+      chmodSync(data, 0o700),
+    );
+    expect(asked).toMatchObject({ code: 1, stderr: expect.stringContaining('You may not read') });
+  });
+});
+
+describe('users', () => {
+  it('are listed, limited, disabled, let in again and deleted', async () => {
+    const { visitor, history } = await newVisitor(url, 'ada');
+    await visitor.paste(history, 'ACGT\n'.repeat(1000));
+    const ada = 'ada@example.org';
+    expect((await command('user', 'list')).stdout).toMatch(
+      /^E-MAIL.*\nada@example.org +ada +active +4\.9 KB +unlimited/,
+    );
+    expect(await json('user', 'default-quota', '1GB')).toEqual({ quotaBytes: 2 ** 30 });
+    expect(await json('user', 'quota', ada, '1KB')).toMatchObject({ bytes: 5000, quotaBytes: 1024 });
+    await expect(visitor.paste(history, 'more')).rejects.toThrow(/quota/);
+    await expect(callControl(data, 'user-quota', { login: ada, amount: 'lots' })).rejects.toThrow('not an amount');
+    await callControl(data, 'user-quota', { login: ada, amount: 'default' });
+    expect(await json('user', 'show', 'ada')).toMatchObject({ email: ada, quotaBytes: 2 ** 30, histories: 1, jobs: 1 });
+
+    expect(await json('user', 'disable', ada)).toMatchObject({ state: 'disabled', bytes: 5000 });
+    await expect(visitor.contents(history)).rejects.toThrow();
+    await expect(new Visitor(url).signIn(ada, passwordOf('ada'))).rejects.toThrow();
+    await command('user', 'enable', ada);
+    await visitor.signIn(ada, passwordOf('ada'));
+    expect(await visitor.contents(history)).toHaveLength(1);
+
+    expect(await command('user', 'delete', ada)).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('with 1 history and 4.9 KB; nothing was changed'),
+    });
+    expect(await json('user', 'delete', ada, '--yes')).toMatchObject({ state: 'deleted', bytes: 0, histories: 0 });
+    expect(await callControl(data, 'user-list', { search: 'ada', all: false })).toEqual({ users: [], total: 0 });
+  });
+});
+
+describe('doctor', () => {
+  it('checks a running member and its coordinator', async () => {
+    const { healthy, findings } = await json('doctor');
+    expect(healthy).toBe(true);
+    expect(byCheck(findings)).toMatchObject({
+      ...{ folder: { level: 'ok' }, coordinator: { level: 'ok' }, key: { level: 'ok' }, credential: { level: 'ok' } },
+      'public URL': { level: 'warning', mend: expect.stringContaining('certificate') },
+    });
+    const other = await runToEnd('galaxy-coordinator', ['doctor', '--data', network.folderOf('coordinator')]);
+    expect(other).toMatchObject({
+      code: 0,
+      stdout: expect.stringMatching(/warning +public URLs +1 failed.*\n +→ Use a/),
+    });
+  });
+
+  it('says why a stopped node would not start, and exits with 1; users are listed there too', async () => {
+    await network.stopNode('uppsala');
+    const taken = `listen=127.0.0.1:${(selfSigned.address() as AddressInfo).port}`;
+    const { code, stdout } = await command('doctor', '--set', taken, '--set', 'storage.minFreeBytes=1000000000000000');
+    expect(code).toBe(1);
+    expect(stdout).toMatch(/FAILED +disk/);
+    expect(stdout).toMatch(/FAILED +ports +\S+ is used by another program\.\n +→ Stop that program/);
+    expect((await json('user', 'list')).users).toMatchObject([{ username: 'al' }]);
+    expect((await json('user', 'disable', 'al')).error.code).toBe('command/needs-running');
+  });
+});

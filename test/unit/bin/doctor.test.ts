@@ -1,0 +1,83 @@
+import { describe, expect, it } from 'vitest';
+import {
+  judgeClock,
+  judgeCoordinator,
+  judgeCredential,
+  judgeDisk,
+  judgePeers,
+  judgePrograms,
+} from '../../../bin/doctor/findings.js';
+import { runChecks } from '../../../bin/doctor/machine.js';
+import { folderErrors } from '../../../protocol/runtime/data-folder.js';
+
+const DAY_MS = 86_400_000;
+const now = Date.UTC(2026, 0, 1);
+
+describe('doctor', () => {
+  it.each([
+    [{ aheadMs: 40 }, 'ok', 'agrees'],
+    [{ aheadMs: 9000 }, 'warning', '9 s ahead of'],
+    [{ aheadMs: -3_600_000 }, 'failed', '60 min behind'],
+    [{ folderMadeAt: now + DAY_MS }, 'failed', 'before this data folder was made'],
+    [{ isSynchronised: false }, 'warning', 'not synchronised'],
+    [{ isSynchronised: true }, 'ok', 'synchronised'],
+    [{}, 'unknown', 'does not tell'],
+  ])('judges a clock with %j', (seen, level, words) => {
+    const verdict = judgeClock({ now, folderMadeAt: 0, aheadMs: null, isSynchronised: null, ...seen });
+    expect(verdict).toMatchObject({ level, found: expect.stringContaining(words) });
+    expect(verdict.mend === null).toBe(level === 'ok');
+  });
+
+  it.each([
+    [{}, 'ok'],
+    [{ freeBytes: 4e10 }, 'warning'],
+    [{ freeBytes: 1e8 }, 'failed'],
+    [{ freeFiles: 12 }, 'warning'],
+    [{ freeFiles: 0 }, 'failed'],
+  ])('judges a disk with %j', (seen, level) => {
+    const disk = { folder: '/data', freeBytes: 5e11, totalBytes: 1e12, freeFiles: null, minFreeBytes: 5e8 };
+    expect(judgeDisk({ ...disk, ...seen }).level).toBe(level);
+  });
+
+  it.each([
+    [60, 'ok', null],
+    [3, 'warning', /renews/],
+    [-3, 'failed', /renews/],
+    [-40, 'failed', /new invitation/],
+  ])('judges a credential with %i days left', (days, level, mend) => {
+    expect(judgeCredential({ issuedAt: 0, expiresAt: now + days * DAY_MS }, now)).toMatchObject({
+      level,
+      mend: mend && expect.stringMatching(mend),
+    });
+  });
+
+  it('tells a coordinator that refuses from one that does not answer', () => {
+    const network = { name: 'eu', url: '', registered: false, heardAgoMs: null, problem: null, reachable: null };
+    expect(judgeCoordinator(network, 'timed out').found).toBe('It does not answer: timed out');
+    expect(judgeCoordinator({ ...network, problem: 'Revoked.' }, null).found).toBe('It refuses this node: Revoked.');
+  });
+
+  it('names the living peers that are not connected, and the programs that are missing', () => {
+    const peer = { kind: 'node', state: 'serving', connected: false, onDemand: false, liveness: 'alive' } as const;
+    const peers = [
+      { ...peer, name: 'Lund' },
+      { ...peer, name: 'Oslo', onDemand: true },
+      { ...peer, name: 'Turku', liveness: 'dead' as const },
+    ];
+    expect(judgePeers(peers).found).toBe('There is no connection to Lund.');
+    const tools = [{ missing: [] }, { missing: ['bwa'] }, { missing: ['bwa', 'samtools'] }];
+    expect(judgePrograms(tools, 0).found).toBe('2 of 3 tools cannot run without bwa, samtools.');
+  });
+
+  it('goes on after a check that throws, and keeps its mend', async () => {
+    const findings = await runChecks({
+      disk: () => Promise.reject(folderErrors('no-space', { folder: '/data' })),
+      unused: () => undefined,
+      key: () => ({ level: 'ok', found: 'Fine.', mend: null }),
+    });
+    expect(findings.map(({ check, level, mend }) => [check, level, mend])).toEqual([
+      ['disk', 'failed', 'Free some space and start again.'],
+      ['key', 'ok', null],
+    ]);
+  });
+});

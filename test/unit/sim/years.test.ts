@@ -1,0 +1,22 @@
+import { expect, it } from 'vitest';
+import { playScript } from '../../sim/mends/scene.js';
+
+const DAY_MS = 86_400_000;
+
+it('members that stay registered for a year have their credentials renewed, and go on working', () =>
+  playScript({
+    nodes: 2,
+    async play(scene) {
+      const { world } = scene;
+      for (let month = 0; month < 12; month++) {
+        for (const { calendar } of world.machines) calendar.offsetMs += 31 * DAY_MS;
+        await world.pass(5000);
+      }
+      const [first] = world.nodes;
+      const { credential } = first?.parts.neighbours.now.facts()?.diagnosis ?? {};
+      expect(credential?.expiresAt).toBeGreaterThan((first?.parts.clock.now() ?? 0) + 89 * DAY_MS);
+      const user = await scene.user('ada', first as NonNullable<typeof first>);
+      await scene.upload(user);
+      await scene.untilSafe(user, first as NonNullable<typeof first>);
+    },
+  }));
