@@ -1,6 +1,7 @@
 /** `galaxy-coordinator invite`, `invitations` and `withdraw`: who may join. */
 import type { Command } from 'commander';
 import type { OpenInvitation } from '../../coordinator/invitations.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
 import { invitationTable } from '../invitation-table.js';
 import { type CommonFlags, dataFlags, printResult } from '../options.js';
 import { runCommand } from '../run.js';
@@ -35,7 +36,7 @@ export function addInviteCommands(program: Command): void {
     .action((flags: CommonFlags) =>
       runCommand(async () => {
         const { invitations } = (await ask(flags, 'invitations', {})) as { invitations: OpenInvitation[] };
-        printResult(flags, { invitations }, () => invitationTable(invitations, Date.now()));
+        printResult(flags, { invitations }, () => invitationTable(invitations, systemClock.now()));
         return 0;
       }, flags),
     );
