@@ -44,7 +44,7 @@ addStatusCommand(program, optionsOf);
 addDoctorCommand(program, 'node', optionsOf, async () => (await import('./doctor/node.js')).nodeChecks);
 addLeaveCommands(program, optionsOf);
 addUserCommands(program, optionsOf);
-addConfigCommands(program, optionsOf);
+addConfigCommands(program);
 addToolCommands(program, optionsOf);
 addDataCommands(program, optionsOf);
 addWorkflowCommands(program, optionsOf);

@@ -1,18 +1,24 @@
 /** What both programs' commands share: where the data is, how options reach them, how a result is printed. */
-import { existsSync, readFileSync } from 'node:fs';
-import { basename, dirname, join, relative, resolve } from 'node:path';
+import { existsSync } from 'node:fs';
+import { join, relative, resolve } from 'node:path';
 import type { Command } from 'commander';
 import {
+  type ConfigSources,
+  checkedValue,
+  describeOption,
   environmentName,
   fromText,
   loadConfig,
   type OptionSpec,
   type OptionSpecs,
   type OptionValues,
+  type ReadConfig,
+  readConfig,
   renderConfig,
-  setInConfig,
+  writeToConfig,
 } from '../protocol/runtime/config.js';
 import { DataFolder, type FolderKind, writeDurably } from '../protocol/runtime/data-folder.js';
+import { DataFolder } from '../protocol/runtime/data-folder.js';
 import { defineErrors } from '../protocol/runtime/errors.js';
 import { collected } from './arguments.js';
 
@@ -82,23 +88,55 @@ export function dataFlags(command: Command): Command {
     .option('--json', 'print one JSON object for scripts');
 }
 
-/** The data folder is itself an option, so it is settled first: flag, environment, file, default. */
-export function readOptions<T extends OptionSpecs>(
+export interface FoundOptions<T extends OptionSpecs> {
+  options: OptionValues<T>;
+  folder: string;
+  configFile: string | undefined;
+  /** What a process reads again at a reload. */
+  sources: ConfigSources;
+}
+
+/**
+ * The data folder is itself an option, so it is settled first: flag, environment, file, default. Throws for what is wrong
+ * outside the file; what is wrong in it is in `problems`.
+ */
+export function findOptions<T extends OptionSpecs>(
   source: OptionSource<T>,
   flags: CommonFlags,
-): { options: OptionValues<T>; folder: string; configFile: string | undefined } {
+): ReadConfig<T> & Omit<FoundOptions<T>, 'options'> & { fileToWrite: string } {
   const spec = source.specs.dataFolder as OptionSpec;
   const named = flags.data ?? process.env[environmentName(source.prefix, 'dataFolder')];
   if (source.kind) DataFolder.refuseOtherKind(named ?? String(spec.default), source.kind);
   const beside = join(named ?? String(spec.default), source.configName);
   const configFile = flags.config ?? (existsSync(beside) ? beside : undefined);
-  const options = loadConfig(source.specs, {
-    ...(configFile === undefined ? {} : { file: configFile }),
+  const overFile = {
     environment: process.env,
     environmentPrefix: source.prefix,
     flags: { ...setFlags(source, flags), ...given(flags.overrides), ...given({ dataFolder: flags.data }) },
-  });
-  return { options, folder: resolve(String(options.dataFolder)), configFile };
+  };
+  loadConfig(source.specs, overFile);
+  const read = readConfig(source.specs, { ...overFile, ...(configFile === undefined ? {} : { file: configFile }) });
+  const folder = resolve(String(read.values.dataFolder));
+  const sources = { ...overFile, file: resolve(configFile ?? beside), mayLackFile: configFile === undefined };
+  return { ...read, folder, configFile, sources, fileToWrite: configFile ?? join(folder, source.configName) };
+}
+
+/** A mistake in the file must not keep anybody from asking or stopping the process that runs: then it is a warning. */
+export function readOptions<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): FoundOptions<T> {
+  const { values: options, folder, configFile, sources, problems } = findOptions(source, flags);
+  const [problem] = problems;
+  if (problem !== undefined) {
+    if (problem.code === 'config/unreadable' || DataFolder.running(folder) === undefined) throw problem;
+    process.stderr.write(`Warning: ${problem.message} The running process keeps the options that it has.\n`);
+  }
+  return { options, folder, configFile, sources };
+}
+
+/** Throws the first problem, whether a process runs or not. */
+export function readValidOptions<T extends OptionSpecs>(source: OptionSource<T>, flags: CommonFlags): FoundOptions<T> {
+  const { values: options, folder, configFile, sources, problems } = findOptions(source, flags);
+  if (problems[0] !== undefined) throw problems[0];
+  return { options, folder, configFile, sources };
 }
 
 /** With `values`: what is in force. Without: a new file, in which only what was given is set. */
@@ -110,10 +148,10 @@ export function renderOptions<T extends OptionSpecs>(
 ): string {
   if (values) return renderConfig(source.specs, values);
   const said: Record<string, unknown> = { ...setFlags(source, flags), ...given(overrides) };
-  const lines = ['# Remove the # before an option to change it. Restart the process afterwards.', ''];
+  const lines = ['# Remove the # before an option to change it. Then run `config reload`.', ''];
   for (const [name, spec] of Object.entries(source.specs)) {
     if (name === 'dataFolder') continue;
-    for (const line of spec.doc.split('\n')) lines.push(`# ${line}`);
+    for (const line of describeOption(spec)) lines.push(`# ${line}`);
     const value = said[name];
     lines.push(
       value === undefined ? `# ${name}: ${JSON.stringify(spec.default)}` : `${name}: ${JSON.stringify(value)}`,
@@ -130,10 +168,16 @@ export function writeOption<T extends OptionSpecs>(
   name: string,
   text: string,
 ): unknown {
+  const value = optionValue(source, name, text);
+  writeToConfig(source.specs, file, name, value);
+  return value;
+}
+
+/** A text from the command line, as the option takes it. Errors: `flags/secret`, and as `checkedValue`. */
+export function optionValue<T extends OptionSpecs>(source: OptionSource<T>, name: string, text: string): unknown {
   const spec = refuseSecret(source, name);
   const value = spec ? fromText(spec, text) : text;
-  const before = existsSync(file) ? readFileSync(file, 'utf8') : '';
-  writeDurably(dirname(file), basename(file), setInConfig(source.specs, before, name, value));
+  checkedValue(source.specs, name, value, 'the command line');
   return value;
 }
 

@@ -1,14 +1,22 @@
 /**
  * What both programs share at their edge: one place that ends the process, prints an error as one plain line with what
- * to do next, and turns signals into an orderly stop. The second signal of a kind forces.
+ * to do next, and turns signals into an orderly stop. The second signal of a kind forces. SIGHUP reloads.
  */
+
+import { systemClock } from '../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../protocol/runtime/errors.js';
+import { watchTerminal } from '../protocol/runtime/hang-up.js';
+
+/** Some terminals signal first and close afterwards. */
+const TERMINAL_CLOSES_MS = 1000;
 
 export interface Running {
   /** Orderly stop: SIGINT, `stop`. */
   stop(): Promise<void>;
   /** SIGTERM; without it the same as `stop`. */
   terminate?(): Promise<void>;
+  /** SIGHUP. It logs what it refuses. */
+  reload?(): Promise<unknown>;
   /** Resolves when the process has nothing left to do (a `stop`, a finished drain), rejects when it must not go on. */
   done?: Promise<void>;
 }
@@ -57,6 +65,11 @@ export async function runUntilStopped(start: () => Promise<Running>, options: { 
         void running.then((it) => finish(signal === 'SIGTERM' && it.terminate ? it.terminate() : it.stop()));
       });
     }
+    onHangUp({
+      reload: () => void running.then((it) => it.reload?.()).catch(() => {}),
+      // A stop that is under way goes on as it was asked for.
+      stop: () => void running.then((it) => (asked.size === 0 ? finish(it.stop()) : undefined)),
+    });
     void running.then((it) => it.done && finish(it.done.then(() => it.stop())));
   });
   try {
@@ -66,6 +79,25 @@ export async function runUntilStopped(start: () => Promise<Running>, options: { 
   }
   const error = await ended;
   return error ? fail(error, options.json ?? false) : end(0);
+}
+
+/** A process whose terminal has closed stops as after Ctrl+C; left running, it would hold its folder and port unseen. */
+function onHangUp({ reload, stop }: { reload(): void; stop(): void }): void {
+  const isTerminalGone = watchTerminal();
+  let isStopping = false;
+  const stopIfGone = () => {
+    if (isStopping || !isTerminalGone()) return;
+    isStopping = true;
+    // Writing to it fails from here on, which must not cut the stop short.
+    for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
+    stop();
+  };
+  process.on('SIGHUP', () => {
+    stopIfGone();
+    if (isStopping) return;
+    reload();
+    systemClock.after(TERMINAL_CLOSES_MS, stopIfGone);
+  });
 }
 
 /**

@@ -5,9 +5,11 @@
 
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
+import type { ConfigSources } from '../protocol/runtime/config.js';
 import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/create-host.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import { Lifecycle } from '../protocol/runtime/lifecycle.js';
+import { LiveOptions } from '../protocol/runtime/live-options.js';
 import type { Logger } from '../protocol/runtime/logger.js';
 import { type Random, systemRandom } from '../protocol/runtime/random.js';
 import { levelStores, type Stores } from '../protocol/runtime/store.js';
@@ -19,7 +21,7 @@ import { type CreateDoor, createDoors } from './doors.js';
 import type { Homes } from './homes.js';
 import type { OpenInvitation } from './invitations.js';
 import { invite, rehome, revoke } from './operator.js';
-import type { CoordinatorOptions } from './options.js';
+import { COORDINATOR_OPTIONS, type CoordinatorOptions, type LiveCoordinatorOptions } from './options.js';
 import type { Registry } from './registry.js';
 import type { Repository } from './repository.js';
 import { type CoordinatorStatus, peerListing, statusOf } from './status.js';
@@ -31,6 +33,8 @@ export interface CoordinatorDeps {
   folder: DataFolder;
   key: NodeKey;
   log: Logger;
+  /** Where the options came from, and are read again at a reload. */
+  sources?: ConfigSources;
   clock?: Clock;
   random?: Random;
   fetch?: typeof fetch;
@@ -59,6 +63,8 @@ export interface CoordinatorAddresses {
 }
 
 export interface Coordinator {
+  /** Changes options while it runs. */
+  readonly live: LiveCoordinatorOptions;
   start(): Promise<void>;
   stop(): Promise<void>;
   /** After `start`. */
@@ -98,13 +104,17 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
   }
 
   async function compose(): Promise<Coordinator> {
+    const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options, deps.sources);
     const core = await createCore(options, {
+      live,
       ...{ folder, key, log, clock, random, fetch: fetcher, createHost, openBlobs, opened, storeFolder, lifecycle },
       onRenewed: (): void => doors.registrations.welcomeAgain(),
     });
     const doors = createDoors({ core, lifecycle, createDoor: deps.createDoor });
+    lifecycle.add('options', live);
     const { host, lobby, invitations, directory, homes, registry, repository } = core;
     return {
+      live,
       start: () => lifecycle.start(),
       stop: () => lifecycle.stop(),
       addresses: () => ({

@@ -31,12 +31,12 @@ import { Heads } from './heads.js';
 import { Homes } from './homes.js';
 import { settleIdentity } from './identity.js';
 import { Invitations } from './invitations.js';
-import { type Located, locate, openGeoDatabase, parseLocationTable } from './location.js';
+import { type Located, openLocator } from './location.js';
 import { logEntries, missingOf } from './log-gaps.js';
 import { LostHomes } from './lost-homes.js';
 import { NAMESPACES } from './namespaces.js';
 import { NetworkKey } from './network-key.js';
-import type { CoordinatorOptions } from './options.js';
+import type { CoordinatorOptions, LiveCoordinatorOptions } from './options.js';
 import { NetworkHolders } from './peers/holders.js';
 import { ReachabilityCheck } from './peers/reachability.js';
 import { MemberSources } from './peers/sources.js';
@@ -51,6 +51,7 @@ import { Terms } from './terms.js';
 import { Witnesses } from './witnesses.js';
 
 export interface CoreDeps {
+  live: LiveCoordinatorOptions;
   folder: DataFolder;
   key: NodeKey;
   log: Logger;
@@ -70,7 +71,9 @@ export interface CoreDeps {
 
 /** All that doors and commands are built on. */
 export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log' | 'clock' | 'random'> {
+  /** The values in force: live ones change in place. */
   options: CoordinatorOptions;
+  live: LiveCoordinatorOptions;
   store: Store;
   trustedProxies: Cidr[];
   /** Where a user's IP address is on the map. */
@@ -104,7 +107,7 @@ export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log'
 
 export async function createCore(options: CoordinatorOptions, deps: CoreDeps): Promise<CoordinatorCore> {
   const { folder, key, log, clock, random, fetch: fetcher, createHost, openBlobs } = deps;
-  const { opened, storeFolder, lifecycle } = deps;
+  const { opened, storeFolder, lifecycle, live } = deps;
   const network = options.networkName;
 
   const lineage = lifecycle.add('lineage', await Lineage.open(opened, clock, randomHex(random, 16), givesNumber));
@@ -113,9 +116,16 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
   const knownKey = await settleIdentity(store, random, { network, peerId: key.peerId }, isFromKey);
   const networkKey = new NetworkKey({ signer: key, random }, knownKey);
   const bucket = await openBucket(options, { clock, environment: process.env });
-  const rules = parseLocationTable(options.locations);
-  const geo = options['geo.database'] === null ? undefined : await openGeoDatabase(options['geo.database']);
+  let locate = await openLocator(options);
+  live.prepare(['locations', 'geo.database'], async (next) => {
+    const locator = await openLocator(next);
+    return () => {
+      locate = locator;
+    };
+  });
   const trustedProxies = options.trustedProxies.map(parseCidr);
+  // The doors hold this very list.
+  live.onChange(['trustedProxies'], () => trustedProxies.splice(0, Infinity, ...options.trustedProxies.map(parseCidr)));
 
   const counters = lifecycle.add('counters', new Counters({ store }, { isFromKey }));
   const members = lifecycle.add(
@@ -139,12 +149,12 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     'registry',
     new Registry(
       { store, uncounted: lineage.uncounted, clock, log, members },
-      {
+      live.follow(() => ({
         silentMs: options['liveness.silentMs'],
         deadMs: options['liveness.deadMs'],
         redialMs: options['liveness.redialMs'],
         peersMax: options.peersMax,
-      },
+      })),
     ),
   );
   const heads = new Heads();
@@ -167,7 +177,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
       clock,
       log,
     },
-    {
+    live.follow(() => ({
       wellMs: options['liveness.wellMs'],
       thresholds: {
         deadMs: options['liveness.deadMs'],
@@ -176,12 +186,9 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
         loopLateMs: options['liveness.loopLateMs'],
         startGraceMs: options['liveness.startGraceMs'],
       },
-    },
+    })),
   );
-  const sessions = lifecycle.add(
-    'sessions',
-    new Sessions({ store, clock, random, signer: key, directory }, { sessionDays: options.sessionDays }),
-  );
+  const sessions = lifecycle.add('sessions', new Sessions({ store, clock, random, signer: key, directory }, options));
   const signIn = new SignIn({ directory, clock });
   const invitations = lifecycle.add(
     'invitations',
@@ -243,14 +250,14 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
         openBlobs,
         bucket,
       },
-      {
+      live.follow(() => ({
         folder: folder.file('blobs'),
         cacheBytes: options['repository.s3.cacheBytes'],
         storeFolder,
         storeId: () => terms.storeId,
         capacityBytes: options['repository.capacityBytes'],
         minFreeBytes: options['repository.minFreeBytes'],
-      },
+      })),
     ),
   );
 
@@ -276,10 +283,10 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
         clock,
         log,
       },
-      {
+      live.follow(() => ({
         startGraceMs: options['liveness.startGraceMs'],
         bytesPerSecond: options['repository.rebuildBytesPerSecond'],
-      },
+      })),
     ),
   );
 
@@ -292,8 +299,8 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
       awaitsLogsOf: (peer) => rebuild.awaitsLogsOf(peer),
     },
   });
-  const graceMs = options['repository.graceDays'] * DAY_MS;
-  const judges = new DeletionJudges({ accounts: () => repository.accounts, reports, clock }, { graceMs });
+  const grace = live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS }));
+  const judges = new DeletionJudges({ accounts: () => repository.accounts, reports, clock }, grace);
   const deletion = lifecycle.add(
     'deletion',
     new Deletion(
@@ -303,7 +310,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
         clock,
         log,
       },
-      { graceMs },
+      grace,
     ),
   );
 
@@ -321,7 +328,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
         isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
         isBusy: () => rebuild.isBusy,
       },
-      { withinMs: options['repository.scrubDays'] * DAY_MS },
+      live.follow(() => ({ withinMs: options['repository.scrubDays'] * DAY_MS })),
     ),
   );
 
@@ -329,14 +336,11 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     'lost homes',
     new LostHomes(
       { directory, registry, homes, witnesses, clock, log },
-      { graceMs: options['liveness.graceMinutes'] * 60_000 },
+      live.follow(() => ({ graceMs: options['liveness.graceMinutes'] * 60_000 })),
     ),
   );
 
-  const reachability = new ReachabilityCheck(
-    { clock, random, fetch: fetcher },
-    { allowPlainHttp: options.allowPlainHttp },
-  );
+  const reachability = new ReachabilityCheck({ clock, random, fetch: fetcher }, options);
   const drains = lifecycle.add(
     'drains',
     new Drains(
@@ -351,7 +355,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
         random,
         log,
       },
-      { network, copies: options.copies, startGraceMs: options['liveness.startGraceMs'] },
+      live.follow(() => ({ network, copies: options.copies, startGraceMs: options['liveness.startGraceMs'] })),
     ),
   );
 
@@ -360,6 +364,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     ...{ members, invitations, registry, witnesses, reachability, drains, host, lobby },
     ...{ directory, homes, sessions, signIn, heads, forwarding, reminders },
     ...{ repository, rebuild, reports, judges, deletion, scrub },
-    locationOf: (address) => locate(address, rules, geo).location,
+    live,
+    locationOf: (address) => locate(address).location,
   };
 }

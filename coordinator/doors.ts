@@ -58,7 +58,11 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
       registry,
       locate: core.locationOf,
     },
-    { networkUrl, trustedProxies, streamsPerClientMax: options['gateway.streamsPerClientMax'] },
+    core.live.follow(() => ({
+      networkUrl,
+      trustedProxies,
+      streamsPerClientMax: options['gateway.streamsPerClientMax'],
+    })),
   );
   const door = createDoor(
     {
@@ -74,13 +78,13 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   );
   const registrations = new Registrations(
     { host, terms, registry, members, directory, reachability, heads, reports, signer: key, clock, log },
-    {
+    core.live.follow(() => ({
       network,
       versionMin: NODE_VERSION_MIN,
       requireReachableUrl: options.requireReachableUrl,
       redialMs: options['liveness.redialMs'],
       networkUrl,
-    },
+    })),
   );
 
   lifecycle.add('calls', { start: () => serveCalls(core, networkUrl) });

@@ -51,6 +51,16 @@ export function parseLocationTable(table: Record<string, string>): LocationRule[
   }));
 }
 
+/** Reads the table and the database that the options name. Throws for either when it cannot be used. */
+export async function openLocator(options: {
+  locations: Record<string, string>;
+  'geo.database': string | null;
+}): Promise<(address: string) => Located> {
+  const rules = parseLocationTable(options.locations);
+  const database = options['geo.database'] === null ? undefined : await openGeoDatabase(options['geo.database']);
+  return (address) => locate(address, rules, database);
+}
+
 /** The longest matching range of the table, else the database, else nothing; with the reason. */
 export function locate(address: string, rules: readonly LocationRule[], database: GeoDatabase | undefined): Located {
   const parsed = parseAddress(address);

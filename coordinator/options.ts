@@ -1,8 +1,10 @@
 /** Every option of a coordinator, with its default and documentation. `galaxy-coordinator config show` prints this table. */
+
 import { z } from 'zod';
 import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
 import { addressRange } from '../protocol/runtime/addresses.js';
-import { type OptionValues, option } from '../protocol/runtime/config.js';
+import { liveOption, type OptionValues, option } from '../protocol/runtime/config.js';
+import type { LiveOptions } from '../protocol/runtime/live-options.js';
 
 const bytes = z.number().int().nonnegative();
 const hostPort = z
@@ -28,7 +30,7 @@ export const COORDINATOR_OPTIONS = {
     null,
     "The network's address as users type it. null: http:// and the address listened on.",
   ),
-  logLevel: option(
+  logLevel: liveOption(
     z.enum(['silent', 'error', 'warn', 'info', 'debug']),
     'info',
     'How much is logged (to standard error).',
@@ -45,49 +47,53 @@ export const COORDINATOR_OPTIONS = {
   ),
   'network.listen': option(multiaddrList, ['/ip4/0.0.0.0/tcp/4070'], 'Where members connect.'),
   'network.announce': option(multiaddrList, [], 'Addresses told to members instead of those listened on.'),
-  locations: option(
+  locations: liveOption(
     z.record(z.string(), z.string()),
     {},
     'Address range → \'LAT,LON\' of the visitors there, for example {"192.0.2.0/24": "59.86,17.64"}. Wins over the database.',
   ),
-  'geo.database': option(
+  'geo.database': liveOption(
     z.string().nullable(),
     null,
     'A city database in MMDB format (for example DB-IP City Lite). null: only `locations` is used.',
   ),
-  trustedProxies: option(
+  trustedProxies: liveOption(
     z.array(addressRange),
     [],
     'Address ranges of reverse proxies whose X-Forwarded-For is believed.',
   ),
-  allowPlainHttp: option(
+  allowPlainHttp: liveOption(
     z.boolean(),
     false,
     'Whether public URLs of nodes may be plain http. On loopback they always may.',
   ),
-  requireReachableUrl: option(
+  requireReachableUrl: liveOption(
     z.boolean(),
     false,
     'Refuse nodes whose public URL the coordinator cannot fetch. Off: their users are served through the coordinator.',
   ),
-  copies: option(
+  copies: liveOption(
     z.number().int().min(1).max(10),
     2,
     'Verified holders in distinct failure domains before a drained node gets its receipt.',
   ),
   peersMax: option(z.number().int().min(1).max(100_000), 4096, 'Members at most.'),
-  invitationDays: option(
+  invitationDays: liveOption(
     z.number().positive().max(365),
     7,
     'How long an invitation is valid unless it says so itself.',
   ),
-  sessionDays: option(z.number().positive().max(365), 30, "How long a browser is remembered at the network's address."),
-  'repository.capacityBytes': option(
+  sessionDays: liveOption(
+    z.number().positive().max(365),
+    30,
+    "How long a browser is remembered at the network's address.",
+  ),
+  'repository.capacityBytes': liveOption(
     bytes.nullable(),
     null,
     'How much the main repository may hold, bytes. null: what the disk has.',
   ),
-  'repository.minFreeBytes': option(
+  'repository.minFreeBytes': liveOption(
     bytes,
     512 * 2 ** 20,
     'The repository takes nothing more when the disk has less than this left, bytes.',
@@ -117,39 +123,39 @@ export const COORDINATOR_OPTIONS = {
     10 * 2 ** 30,
     'With such a store: how much of it is also kept in the data folder, what was used last, bytes.',
   ),
-  'repository.rebuildBytesPerSecond': option(
+  'repository.rebuildBytesPerSecond': liveOption(
     z.number().int().min(1000),
     50_000_000,
     'How fast the repository fetches from nodes what it has lost, bytes a second.',
   ),
-  'repository.graceDays': option(
+  'repository.graceDays': liveOption(
     z.number().min(GRACE_DAYS_MIN).max(3650),
     30,
     'The repository deletes bytes that nothing in the network refers to any more after so many days.',
   ),
-  'repository.scrubDays': option(
+  'repository.scrubDays': liveOption(
     z.number().min(1).max(3650),
     30,
     'The repository reads every file again within so many days. One that the disk has damaged is fetched again from the nodes.',
   ),
-  'liveness.silentMs': option(milliseconds, 4000, 'A node not heard for this long gets no users, ms.'),
-  'liveness.deadMs': option(
+  'liveness.silentMs': liveOption(milliseconds, 4000, 'A node not heard for this long gets no users, ms.'),
+  'liveness.deadMs': liveOption(
     milliseconds,
     5000,
     'A node that cannot be reached for this long may lose the homes of users who ask for them, ms.',
   ),
-  'liveness.graceMinutes': option(
+  'liveness.graceMinutes': liveOption(
     z.number().min(1).max(525_600),
     30,
     'A node that cannot be reached for this long loses the homes of all its users, so that their copies are repaired, minutes.',
   ),
-  'liveness.redialMs': option(milliseconds, 700, 'How long the one redial after a lost registration may take, ms.'),
-  'liveness.massWindowMs': option(
+  'liveness.redialMs': liveOption(milliseconds, 700, 'How long the one redial after a lost registration may take, ms.'),
+  'liveness.massWindowMs': liveOption(
     milliseconds,
     10_000,
     'When over 30 % of the nodes (and at least two) fall silent within this time, nobody is re-homed, ms.',
   ),
-  'liveness.massHoldMs': option(
+  'liveness.massHoldMs': liveOption(
     milliseconds,
     60_000,
     'How long that holds at most after the last of them fell silent, ms. Not for users who would miss nothing, when other nodes do not reach their home either.',
@@ -159,17 +165,17 @@ export const COORDINATOR_OPTIONS = {
     15_000,
     'After its own start the coordinator re-homes nobody for this long: nodes are coming back, ms.',
   ),
-  'liveness.wellMs': option(
+  'liveness.wellMs': liveOption(
     milliseconds,
     60_000,
     'A node must have served for so long before accounts go back to it whose users prefer it, ms.',
   ),
-  'liveness.loopLateMs': option(
+  'liveness.loopLateMs': liveOption(
     milliseconds,
     1000,
     "When the coordinator's own timers are later than this it accuses nobody, ms.",
   ),
-  'gateway.streamsPerClientMax': option(
+  'gateway.streamsPerClientMax': liveOption(
     z.number().int().min(1).max(10_000),
     64,
     'Requests of one client address under way at the same time.',
@@ -182,5 +188,7 @@ export const COORDINATOR_OPTIONS = {
 } as const;
 
 export type CoordinatorOptions = OptionValues<typeof COORDINATOR_OPTIONS>;
+
+export type LiveCoordinatorOptions = LiveOptions<typeof COORDINATOR_OPTIONS>;
 
 export const COORDINATOR_ENVIRONMENT_PREFIX = 'GALAXY_COORDINATOR_';

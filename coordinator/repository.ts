@@ -76,11 +76,8 @@ export class Repository implements Part {
 
   async start(): Promise<void> {
     const { store, clock, random, log, signer, host, openBlobs, bucket, directory, forwarding, heads } = this.deps;
-    const { folder, storeFolder, capacityBytes, minFreeBytes, cacheBytes } = this.options;
-    const blobs = await openBlobs(
-      { store, clock, random, log, bucket },
-      { folder, capacityBytes, minFreeBytes, cacheBytes },
-    );
+    const { storeFolder } = this.options;
+    const blobs = await openBlobs({ store, clock, random, log, bucket }, this.options);
     const accounts = await openAccountLog(
       {
         store,

@@ -10,10 +10,12 @@ import type { AccountLog } from '../protocol/log/account-log.js';
 import { createSegmentTrust } from '../protocol/log/segment-trust.js';
 import { openAccountLog } from '../protocol/log/store-account-log.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
+import type { ConfigSources } from '../protocol/runtime/config.js';
 import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/create-host.js';
 import { type DataFolder, type FolderInfo, folderErrors } from '../protocol/runtime/data-folder.js';
 import { Lifecycle, type Part } from '../protocol/runtime/lifecycle.js';
 import { Lineage } from '../protocol/runtime/lineage.js';
+import { LiveOptions, NO_SOURCES } from '../protocol/runtime/live-options.js';
 import { createLogger, type Logger } from '../protocol/runtime/logger.js';
 import { type Random, randomHex, systemRandom } from '../protocol/runtime/random.js';
 import { levelStores, type Store, type Stores } from '../protocol/runtime/store.js';
@@ -37,13 +39,15 @@ import type { Executor } from './jobs/run-spec.js';
 import { NODE_NAMESPACE } from './namespaces.js';
 import { CurrentNeighbours } from './neighbours.js';
 import { type NetworkRecord, readNetworkRecord } from './network-record.js';
-import type { NodeOptions } from './options.js';
+import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from './options.js';
 
 /** What time, chance and the log are, and what stands between a node and its machine; tests pass their own. */
 export interface NodeRuntime {
   clock: Clock;
   random: Random;
   logger: Logger;
+  /** Where the options came from, and are read again at a reload. */
+  sources?: ConfigSources;
   createHost?: CreateHost;
   stores?: Stores;
   openBlobs?: typeof openBlobStore;
@@ -58,6 +62,7 @@ export interface NodeRuntime {
 }
 
 const MACHINE = {
+  sources: NO_SOURCES,
   createHost: hostOnLibp2p,
   stores: levelStores,
   openBlobs: openBlobStore,
@@ -67,7 +72,9 @@ const MACHINE = {
 } satisfies Partial<NodeRuntime>;
 
 export interface NodeCore {
+  /** The values in force: live ones change in place. */
   options: NodeOptions;
+  live: LiveNodeOptions;
   runtime: Omit<Required<NodeRuntime>, 'hasher'> & Pick<NodeRuntime, 'hasher'>;
   folder: DataFolder;
   info: FolderInfo;
@@ -122,6 +129,7 @@ export async function openNodeCore(
 ): Promise<NodeCore> {
   const runtime = { ...MACHINE, ...given };
   const { clock, random, logger, stores } = runtime;
+  const live = new LiveOptions({ log: logger, clock }, NODE_OPTIONS, options, runtime.sources);
   const key = await loadNodeKey(folder.file(KEY_FILES.node));
   if (key.peerId !== folder.info.peerId) {
     throw folderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });
@@ -197,12 +205,12 @@ export async function openNodeCore(
       'blobs',
       await runtime.openBlobs(
         { store, clock, log: logger, random },
-        {
+        live.follow(() => ({
           folder: blobFolder,
           shared: sharedFolder === null ? undefined : { workFolder: folder.path },
           minFreeBytes: options['storage.minFreeBytes'],
           capacityBytes: options['storage.capacityBytes'],
-        },
+        })),
       ),
     );
     const keyRing = new KeyRing(sealer, { random });
@@ -239,12 +247,13 @@ export async function openNodeCore(
           },
           trust: sessionTrust,
         },
-        { passwordHashing: options.passwordHashing, sessionHours: options.sessionHours },
+        live.follow(() => ({ passwordHashing: options.passwordHashing, sessionHours: options.sessionHours })),
       ),
     );
     await lifecycle.start();
     return {
       options,
+      live,
       runtime,
       folder,
       info,

@@ -3,7 +3,6 @@
  * users have. Part of the composition root (node.ts).
  */
 
-import { totalmem } from 'node:os';
 import type { OnComing } from '../protocol/blobs/blob.js';
 import { Scrub } from '../protocol/blobs/scrub.js';
 import { Deletion } from '../protocol/deletion/deletion.js';
@@ -28,16 +27,16 @@ import { InteractiveTools } from './interactive/interactive-tools.js';
 import { Invocations } from './invocations/invocations.js';
 import { Scheduler } from './invocations/scheduler.js';
 import { StepRun } from './invocations/step-run.js';
+import { jobLimitsOf, jobRulesOf, logProblems } from './job-options.js';
 import { HANDLER_DEFAULTS } from './jobs/handler-pool.js';
 import { jobPath } from './jobs/job-path.js';
 import { JOB_DEFAULTS, JobManager } from './jobs/manager.js';
 import { JobNotices } from './jobs/notices.js';
-import { loadRouting } from './jobs/routing/load.js';
-import { problemText } from './jobs/routing/problems.js';
 import { ToolRequests } from './jobs/tool-requests.js';
 import { UnwantedJobs } from './jobs/unwanted.js';
 import { Landings } from './landings/landings.js';
 import { Libraries } from './libraries/libraries.js';
+import { keepDomainLive } from './live-domain.js';
 import { carrierOf } from './mail/from-options.js';
 import { Mail } from './mail/mail.js';
 import { Broadcasts } from './notifications/broadcasts.js';
@@ -60,8 +59,6 @@ import { ownVisualizationFolders, Visualizations } from './visualizations/visual
 import { definitionOf } from './workflows/versions.js';
 import { Workflows } from './workflows/workflows.js';
 
-const PROBLEMS_LOGGED_MAX = 20;
-
 export interface DomainDeps {
   core: NodeCore;
   ledger: Ledger;
@@ -76,6 +73,7 @@ export type Domain = Awaited<ReturnType<typeof createDomain>>;
 /** Everything that runs is added to the core's lifecycle, in the order in which it starts. */
 export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: DomainDeps) {
   const { options, folder, key, store, ids, log, blobs, accounts, lifecycle, membership, neighbours } = core;
+  const { live } = core;
   // Users work under a guest lease as under any other.
   const leases = core.guests;
   const { clock, random, logger } = core.runtime;
@@ -85,45 +83,37 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   lifecycle.add('images and environments', stock);
   const toolbox = await createToolbox(
     { datatypes, log: logger, programs },
-    {
+    live.follow(() => ({
       folders: [...options['tools.folders']],
       bundled: core.runtime.bundledTools,
       installed: folder.file(TOOL_FOLDERS.installed),
       cache: folder.file(TOOL_FOLDERS.cache),
       userTools: options['tools.userTools'] !== 'nobody',
-    },
+    })),
   );
-  const userTools = new UserTools({ log, ids, clock, toolbox }, { who: options['tools.userTools'] });
+  const userTools = new UserTools(
+    { log, ids, clock, toolbox },
+    live.follow(() => ({ who: options['tools.userTools'] })),
+  );
   const dynamicTools = lifecycle.add('added tools', new DynamicTools({ store, ids, clock, toolbox }));
   const tables = createDataTables({ folder: folder.file(TOOL_FOLDERS.tables) });
   const pool = lifecycle.add(
     'job handlers',
     core.runtime.createExecutor(
       { clock, log: logger },
-      {
+      live.follow(() => ({
         ...HANDLER_DEFAULTS,
         handlers: options['jobs.handlers'],
         slots: options['jobs.slots'],
         bounds: options['jobs.bounds'],
         logLevel: options.logLevel,
-      },
+      })),
     ),
   );
   const bringBlob = (_account: string, blob: string, signal: AbortSignal, onComing?: OnComing) =>
     neighbours.now.bringBlob(blob, signal, onComing);
-  const walltimeMinutes = options['jobs.walltimeMinutes'];
-  const perJob = {
-    cores: options['jobs.cores'] ?? 1,
-    memoryMb: options['jobs.memoryMb'],
-    walltimeMs: walltimeMinutes === null ? null : Math.ceil(walltimeMinutes * 60_000),
-  };
-  const routing = await loadRouting({ jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] }, perJob);
-  for (const problem of routing.problems.filter(({ level }) => level !== 'note').slice(0, PROBLEMS_LOGGED_MAX)) {
-    logger.warn(
-      { problem: problemText(problem) },
-      'a rule for jobs cannot be followed: see `galaxy-node config validate`',
-    );
-  }
+  const rules = await jobRulesOf(options);
+  logProblems(logger, rules);
   const jobs = lifecycle.add(
     'jobs',
     new JobManager(
@@ -135,9 +125,8 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
         toolbox,
         tables,
         programs,
-        interactiveWalltimeMs: Math.ceil(options['interactive.walltimeMinutes'] * 60_000),
         executor: pool,
-        routing,
+        ...rules,
         belongsTo: (account) => accounts.roles.namesOf(account),
         nodeName: () => membership.record?.name ?? options.name,
         home: {
@@ -151,24 +140,13 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
         ids,
         derivedId,
       },
-      {
+      live.follow(() => ({
         ...JOB_DEFAULTS,
         dataFolder: folder.path,
         peerId: key.peerId,
-        queueMax: options['jobs.queueMax'],
-        coresPerJob: perJob.cores,
-        coresMax: options['jobs.cores'] ?? undefined,
-        memoryMbPerJob: perJob.memoryMb ?? Math.floor(totalmem() / 2 ** 20 / options['jobs.slots']),
-        memoryMbMax: perJob.memoryMb ?? undefined,
-        walltimeMs: perJob.walltimeMs,
-        processesMax: options['jobs.processesMax'],
-        batchSlots: options['jobs.batchSlots'],
-        fetchBytesMax: options['uploads.sizeMaxBytes'],
-        minFreeBytes: options['storage.minFreeBytes'],
-        privateHosts: options['uploads.privateHosts'],
-        fileSources: options['uploads.fileSources'],
+        ...jobLimitsOf(options),
         startsClosed: true,
-      },
+      })),
     ),
   );
   const interactive = options['interactive.enabled']
@@ -210,19 +188,20 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     new Landings({ store, log, ids, random, clock, elsewhere: () => neighbours.now.accountCalls }),
   );
   const { identities } = accounts;
+  const openId = new OpenId({ clock }, options['openid.providers']);
   const entrance = new Entrance({
     ...{ identities, accounts, sealer: core.keyRing, clock, random, log: logger },
-    openId: new OpenId({ clock }, options['openid.providers']),
+    openId,
     elsewhere: () => neighbours.now.accountCalls,
   });
-  const graceMs = options['storage.graceDays'] * DAY_MS;
+  const grace = live.follow(() => ({ graceMs: options['storage.graceDays'] * DAY_MS }));
   const judges = new NodeJudges(
     { log, leases, ledger, jobs, clock, others: (...asked) => neighbours.now.mayDelete(...asked) },
-    { graceMs },
+    grace,
   );
   const deletion = lifecycle.add(
     'deletion',
-    new Deletion({ blobs, judges, clock, log: logger, isPaused: isDeletionPaused }, { graceMs }),
+    new Deletion({ blobs, judges, clock, log: logger, isPaused: isDeletionPaused }, grace),
   );
   const scrub = lifecycle.add(
     'scrub',
@@ -233,14 +212,14 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
         isElsewhere: (blob, signal) => neighbours.now.isHeldElsewhere(blob, signal),
         isBusy: () => jobs.counts().running >= jobs.counts().slots,
       },
-      { withinMs: options['storage.scrubDays'] * DAY_MS },
+      live.follow(() => ({ withinMs: options['storage.scrubDays'] * DAY_MS })),
     ),
   );
   log.needs.onNeeded((named) => blobs.refer(named));
-  const community = {
+  const community = live.follow(() => ({
     rolesOf: (account: string) => accounts.roles.of(account),
     admitsVisitors: options['sharing.visitors'],
-  };
+  }));
   const shown = {
     log,
     ids,
@@ -257,7 +236,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     activity,
     unwanted,
     blobs,
-    links: new LinkedFiles({ node: key.peerId, sources: options['uploads.fileSources'] }),
+    links: new LinkedFiles(live.follow(() => ({ node: key.peerId, sources: options['uploads.fileSources'] }))),
     datatypes: lookInThread({ datatypes, clock }),
     bringBlob,
   });
@@ -277,11 +256,11 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
           whenHere: (account) => neighbours.homes.whenHere(account),
         },
       },
-      {
+      live.follow(() => ({
         folder: folder.file('uploads'),
         sizeMaxBytes: options['uploads.sizeMaxBytes'],
         minFreeBytes: options['storage.minFreeBytes'],
-      },
+      })),
     ),
   );
   // An account that was handed over takes uploads again when it comes back.
@@ -299,8 +278,12 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
       { folders: ownVisualizationFolders(options.dataFolder), ...(core.runtime.visualizations ? {} : { pins: [] }) },
     ),
   );
-  const tours = new Tours({ log: logger }, { folder: options['tours.folder'] });
+  const tours = new Tours(
+    { log: logger },
+    live.follow(() => ({ folder: options['tours.folder'] })),
+  );
   await tours.load();
+  keepDomainLive(core, { jobs, mail, openId, toolbox, tours });
   return {
     ...{ datatypes, toolbox, userTools, dynamicTools, tables, tours },
     ...{ jobs, interactive, scheduler, notices, toolRequests: new ToolRequests({ log, ids, clock }) },

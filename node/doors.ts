@@ -25,6 +25,8 @@ export interface DoorsDeps {
   /** Requests wait for it. */
   opening: Promise<void>;
   onRequest: OnRequest;
+  /** Checks an option's value, writes it durably into the configuration file, and applies it. `core.options` has the values. */
+  setOption: NodeCore['live']['set'];
 }
 
 /** The web door is added to the core's lifecycle; the server that is returned is the caller's to start and stop. */

@@ -1,5 +1,5 @@
 /** Builds what sends jobs to other nodes and takes theirs (jobs/lending/). Part of the composition root, beside joined.ts. */
-import type { Part } from '../protocol/runtime/lifecycle.js';
+import { Lifecycle, type Part } from '../protocol/runtime/lifecycle.js';
 import { checkLeaseFor } from '../protocol/trust/lease.js';
 import type { NodeCore } from './core.js';
 import type { Domain } from './domain.js';
@@ -20,33 +20,55 @@ export interface JoinedLendingDeps {
   bytesPerSecond: () => number | undefined;
 }
 
-/** The parts with their names, in the order in which they start. None where it is switched off and no lent slot is in use. */
+/** The parts with their names. Each half of lending begins when it is first wanted, and refuses while it is switched off. */
 export function createLending(deps: JoinedLendingDeps): [string, Part][] {
-  const { options, runtime } = deps.core;
-  const side = deps.domain.jobs.jobSide;
-  if (!options['jobs.offload'] && !options['jobs.lend'] && side.keeper.loans.size === 0) return [];
-  const { host, peers } = deps.network;
-  const { coordinator } = deps.record;
+  const { options, live, runtime } = deps.core;
+  const { loans } = deps.domain.jobs.jobSide.keeper;
+  const { host } = deps.network;
   const calls = new LendingCalls({ host, homeOf: deps.homeOf, clock: runtime.clock, log: runtime.logger });
-  const slots = options['jobs.lendSlots'] ?? Math.max(1, Math.floor(options['jobs.slots'] / 2));
-  const lender = new Lender(
+  const parts = new Lifecycle({ log: runtime.logger });
+  let lender: Lender | undefined;
+  let offloader: Offloader | undefined;
+  const startWanted = () => {
+    if (lender === undefined && (options['jobs.offload'] || options['jobs.lend'] || loans.size > 0)) {
+      const made = parts.add('lent slots', createLender(deps, calls));
+      // The host stops answering when the network stops.
+      parts.add('calls on lending', { start: () => calls.serve(made) });
+      lender = made;
+    }
+    if (offloader === undefined && options['jobs.offload']) {
+      offloader = parts.add('offloading of jobs', createOffloader(deps, calls));
+    }
+    return parts.start();
+  };
+  const start = () => {
+    live.onChange(['jobs.offload', 'jobs.lend'], startWanted);
+    return startWanted();
+  };
+  return [['lending', { start, stop: () => parts.stop() }]];
+}
+
+function createLender({ core, domain, network, record }: JoinedLendingDeps, calls: LendingCalls): Lender {
+  const { options, live } = core;
+  const { coordinator } = record;
+  const slots = () => options['jobs.lendSlots'] ?? Math.max(1, Math.floor(options['jobs.slots'] / 2));
+  return new Lender(
     {
-      side,
+      side: domain.jobs.jobSide,
       renew: (attempt, signal) => calls.renew(attempt, signal),
-      nameOf: (peer) => peers.nameOf(peer),
+      nameOf: (peer) => network.peers.nameOf(peer),
       epochOf: (lease, account, node) => checkLeaseFor(lease, { account, node, coordinator }).epoch,
     },
-    { slots: options['jobs.lend'] ? slots : 0, mayHoldFrom: options['replication.mayHoldFrom'] },
+    live.follow(() => ({ slots: options['jobs.lend'] ? slots() : 0, mayHoldFrom: options['replication.mayHoldFrom'] })),
   );
-  const parts: [string, Part][] = [
-    ['lent slots', lender],
-    // The host stops answering when the network stops.
-    ['calls on lending', { start: () => calls.serve(lender), stop: async () => {} }],
-  ];
-  if (!options['jobs.offload']) return parts;
-  const offloader = new Offloader(
+}
+
+function createOffloader(deps: JoinedLendingDeps, calls: LendingCalls): Offloader {
+  const { options, live } = deps.core;
+  const { peers } = deps.network;
+  return new Offloader(
     {
-      side,
+      side: deps.domain.jobs.jobSide,
       line: calls,
       peers: {
         list: () => peers.statuses().map((status) => ({ ...status, name: peers.nameOf(status.peerId) })),
@@ -55,7 +77,6 @@ export function createLending(deps: JoinedLendingDeps): [string, Part][] {
       bytesPerSecond: deps.bytesPerSecond,
       onLent: () => deps.elsewhere.look(),
     },
-    { maySendTo: options['replication.maySendTo'] },
+    live.follow(() => ({ maySendTo: options['replication.maySendTo'], isOff: !options['jobs.offload'] })),
   );
-  return [...parts, ['offloading of jobs', offloader]];
 }

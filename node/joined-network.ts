@@ -42,7 +42,12 @@ export interface NetworkListener {
 export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener | undefined): Promise<Network> {
   const { core, record } = deps;
   const { options, runtime, key, store, log, blobs, leases, info } = core;
-  const heldFrom = options['replication.mayHoldFrom'];
+  const { freeBytes } = blobs.usage();
+  const mayHoldFrom = () => {
+    const heldFrom = options['replication.mayHoldFrom'];
+    // Nodes that share a folder follow each other's logs.
+    return heldFrom && options['storage.sharedFolder'] !== null ? [...heldFrom, record.name] : heldFrom;
+  };
   const self = () => {
     const built = listener();
     if (built === undefined) throw new Error('the network was used before it was built');
@@ -82,15 +87,14 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
         core.membership.join(next);
       },
     },
-    {
+    core.live.follow(() => ({
       listen: options['network.listen'],
       announce: options['network.announce'],
       publicUrl: options.publicUrl,
       heartbeatMs: options['network.heartbeatMs'],
-      capacityBytes: options['storage.capacityBytes'] ?? blobs.usage().freeBytes,
-      // Nodes that share a folder follow each other's logs.
-      mayHoldFrom: heldFrom && options['storage.sharedFolder'] !== null ? [...heldFrom, record.name] : heldFrom,
+      capacityBytes: options['storage.capacityBytes'] ?? freeBytes,
+      mayHoldFrom: mayHoldFrom(),
       maySendTo: options['replication.maySendTo'],
-    },
+    })),
   );
 }

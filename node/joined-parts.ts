@@ -38,6 +38,14 @@ const BLOB_PUSH_MS = 24 * 3600 * 1000;
 const LOG_PARTNERS_MIN = 2;
 /** With two, the users of a node that dies are shared out, and one of them may be down as well. */
 const LOG_SIBLINGS = 2;
+const COPYING_OPTIONS = [
+  'replication.copies',
+  'replication.maySendTo',
+  'replication.hours',
+  'replication.maxBytesPerSecond',
+  'replication.busyBytesPerSecond',
+  'replication.repairBytesPerSecond',
+] as const;
 
 export class JoinedParts implements NetworkListener, Part {
   readonly network: Network;
@@ -69,40 +77,49 @@ export class JoinedParts implements NetworkListener, Part {
   ) {
     const { core, ledger, replication, record } = deps;
     const { jobs, uploads, passwords, entrance, landings, releasedAt } = deps.domain;
-    const { options, runtime, log, blobs, leases } = core;
+    const { options, live, runtime, log, blobs, leases } = core;
     const { clock, random, logger } = runtime;
     this.network = network;
     this.lifecycle = new Lifecycle({ log: logger });
-    const maySendTo = options['replication.maySendTo'];
     this.logReplicator = new LogReplicator(
       { log, ledger, leases: core.guests, lane: network.lanes, holders: network.peers, clock, random, logger },
-      {
-        maySendTo,
+      live.follow(() => ({
+        maySendTo: options['replication.maySendTo'],
         peerId: core.key.peerId,
         partners: logPartners(options['replication.copies']),
         siblings: options['storage.sharedFolder'] === null ? 0 : LOG_SIBLINGS,
         paused: options['replication.paused'],
-      },
+      })),
     );
-    const graceMs = options['replication.graceMinutes'] * 60_000;
-    this.holders = new HolderWatch({ peers: network.peers, clock, log: logger }, { graceMs });
-    const limits = { hours: options['replication.hours'], maxBytesPerSecond: options['replication.maxBytesPerSecond'] };
+    const grace = live.follow(() => ({ graceMs: options['replication.graceMinutes'] * 60_000 }));
+    this.holders = new HolderWatch({ peers: network.peers, clock, log: logger }, grace);
+    const limits = () => ({
+      hours: options['replication.hours'],
+      maxBytesPerSecond: options['replication.maxBytesPerSecond'],
+    });
     const isAsked = () => this.atWork.isAskedNow();
     this.blobReplicator = new BlobReplicator(
       { blobs, ledger, lane: network.lanes, holders: this.holders, isAsked, clock, random, logger },
-      {
-        maySendTo,
+      live.follow(() => ({
+        maySendTo: options['replication.maySendTo'],
         copies: options['replication.copies'],
-        ...limits,
+        ...limits(),
         repairBytesPerSecond: options['replication.repairBytesPerSecond'],
         busyBytesPerSecond: options['replication.busyBytesPerSecond'],
         pushDeadlineMs: BLOB_PUSH_MS,
         paused: options['replication.paused'],
-      },
+      })),
     );
+    live.onChange(COPYING_OPTIONS, () => {
+      this.blobReplicator.optionsChanged();
+      this.logReplicator.assign();
+    });
     this.inventories = new Inventories(
       { store: core.store, ledger, lane: network.lanes, holders: this.holders, clock, logger },
-      { self: core.key.peerId, intervalMs: Math.ceil(options['replication.compareHours'] * 3_600_000) },
+      live.follow(() => ({
+        self: core.key.peerId,
+        intervalMs: Math.ceil(options['replication.compareHours'] * 3_600_000),
+      })),
     );
     this.writtenUntil = new WrittenUntil({
       log,
@@ -154,7 +171,7 @@ export class JoinedParts implements NetworkListener, Part {
         isLeaving,
         isAsking: (account) => this.atWork.isAsking(account) || deps.domain.interactive?.runsFor(account) === true,
       },
-      { quietMs: options['network.quietMinutes'] * 60_000 },
+      live.follow(() => ({ quietMs: options['network.quietMinutes'] * 60_000 })),
     );
     const { homes, homecoming } = this;
     const partners = () => this.logReplicator.partners();
@@ -226,14 +243,14 @@ export class JoinedParts implements NetworkListener, Part {
         clock,
         logger,
       },
-      {
+      live.follow(() => ({
         node: core.key.peerId,
         coordinator: record.coordinator,
         boot: core.info.boot,
         copies: options['replication.copies'],
-        limits,
+        limits: limits(),
         deadlineMs: options['drain.deadlineMinutes'] * 60_000,
-      },
+      })),
     );
     this.atWork = new AtWork({ clock });
     this.absence = new Absence({

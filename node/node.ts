@@ -6,12 +6,14 @@
  *
  * Core never imports a door; where it needs one, it owns a small interface and this file hands the door in.
  */
+
 import type { BlobStore } from '../protocol/blobs/blob.js';
 import type { AccountLog } from '../protocol/log/account-log.js';
 import { type Clock, nextTurn } from '../protocol/runtime/clock.js';
 import { type ControlHandler, ControlServer } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import type { Part } from '../protocol/runtime/lifecycle.js';
+import { optionCommands, type Reloaded } from '../protocol/runtime/live-options.js';
 import { packageVersion } from '../protocol/runtime/package.js';
 import { waitAtMost } from '../protocol/runtime/waiting/deadline.js';
 import { acceptTunnel } from '../protocol/wire/http-tunnel.js';
@@ -51,6 +53,8 @@ import { type UserAdminCommands, userAdminCommands } from './user-admin.js';
 import { type LinkCommands, linkCommands, type UserCommands, userCommands } from './user-commands.js';
 import { workflowCommands } from './workflow-commands.js';
 
+export { systemRuntime };
+
 /** How long the first try to register may keep users waiting. */
 const FIRST_TRY_MS = 8000;
 
@@ -68,6 +72,8 @@ export interface GalaxyNode extends Part {
   stop(): Promise<void>;
   /** SIGTERM: in a network it goes away for a while, or drains first (`network.onTerminate`). */
   terminate(): Promise<void>;
+  /** SIGHUP: reads the configuration again, with the tools and the other files that it names. */
+  reload(): Promise<Reloaded>;
   describe(): NodeDescription;
   /** Resolves when the process should end by itself: a `stop` command, a finished drain. */
   readonly done: Promise<void>;
@@ -157,6 +163,7 @@ export async function createNode(
 async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
   const { options, folder, key, store, ids, log, blobs, accounts, lifecycle, membership, neighbours } = core;
   const { clock, random, logger } = core.runtime;
+  const { live } = core;
   await refuseOwnData(options['uploads.fileSources'], folder.path);
   const sharedFolder = options['storage.sharedFolder'];
   if (sharedFolder !== null) await refuseOwnData(options['uploads.fileSources'], sharedFolder);
@@ -189,7 +196,7 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
         isForeignSafe: (...asked) => neighbours.now.logReplicator.isForeignSafe(...asked),
         uploadsLeft: () => jobs.uploadsLeft,
       },
-      { copies: options['replication.copies'] },
+      live.follow(() => ({ copies: options['replication.copies'] })),
     ),
   );
   // Everything that writes is registered below and stops before it: then the last changes go to others.
@@ -223,7 +230,7 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
       random,
       logger,
     },
-    { deadlineMs: options['drain.deadlineMinutes'] * 60_000 },
+    live.follow(() => ({ deadlineMs: options['drain.deadlineMinutes'] * 60_000 })),
   );
 
   const identity = { name: membership.record?.name ?? options.name, peerId: key.peerId };
@@ -243,6 +250,7 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
   });
   const api = await entries.createDoors({
     ...{ core, domain, identity, status, siteUrl, opening },
+    setOption: (...change) => live.set(...change),
     onRequest: ({ account, isPage, isWork }) => {
       const end = account === undefined ? undefined : neighbours.now.asks(account, isWork);
       return () => {
@@ -341,16 +349,11 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
     throw error;
   };
 
-  const awayMs = options['network.awayMinutes'] * 60_000;
-  const onTerminate = options['network.onTerminate'] ?? core.info.onTerminate ?? 'drain';
+  const awayMs = () => options['network.awayMinutes'] * 60_000;
+  const onTerminate = () => options['network.onTerminate'] ?? core.info.onTerminate ?? 'drain';
 
-  /** Options that a running node can take. */
-  const takeOption = (name: string, value: unknown): boolean => {
-    if (name !== 'replication.paused' || typeof value !== 'boolean') return false;
-    options['replication.paused'] = value;
-    neighbours.now.setPaused(value);
-    return true;
-  };
+  live.onChange(['replication.paused'], () => neighbours.now.setPaused(options['replication.paused']));
+  lifecycle.add('options', live);
 
   lifecycle.add(
     'control',
@@ -365,7 +368,9 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
       away: awayCommand({
         absence: () => neighbours.now.absence,
         drainState: () => drain.state,
-        usualMs: awayMs,
+        get usualMs() {
+          return awayMs();
+        },
         end: () => clock.after(50, finish),
       }),
       'can-stop': canStopCommand({
@@ -382,7 +387,7 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
         clock.after(50, () => (drain.state === 'draining' ? void interrupt().catch(() => {}) : finish()));
         return {};
       },
-      option: async (args) => ({ taken: takeOption(String(args.name), args.value) }),
+      ...optionCommands(live),
       'reload-tools': async () => {
         await toolbox.reload();
         return { tools: toolbox.tools().length, problems: toolbox.problems() };
@@ -402,10 +407,10 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
     terminate: async () => {
       const { absence } = neighbours.now;
       if (absence === undefined) return lifecycle.stop();
-      if (absence.isGoing || (onTerminate === 'away' && drain.state !== 'drained')) {
+      if (absence.isGoing || (onTerminate() === 'away' && drain.state !== 'drained')) {
         // Somebody who goes for good comes back to that: there is no time to end it.
         if (drain.state === 'draining') return interrupt();
-        await absence.go(awayMs, () => {}).catch(() => {});
+        await absence.go(awayMs(), () => {}).catch(() => {});
         return lifecycle.stop();
       }
       const ended = drain.outcome(new AbortController().signal);
@@ -419,6 +424,7 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
         await lifecycle.stop();
       }
     },
+    reload: () => live.reload(),
     describe,
     done,
     parts: { ...domain, accounts, blobs, log, clock, ledger, replication, neighbours },

@@ -4,7 +4,8 @@ import { isAbsolute } from 'node:path';
 import { z } from 'zod';
 import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
 import { addressRange } from '../protocol/runtime/addresses.js';
-import { type OptionValues, option } from '../protocol/runtime/config.js';
+import { liveOption, type OptionValues, option } from '../protocol/runtime/config.js';
+import type { LiveOptions } from '../protocol/runtime/live-options.js';
 import { publicUrl } from '../protocol/wire/calls/shapes.js';
 import { BOUNDS } from './jobs/runners/bounds.js';
 import { openIdProviders } from './openid/options.js';
@@ -31,46 +32,46 @@ export const NODE_OPTIONS = {
     'Where everything of this node lives. This is the folder to back up.',
   ),
   name: option(z.string().min(1).max(200), 'Galaxy node', "The institution's name, as other nodes and users see it."),
-  brand: option(z.string().max(200), '', 'Text beside the Galaxy logo. Empty: the name.'),
+  brand: liveOption(z.string().max(200), '', 'Text beside the Galaxy logo. Empty: the name.'),
   listen: option(hostPort, '127.0.0.1:8080', 'Address and port of the web interface and API. Port 0 takes a free one.'),
   publicUrl: option(
     z.union([publicUrl, z.literal('listen')]).nullable(),
     null,
     'The URL under which browsers reach this node. The coordinator checks it before it redirects users there.\n"listen": the address listened on. null: users reach this node through the coordinator only.',
   ),
-  trustedProxies: option(
+  trustedProxies: liveOption(
     z.array(addressRange),
     [],
     'Address ranges of reverse proxies whose X-Forwarded-For is believed. Without it everybody behind one proxy counts as one\nvisitor, and wrong passwords of some lock the sign-in of all.',
   ),
-  logLevel: option(
+  logLevel: liveOption(
     z.enum(['silent', 'error', 'warn', 'info', 'debug']),
     'info',
     'How much is logged (to standard error).',
   ),
-  masterApiKey: option(
+  masterApiKey: liveOption(
     z.string().min(16).max(200).nullable(),
     null,
     'An API key with all rights, for setting up and for tests. null: none.',
     { secret: true },
   ),
-  allowRegistration: option(z.boolean(), true, 'Whether visitors may create their own account.'),
-  'openid.providers': option(
+  allowRegistration: liveOption(z.boolean(), true, 'Whether visitors may create their own account.'),
+  'openid.providers': liveOption(
     openIdProviders,
     [],
     'OpenID Connect providers by which users may sign in: [{id: institute, label: Institute login,\nissuer: "https://login.institute.example", clientId: galaxy, secretFile: /etc/galaxy-node/openid-secret}]. The provider must know\nthe address to come back to: that of this Galaxy with /authnz/ID/callback. `scopes` and the URL of an `icon` may be said as well.',
   ),
-  allowUserImpersonation: option(
+  allowUserImpersonation: liveOption(
     z.boolean(),
     false,
     'Whether administrators may use the accounts of others as if they were theirs. Each time is written to the log of the account.',
   ),
-  requireLogin: option(
+  requireLogin: liveOption(
     z.boolean().nullable(),
     null,
     'Whether everybody must sign in before working here. Otherwise visitors have a history of their own, upload and run tools, and\ntake what they made along when they sign up or in. In a network everybody must sign in.\nnull: not on a node that stands alone and listens on this machine only.',
   ),
-  'sharing.visitors': option(
+  'sharing.visitors': liveOption(
     z.boolean(),
     true,
     'Whether visitors who are not signed in may read what users share by link or publish.',
@@ -84,33 +85,43 @@ export const NODE_OPTIONS = {
     { memoryKiB: 19_456, iterations: 2, parallelism: 1 },
     'Cost of argon2id (OWASP: 19 MiB, 2 iterations). Lower it only for tests.',
   ),
-  sessionHours: option(z.number().positive().max(12), 12, 'How long a sign-in lasts without activity.'),
-  'uploads.sizeMaxBytes': option(
+  sessionHours: liveOption(
+    z
+      .number()
+      .positive()
+      .max(
+        12,
+        'must be at most 12: no node accepts a longer sign-in. Each use renews it, so only so many idle hours end it',
+      ),
+    12,
+    'How long a sign-in lasts without activity, hours. Each use renews it. No node accepts one of more than 12 hours.',
+  ),
+  'uploads.sizeMaxBytes': liveOption(
     bytes,
     50 * 2 ** 30,
     'Largest single upload, bytes. One account may have 500 that are not finished or not used, of four times this together.',
   ),
-  'uploads.privateHosts': option(
+  'uploads.privateHosts': liveOption(
     z.array(privateHost),
     [],
     'Hosts that users may fetch data from by URL although they are not public, as names, addresses or ranges, for example\n[data.institute.example, 192.0.2.0/24]. Everything else on this machine and in its private networks is refused.',
   ),
-  'workflows.registries': option(
+  'workflows.registries': liveOption(
     registries,
     REGISTRIES,
     'Registries from which users import workflows by their address there, as links of tutorials do (GA4GH TRS).',
   ),
-  'uploads.fileSources': option(
+  'uploads.fileSources': liveOption(
     fileSources,
     [],
     'Folders of this machine, and buckets of S3-compatible stores, that every signed-in user may browse and take files from:\n[{id: sequencer, label: Sequencer runs, folder: /srv/runs}, {id: archive, label: Archive, bucket: "https://s3.example.org/archive",\nkeyFile: /etc/galaxy-node/archive.key}], with a `doc` that describes it if need be. A key file holds the key and its secret;\nwithout one the bucket is public. `prefix` and `region` may be said as well. Files are copied,\nunless somebody asks for a link to one in a folder; with `linked: true` those of a folder stay there unless a copy is asked for.',
   ),
-  'storage.minFreeBytes': option(
+  'storage.minFreeBytes': liveOption(
     bytes,
     512 * 2 ** 20,
     'Uploads and replicas are refused when the disk has less than this left, bytes.',
   ),
-  'storage.capacityBytes': option(
+  'storage.capacityBytes': liveOption(
     bytes.nullable(),
     null,
     'How much this node offers for copies of other nodes, bytes. null: what the disk has.',
@@ -120,75 +131,79 @@ export const NODE_OPTIONS = {
     null,
     'A folder that the nodes of this institution share (NFS, Lustre). The node keeps its files in a subfolder of it, and takes\nthose of its siblings from there. Files are moved at the next start. null: they are in the data folder.',
   ),
-  'storage.graceDays': option(
+  'storage.graceDays': liveOption(
     z.number().min(GRACE_DAYS_MIN).max(3650),
     30,
     'Bytes that nothing refers to any more, because everything that held them was purged, are deleted after so many days.',
   ),
-  'storage.scrubDays': option(
+  'storage.scrubDays': liveOption(
     z.number().min(1).max(3650),
     30,
     'Every file is read again within so many days. One that the disk has damaged is moved aside and fetched again from others.',
   ),
   'jobs.handlers': option(z.number().int().min(1).max(64), 1, 'Job handler processes.'),
-  'jobs.slots': option(z.number().int().min(1).max(10_000), 2, 'Jobs that run at the same time on this machine.'),
-  'jobs.cores': option(
+  'jobs.slots': liveOption(z.number().int().min(1).max(10_000), 2, 'Jobs that run at the same time on this machine.'),
+  'jobs.cores': liveOption(
     z.number().int().min(1).max(10_000).nullable(),
     null,
     'Cores of a job for which no rule says otherwise; it takes as many slots. null: it is told of one, and may use what others leave.',
   ),
-  'jobs.memoryMb': option(
+  'jobs.memoryMb': liveOption(
     z.number().int().min(16).nullable(),
     null,
     "Memory of a job for which no rule says otherwise, MiB. null: it is told of its slot's share, and is killed at 90 % of the machine's.",
   ),
-  'jobs.walltimeMinutes': option(
+  'jobs.walltimeMinutes': liveOption(
     z.number().positive().nullable(),
     null,
     'How long a job may run for which no rule says otherwise. null: for ever.',
   ),
-  'jobs.processesMax': option(z.number().int().min(16), 4096, 'Processes and threads of one job.'),
+  'jobs.processesMax': liveOption(z.number().int().min(16), 4096, 'Processes and threads of one job.'),
   'jobs.bounds': option(
     z.enum(BOUNDS),
     'cgroup v2',
     'What holds jobs to their memory, cores and processes: this, or the next best that is there of "cgroup v2", "cgroup v1", "prlimit", "none". `status` says which.',
   ),
-  'jobs.batchSlots': option(
+  'jobs.batchSlots': liveOption(
     z.number().int().min(1).max(10_000),
     200,
     'Jobs that Slurm has of this node at a time, waiting or running there. Further ones take their turns here.',
   ),
-  'jobs.offload': option(
+  'jobs.offload': liveOption(
     z.boolean(),
     false,
     'Whether jobs that would wait here may run at other nodes that lend slots. Their inputs go there: only to institutions of replication.maySendTo.',
   ),
-  'jobs.lend': option(
+  'jobs.lend': liveOption(
     z.boolean(),
     false,
     "Whether free slots run other nodes' jobs, with this node's tools and rules: only for institutions of replication.mayHoldFrom.",
   ),
-  'jobs.lendSlots': option(
+  'jobs.lendSlots': liveOption(
     z.number().int().min(1).max(10_000).nullable(),
     null,
     "Slots that other nodes' jobs may have at a time. null: half of jobs.slots, and at least one.",
   ),
-  'jobs.queueMax': option(
+  'jobs.queueMax': liveOption(
     z.number().int().min(1),
     100_000,
     'Jobs that may wait; more are refused with a clear message.',
   ),
-  'jobs.conf': option(
+  'jobs.conf': liveOption(
     z.string().min(1).nullable(),
     null,
     "The path of a job_conf.yml as Galaxy has it: environments, which tool goes where, limits, and this node's `fairness`.\n`galaxy-node config validate` checks it. null: none.",
   ),
-  'jobs.tpv': option(
+  'jobs.tpv': liveOption(
     z.array(z.string().min(1)).max(100),
     [],
     'Paths of files with rules of Total Perspective Vortex (TPV), read after those that jobs.conf names. A later one overrides.',
   ),
-  'tools.folders': option(z.array(z.string()), [], 'Folders with Galaxy tool wrappers (XML) besides the bundled ones.'),
+  'tools.folders': liveOption(
+    z.array(z.string()),
+    [],
+    'Folders with Galaxy tool wrappers (XML) besides the bundled ones.',
+  ),
   'tools.environment': option(
     z.string().max(10_000).nullable(),
     null,
@@ -214,7 +229,7 @@ export const NODE_OPTIONS = {
     null,
     'A conda installation (the folder that has envs) whose environments are named as Galaxy names them, for example\n__samtools@1.20. They are used for packages that are neither on PATH nor in a container; none is made. null: none.',
   ),
-  'tools.userTools': option(
+  'tools.userTools': liveOption(
     z.enum(['nobody', 'admins', 'everyone']),
     'admins',
     'Who may add tools of their own (GalaxyUserTool) and run them, always confined: by a container, or by bubblewrap.\nWhere registration is open, "everyone" lets any visitor run programs of this machine.',
@@ -224,31 +239,31 @@ export const NODE_OPTIONS = {
     false,
     'Whether interactive tools (Jupyter and the like) run, in podman. Their pages are served under the address of this node\nand can act as the user who opens them: install only those that you trust.',
   ),
-  'interactive.walltimeMinutes': option(
+  'interactive.walltimeMinutes': liveOption(
     z.number().positive(),
     480,
     'How long an interactive tool may run. A shorter time that holds for its job goes first.',
   ),
-  'mail.server': option(
+  'mail.server': liveOption(
     hostPort.nullable(),
     null,
     'The SMTP server that takes e-mail of this node, HOST:PORT, for example smtp.institute.example:587. With it users get\nlinks to choose a new password, word of finished jobs if they ask for it, and can report failed ones. null: none is sent.',
   ),
-  'mail.security': option(
+  'mail.security': liveOption(
     z.enum(['starttls', 'tls', 'none']),
     'starttls',
     '"starttls": the connection is encrypted before anything is said, or nothing is sent. "tls": from its first byte (port 465).\n"none": in the clear, for a relay on this machine.',
   ),
-  'mail.from': option(email.nullable(), null, 'The sender of e-mail of this node.'),
-  'mail.user': option(z.string().min(1).max(320).nullable(), null, 'The name to sign in with at the SMTP server.'),
-  'mail.passwordFile': option(z.string().min(1).nullable(), null, 'A file that holds the password for it.'),
-  'mail.password': option(
+  'mail.from': liveOption(email.nullable(), null, 'The sender of e-mail of this node.'),
+  'mail.user': liveOption(z.string().min(1).max(320).nullable(), null, 'The name to sign in with at the SMTP server.'),
+  'mail.passwordFile': liveOption(z.string().min(1).nullable(), null, 'A file that holds the password for it.'),
+  'mail.password': liveOption(
     z.string().min(1).max(1024).nullable(),
     null,
     'The password itself, best given as GALAXY_NODE_MAIL_PASSWORD. The file wins.',
     { secret: true },
   ),
-  'mail.reportsTo': option(
+  'mail.reportsTo': liveOption(
     email.nullable(),
     null,
     'Who gets the reports that users send about failed datasets. null: nobody.',
@@ -258,7 +273,7 @@ export const NODE_OPTIONS = {
     null,
     "The unpacked Galaxy web client. null: the node's own copy, fetched at installation or at the first start.",
   ),
-  'tours.folder': option(
+  'tours.folder': liveOption(
     z.string().min(1).nullable(),
     null,
     "A folder with interactive tours in YAML, as Galaxy's training material writes them, besides the node's own. null: none.",
@@ -273,7 +288,7 @@ export const NODE_OPTIONS = {
     [],
     'Addresses told to peers instead of those listened on, behind a NAT.',
   ),
-  'network.quietMinutes': option(
+  'network.quietMinutes': liveOption(
     z.number().min(0.01).max(10_080),
     5,
     'Whose own node was away works here meanwhile, and goes back to it when it is well and she has asked for nothing for so many minutes.',
@@ -283,62 +298,62 @@ export const NODE_OPTIONS = {
     1000,
     'How often this node reports to the coordinator, ms.',
   ),
-  'replication.copies': option(
+  'replication.copies': liveOption(
     z.number().int().min(1).max(10),
     2,
     'Confirmed holders, other than this node, before data is called safe.',
   ),
-  'replication.paused': option(
+  'replication.paused': liveOption(
     z.boolean(),
     false,
     'Stops sending copies of data and of changes: both stay at risk until it is turned off again.',
   ),
-  'replication.maxBytesPerSecond': option(
+  'replication.maxBytesPerSecond': liveOption(
     z.number().int().min(100_000).nullable(),
     null,
     'How fast copies of data are sent, to all holders together, bytes a second. Changes are small and never wait. null: as fast as it goes.',
   ),
-  'replication.busyBytesPerSecond': option(
+  'replication.busyBytesPerSecond': liveOption(
     z.number().int().min(100_000).nullable(),
     40_000_000,
     'How fast copies of data are sent for a second after each request of a user, bytes a second, so that answers stay quick. A node that leaves does not keep to it. null: copies do not give way.',
   ),
-  'replication.hours': option(
+  'replication.hours': liveOption(
     z.string().regex(HOURS, 'must be like "22:00-06:00"').nullable(),
     null,
     'When further copies are sent, by this machine\'s time, for example "22:00-06:00". What nobody else has yet is sent at any hour. null: always.',
   ),
-  'replication.graceMinutes': option(
+  'replication.graceMinutes': liveOption(
     z.number().min(0).max(43_200),
     30,
     'How long a holder that does not answer is waited for before its copies are replaced, minutes. They are shown as at risk meanwhile.',
   ),
-  'replication.compareHours': option(
+  'replication.compareHours': liveOption(
     z.number().positive().max(8760),
     24,
     'Each holder is asked about all files that it has confirmed once in so many hours. Those that it lacks are copied again.',
   ),
-  'replication.repairBytesPerSecond': option(
+  'replication.repairBytesPerSecond': liveOption(
     z.number().int().min(100_000).nullable(),
     25_000_000,
     'How fast lost copies are replaced, bytes a second, within replication.maxBytesPerSecond. What nobody else has does not wait for it. null: no cap of its own.',
   ),
-  'replication.mayHoldFrom': option(
+  'replication.mayHoldFrom': liveOption(
     z.array(z.string()).nullable(),
     null,
     'Names of institutions whose data this node may hold. null: all.',
   ),
-  'replication.maySendTo': option(
+  'replication.maySendTo': liveOption(
     z.array(z.string()).nullable(),
     null,
     'Names of institutions that may hold data of this node. null: all. The repository is always one.',
   ),
-  'network.onTerminate': option(
+  'network.onTerminate': liveOption(
     z.enum(['away', 'drain']).nullable(),
     null,
     'What SIGTERM does in a network. "away": the node goes for a while, and is back soon (a reboot). "drain": it hands everything over first,\nhowever long that takes. null: "away"; in a data folder that was made before there was a choice, "drain".',
   ),
-  'network.awayMinutes': option(
+  'network.awayMinutes': liveOption(
     z
       .number()
       .positive()
@@ -346,7 +361,7 @@ export const NODE_OPTIONS = {
     20,
     'How long a node that goes for a while is away, when nobody says it: so long its copies count at other nodes.',
   ),
-  'drain.deadlineMinutes': option(
+  'drain.deadlineMinutes': liveOption(
     z.number().positive(),
     24 * 60,
     'How long a drain may take before it says what is not safe yet.',
@@ -354,5 +369,7 @@ export const NODE_OPTIONS = {
 } as const;
 
 export type NodeOptions = OptionValues<typeof NODE_OPTIONS>;
+
+export type LiveNodeOptions = LiveOptions<typeof NODE_OPTIONS>;
 
 export const NODE_ENVIRONMENT_PREFIX = 'GALAXY_NODE_';

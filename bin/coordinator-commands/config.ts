@@ -1,22 +1,22 @@
-/** `galaxy-coordinator config …`: the coordinator's options. */
+/** `galaxy-coordinator config …`: showing, setting, reloading and checking the coordinator's options. */
 import type { Command } from 'commander';
-import { type CommonFlags, dataFlags, printResult, renderOptions } from '../options.js';
+import { addCommonConfigCommands } from '../config-commands.js';
+import { type CommonFlags, dataFlags, printResult, readValidOptions } from '../options.js';
 import { runCommand } from '../run.js';
-
-import { COORDINATOR_SOURCE, optionsOf } from './source.js';
+import { COORDINATOR_SOURCE } from './source.js';
 
 export function addConfigCommands(program: Command): void {
-  const config = program
-    .command('config')
-    .description('The configuration.')
-    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator config show\n');
-  dataFlags(config.command('show'))
-    .description('Every option with its value and documentation, as YAML.')
-    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator config show\n')
+  const example = 'logLevel debug';
+  const config = addCommonConfigCommands(program, { source: COORDINATOR_SOURCE, kind: 'coordinator', example });
+  dataFlags(config.command('validate'))
+    .description('Check the options, the table of locations and the city database. Exit code 1 for an error.')
+    .addHelpText('after', '\nExample:\n  $ galaxy-coordinator config validate\n')
     .action((flags: CommonFlags) =>
       runCommand(async () => {
-        const { options } = optionsOf(flags);
-        printResult(flags, options, () => [renderOptions(COORDINATOR_SOURCE, flags, {}, options)]);
+        const { options } = readValidOptions(COORDINATOR_SOURCE, flags);
+        const { openLocator } = await import('../../coordinator/location.js');
+        await openLocator(options);
+        printResult(flags, { valid: true, problems: [] }, () => ['The options are valid.']);
         return 0;
       }, flags),
     );

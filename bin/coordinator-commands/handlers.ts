@@ -1,7 +1,9 @@
 /** What a running coordinator does for the commands that reach it through its control socket. */
+
 import { z } from 'zod';
 import type { Coordinator } from '../../coordinator/coordinator.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
+import { optionCommands } from '../../protocol/runtime/live-options.js';
 import { check, sentenceOf } from '../../protocol/runtime/schema-words.js';
 import { commandErrors } from './errors.js';
 
@@ -30,6 +32,7 @@ const withdrawArgs = z.object({ id: z.string().max(64) });
 
 export function handlers(coordinator: Coordinator, finish: () => void): Record<string, ControlHandler> {
   return {
+    ...optionCommands(coordinator.live),
     invite: async (args) => {
       const { name, at, days } = parse(inviteArgs, args);
       return coordinator.invite({ name, ...(at === null ? {} : { at }), ...(days === null ? {} : { days }) });

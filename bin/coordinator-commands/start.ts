@@ -1,13 +1,15 @@
 /** `galaxy-coordinator init` and `start`: making a coordinator, and running it. */
+
 import { type Command, Option } from 'commander';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
+import type { ConfigSources } from '../../protocol/runtime/config.js';
 import { ControlServer } from '../../protocol/runtime/control.js';
 import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
 import { createLogger } from '../../protocol/runtime/logger.js';
 import { refuseDamaged } from '../../protocol/runtime/store.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { initFolder, KEY_FILES } from '../../protocol/trust/init-folder.js';
-import { type CommonFlags, commandName, dataFlags, printResult, renderOptions } from '../options.js';
+import { type CommonFlags, commandName, dataFlags, printResult, readValidOptions, renderOptions } from '../options.js';
 import { type Running, runCommand, runUntilStopped } from '../run.js';
 import { handlers } from './handlers.js';
 import { COORDINATOR_SOURCE, optionsOf } from './source.js';
@@ -52,14 +54,16 @@ export function addStartCommands(program: Command): void {
     .action((flags: CommonFlags & { init?: boolean; network?: string; listen?: string; logLevel?: string }) =>
       runUntilStopped(async () => {
         const overrides = { networkName: flags.network, listen: flags.listen, logLevel: flags.logLevel };
-        const { options, folder } = optionsOf({ ...flags, overrides });
+        const { options, folder, sources } = readValidOptions(COORDINATOR_SOURCE, { ...flags, overrides });
         if (flags.init && !DataFolder.exists(folder)) await init(folder, flags, overrides);
-        return start(options, DataFolder.open(folder, 'coordinator'), flags);
+        return start(options, DataFolder.open(folder, 'coordinator'), { ...flags, sources });
       }, flags),
     );
 }
 
-async function start(options: CoordinatorOptions, folder: DataFolder, flags: CommonFlags): Promise<Running> {
+type StartFlags = CommonFlags & { sources: ConfigSources };
+
+async function start(options: CoordinatorOptions, folder: DataFolder, flags: StartFlags): Promise<Running> {
   const log = createLogger({ level: options.logLevel, name: 'galaxy-coordinator' });
   const key = await loadNodeKey(folder.file(KEY_FILES.coordinator));
   if (key.peerId !== folder.info.peerId) {
@@ -69,7 +73,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Com
   try {
     refuseDamaged(folder.file('store'), { mustExist: folder.info.boot > 0, tables: false });
     const { createCoordinator } = await import('../../coordinator/coordinator.js');
-    const coordinator = await createCoordinator(options, { folder, key, log });
+    const coordinator = await createCoordinator(options, { folder, key, log, sources: flags.sources });
     folder.countStart();
     let finish: () => void = () => {};
     const done = new Promise<void>((resolve) => {
@@ -104,7 +108,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Com
       await coordinator.stop();
       folder.unlock();
     };
-    return { stop, done };
+    return { stop, done, reload: () => coordinator.live.reload() };
   } catch (error) {
     folder.unlock();
     throw error;

@@ -5,7 +5,15 @@ import { counted } from '../../protocol/runtime/amounts.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
 import { NODE_SOURCE } from '../node-source.js';
-import { type CommonFlags, commandName, dataFlags, type OptionsOf, printResult, renderOptions } from '../options.js';
+import {
+  type CommonFlags,
+  commandName,
+  dataFlags,
+  type OptionsOf,
+  printResult,
+  readValidOptions,
+  renderOptions,
+} from '../options.js';
 import { runCommand, runUntilStopped } from '../run.js';
 import { loadNode } from './load-node.js';
 
@@ -41,7 +49,8 @@ export function addStartCommands(program: Command, optionsOf: OptionsOf<NodeOpti
       `
 Ctrl+C stops the node; its data stays and it goes on where it was at the next start. SIGTERM does what \`galaxy-node away\`
 does when it is in a network: people at work go on at other nodes, and the node is expected back. It drains instead where
-network.onTerminate says so, or is not set in a data folder that was made before there was this choice.
+network.onTerminate says so, or is not set in a data folder that was made before there was this choice. SIGHUP does what
+\`galaxy-node config reload\` does.
 
 Example:
   $ galaxy-node start --data /srv/galaxy --listen 0.0.0.0:8080
@@ -66,9 +75,12 @@ Example:
               first = true;
             }
           }
-          const { options, folder } = optionsOf({ ...flags, overrides });
-          const { createNode } = await loadNode();
-          const node = await createNode(options, DataFolder.open(folder, 'node'));
+          const { options, folder, sources } = readValidOptions(NODE_SOURCE, { ...flags, overrides });
+          const { createNode, systemRuntime } = await loadNode();
+          const node = await createNode(options, DataFolder.open(folder, 'node'), {
+            ...systemRuntime(options),
+            sources,
+          });
           await node.start();
           if (flags.json)
             process.stdout.write(`${JSON.stringify({ ready: true, pid: process.pid, ...node.describe() })}\n`);

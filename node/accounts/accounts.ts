@@ -87,7 +87,7 @@ export class Accounts implements Part {
   ) {
     const { clock, random, signer, leases, store } = deps;
     const trust = deps.trust ?? (() => ({ issuers: [signer.peerId], coordinator: undefined, admits: () => false }));
-    this.sessions = new Sessions({ clock, random, signer, leases, trust }, { sessionHours: options.sessionHours });
+    this.sessions = new Sessions({ clock, random, signer, leases, trust }, options);
     this.admins = new Admins({ store, clock });
     this.roles = new Roles(deps);
     this.quotas = new Quotas({ ...deps, roles: this.roles });
@@ -189,8 +189,8 @@ export class Accounts implements Part {
   }
 
   async signOut(session: Pick<Session, 'account' | 'id'>): Promise<void> {
-    // Renewed copies of the session may live longer than this one.
-    const expiresAt = this.deps.clock.now() + this.sessions.lifeMs;
+    // Renewed copies of the session may live longer than this one, and sessionHours may have been higher when they were made.
+    const expiresAt = this.deps.clock.now() + LIFE_MS_MAX;
     await this.append(session.account, 'session.revoked', { id: session.id, expiresAt });
   }
 

@@ -20,7 +20,7 @@ import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 const KIND = 'session';
 const HOUR_MS = 3_600_000;
 /** For ever the longest: what a holder of a stolen token has at most. */
-const LIFE_MS_MAX = 12 * HOUR_MS;
+export const LIFE_MS_MAX = 12 * HOUR_MS;
 /** A visitor has no other way back to what she made. */
 export const VISITOR_LIFE_MS = 30 * 24 * HOUR_MS;
 

@@ -64,10 +64,12 @@ export interface AuthOptions {
 export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthOptions = {}): void {
   app.decorateRequest('caller');
   app.decorateRequest('session');
-  const proxies = deps.options.trustedProxies.map(parseCidr);
+  let proxies: { texts: readonly string[]; ranges: Cidr[] } | undefined;
   app.decorateRequest('clientAddress', {
     getter(this: FastifyRequest) {
-      return addressOf(this, proxies);
+      const texts = deps.options.trustedProxies;
+      if (proxies?.texts !== texts) proxies = { texts, ranges: texts.map(parseCidr) };
+      return addressOf(this, proxies.ranges);
     },
   });
   app.addHook('onRequest', async (request, reply) => {

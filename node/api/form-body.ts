@@ -13,7 +13,10 @@ export interface FormBody {
   files: Map<string, UploadedFile>;
 }
 
-export async function readForm(request: FastifyRequest, uploads: Pick<Uploads, 'receive'>): Promise<FormBody> {
+export async function readForm(
+  request: FastifyRequest,
+  uploads: Pick<Uploads, 'receive' | 'sizeMaxBytes'>,
+): Promise<FormBody> {
   const files = new Map<string, UploadedFile>();
   if (!request.isMultipart()) {
     const { body } = request;
@@ -24,7 +27,7 @@ export async function readForm(request: FastifyRequest, uploads: Pick<Uploads, '
   }
   const fields: Record<string, unknown> = Object.create(null) as Record<string, unknown>;
   try {
-    for await (const part of request.parts()) {
+    for await (const part of request.parts({ limits: { fileSize: uploads.sizeMaxBytes } })) {
       if (part.type === 'field') fields[part.fieldname] = part.value;
       else {
         const file = await uploads.receive(part.filename ?? '', part.file);

@@ -12,10 +12,10 @@ import { textAt } from './workflow-imports.js';
 const place = z.object({ server: z.string().max(255), tool: z.string().max(2000) });
 
 export const registryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
-  const known = deps.options['workflows.registries'];
+  const known = () => deps.options['workflows.registries'];
 
   app.get('/api/trs_consume/servers', async () =>
-    known.map(({ id, label, api, link }) => ({ id, label, api_url: api, link_url: link, doc: label })),
+    known().map(({ id, label, api, link }) => ({ id, label, api_url: api, link_url: link, doc: label })),
   );
 
   const ask = async (request: FastifyRequest, signal: AbortSignal) => {
@@ -25,7 +25,7 @@ export const registryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
     const id = isCoded ? Buffer.from(tool, 'base64').toString('utf8') : tool;
     return parse(
       registered,
-      jsonField(await textAt(deps, toolUrl(registryOf(known, server), id), signal), 'The answer'),
+      jsonField(await textAt(deps, toolUrl(registryOf(known(), server), id), signal), 'The answer'),
     );
   };
   app.get('/api/trs_consume/:server/tools/:tool', (request, reply) => ask(request, closedSignal(reply)));

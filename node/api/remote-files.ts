@@ -28,12 +28,12 @@ const listQuery = z.object({
 const KIND = 'rfs';
 
 export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, { options, clock }) => {
-  const sources = options['uploads.fileSources'];
+  const sources = () => options['uploads.fileSources'];
 
   app.get('/api/remote_files/plugins', async (request) => {
     requireAccount(request);
     const { include_kind: wanted, exclude_kind: unwanted = [] } = parse(pluginsQuery, request.query);
-    return (wanted?.includes(KIND) ?? true) && !unwanted.includes(KIND) ? sources.map(pluginOf) : [];
+    return (wanted?.includes(KIND) ?? true) && !unwanted.includes(KIND) ? sources().map(pluginOf) : [];
   });
 
   app.get('/api/remote_files', async (request, reply) => {
@@ -49,7 +49,7 @@ export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, { options, cl
       throw uploadErrors('not-offered', { what: 'The format "jstree"', mend: 'Ask for the format "uri" or "flat".' });
     }
     const { recursive = false, limit = ENTRIES_MAX, offset = 0 } = query;
-    const place = sourcePlace(sources, query.target);
+    const place = sourcePlace(sources(), query.target);
     const { entries, total } = await listSource({ clock }, place, { recursive, limit, offset, query: query.query });
     reply.header('total_matches', total);
     const shown = query.format === 'flat' ? entries.filter(({ isFolder }) => !isFolder) : entries;

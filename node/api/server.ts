@@ -91,7 +91,6 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
       fields: 1000,
       files: 1000,
       parts: 4000,
-      fileSize: deps.options['uploads.sizeMaxBytes'],
     },
   });
   readJsonBodies(app);

@@ -22,12 +22,13 @@ export interface AwayCommandDeps {
   end: () => void;
 }
 
-export function awayCommand({ absence, drainState, usualMs, end }: AwayCommandDeps): ControlHandler {
+export function awayCommand(deps: AwayCommandDeps): ControlHandler {
+  const { absence, drainState, end } = deps;
   return async (args, progress) => {
     const { data, problem } = check(argumentsShape, args);
     if (problem !== undefined) throw awayErrors('bad-arguments', { reason: sentenceOf(problem) });
     if (drainState() !== 'serving') throw awayErrors('draining');
-    const ended = await absence()?.go(data.forMs ?? usualMs, progress);
+    const ended = await absence()?.go(data.forMs ?? deps.usualMs, progress);
     end();
     if (ended === undefined) return { text: ['This node belongs to no network: it stops, and its data stays here.'] };
     return { text: awayText(ended), ...ended };

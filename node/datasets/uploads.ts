@@ -112,7 +112,9 @@ export class Uploads implements Part {
     this.background = new Background(deps);
     this.declared = new DeclaredUploads(deps, {
       perAccountMax: PER_ACCOUNT_MAX,
-      bytesPerAccountMax: LARGEST_PER_ACCOUNT * options.sizeMaxBytes,
+      get bytesPerAccountMax() {
+        return LARGEST_PER_ACCOUNT * options.sizeMaxBytes;
+      },
       uploadsMax: UPLOADS_MAX,
     });
     this.store = new FileStore({ directory: this.incoming, expirationPeriodInMilliseconds: KEEP_DAYS * DAY_MS });
@@ -132,7 +134,7 @@ export class Uploads implements Part {
     this.tus = new Server({
       path: UPLOAD_PATH,
       datastore: this.store,
-      maxSize: options.sizeMaxBytes,
+      maxSize: () => options.sizeMaxBytes,
       // Relative, so that it is right behind every proxy.
       relativeLocation: true,
       allowedOrigins: () => false,
@@ -159,6 +161,10 @@ export class Uploads implements Part {
     this.tus.on(EVENTS.POST_RECEIVE, (_request, { id, offset }) => this.declared.arrived(id, offset));
     // Before its sender knows that it is gone, and begins the next one.
     this.tus.on(EVENTS.POST_TERMINATE, (_request, _response, id) => this.declared.forget(id));
+  }
+
+  get sizeMaxBytes(): number {
+    return this.options.sizeMaxBytes;
   }
 
   async start(): Promise<void> {

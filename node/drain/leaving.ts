@@ -79,16 +79,24 @@ const TERMS_MS = 10_000;
 
 export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leaving {
   const { handover, gate, uploads, jobs, homes, log, leases, blobs, clock, logger } = deps;
-  const { node, coordinator, boot, copies, limits = {}, deadlineMs } = options;
+  const { node, coordinator, boot } = options;
   const holders = withoutAway(deps.holders);
-  const data = new DataStep({ ...deps, holders }, { copies, limits });
+  const data = new DataStep({ ...deps, holders }, options);
   const accounts = new AccountsStep(deps);
   const inventory = new InventoryStep({ log, blobs, handover });
+  const times = {
+    get uploadsMs() {
+      return Math.min(UPLOADS_MS, options.deadlineMs / 4);
+    },
+    get jobsMs() {
+      return Math.min(JOBS_MS, options.deadlineMs / 2);
+    },
+  };
   const steps: Drainable[] = [
     new AnnounceStep({ handover, gate, copying: data }),
-    new UploadsStep({ uploads, jobs, clock }, { uploadsMs: Math.min(UPLOADS_MS, deadlineMs / 4) }),
+    new UploadsStep({ uploads, jobs, clock }, times),
     accounts,
-    new JobsStep({ uploads, jobs, clock }, { jobsMs: Math.min(JOBS_MS, deadlineMs / 2) }),
+    new JobsStep({ uploads, jobs, clock }, times),
     new FreezeStep({ gate, accounts, homes, jobs, writable: () => writableAccounts(log, leases) }),
     data,
     inventory,
@@ -118,9 +126,9 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
         },
         {
           acceptCopies: accept,
-          copies,
-          deadlineMs,
-          limits: { ...limits, at: clock.now(), isLifted: now || data.isUrgent },
+          copies: options.copies,
+          deadlineMs: options.deadlineMs,
+          limits: { ...options.limits, at: clock.now(), isLifted: now || data.isUrgent },
         },
         signal,
       ),

@@ -100,7 +100,11 @@ export class Dispatcher {
   ) {
     this.intake = new Intake(options.startsClosed, () => this.pump());
     this.router = new Router(deps, options);
-    this.slots = new Slots(deps, { batchSlots: options.batchSlots ?? BATCH_SLOTS });
+    this.slots = new Slots(deps, {
+      get batchSlots() {
+        return options.batchSlots ?? BATCH_SLOTS;
+      },
+    });
     this.runEnd = new RunEnd(deps, options);
     const { held, runEnd, router, runTimes } = this;
     this.afterRun = new AfterRun({ ...deps, held, runEnd, router, runTimes }, options, this, events);

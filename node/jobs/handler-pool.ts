@@ -67,6 +67,8 @@ interface HandlerProcess {
   state: 'starting' | 'serving' | 'late' | 'dead';
   heardAt: number;
   startedAt: number;
+  /** As it was told last. */
+  logLevel: LogLevel;
   runs: Map<string, ActiveRun>;
   cancelLease: Cancel;
   ended: Promise<void>;
@@ -151,6 +153,7 @@ export class HandlerPool implements Executor, Part {
     const spec = given.batch === undefined ? { ...given, bounds: this.found } : given;
     this.slotsTaken += slotsOf(spec);
     handler.runs.set(runKey(spec), { spec, events, isCancelled: false });
+    this.tellLogLevel(handler);
     this.send(handler, { type: 'run', spec });
     return true;
   }
@@ -225,6 +228,7 @@ export class HandlerPool implements Executor, Part {
       state: 'starting',
       heardAt: clock.monotonic(),
       startedAt: clock.monotonic(),
+      logLevel: this.options.logLevel,
       runs: new Map(),
       cancelLease: () => {},
       ended: new Promise((resolve) => {
@@ -256,6 +260,7 @@ export class HandlerPool implements Executor, Part {
     const wasServing = handler.state === 'serving';
     handler.state = 'serving';
     this.watch(handler);
+    this.tellLogLevel(handler);
     if (message.type !== 'ready' && message.type !== 'beat') {
       const run = handler.runs.get(runKey(message));
       if (message.type === 'started') run?.events.started(message.at);
@@ -315,6 +320,12 @@ export class HandlerPool implements Executor, Part {
     }
     for (const { events } of lost) events.lost(reason);
     this.announce();
+  }
+
+  private tellLogLevel(handler: HandlerProcess): void {
+    if (handler.logLevel === this.options.logLevel) return;
+    handler.logLevel = this.options.logLevel;
+    this.send(handler, { type: 'log-level', level: handler.logLevel });
   }
 
   private send(handler: HandlerProcess, message: ToHandler): void {

@@ -92,6 +92,7 @@ export class Handler {
     const { channel, clock } = this.deps;
     channel.onMessage((message) => {
       if (message.type === 'cancel') this.running.get(runKey(message))?.active.stop();
+      else if (message.type === 'log-level') this.deps.log.setLevel?.(message.level);
       else void this.take(message.spec, message.type === 'follow');
     });
     channel.onClose(() => this.close());

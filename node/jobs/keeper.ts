@@ -7,7 +7,7 @@ import { isUnable } from '../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { Applied } from '../../protocol/log/account-log.js';
-import { sleep } from '../../protocol/runtime/clock.js';
+import { nextTurn, sleep } from '../../protocol/runtime/clock.js';
 import type { Store } from '../../protocol/runtime/store.js';
 import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
@@ -46,6 +46,9 @@ export interface JobChange {
   job: string;
   state: JobState;
 }
+
+/** So many jobs are routed again before others get a turn. */
+const PLACED_PER_TURN = 200;
 
 export class Keeper {
   readonly dispatcher: Dispatcher;
@@ -339,6 +342,19 @@ export class Keeper {
   /** The node takes jobs again. */
   wakeOperations(): void {
     this.wake([...this.table.values()].filter(({ phase }) => phase === 'waiting').map(({ job }) => job));
+  }
+
+  /** Rules or slots have changed. A job that is wider than the slots that are left would never start otherwise. */
+  placeAnew(): void {
+    this.deps.background.run('placing jobs anew', async (signal) => {
+      for (const [index, item] of [...this.table.values()].entries()) {
+        if (index % PLACED_PER_TURN === PLACED_PER_TURN - 1) await nextTurn();
+        if (signal.aborted) return;
+        if (item.phase !== 'waiting' && !this.deps.queue.has(item.job)) continue;
+        const view = viewOfLoan(item.note) ?? (await this.deps.log.view(item.account));
+        if (this.deps.queue.remove(item.job) || item.phase === 'waiting') this.consider(item, view);
+      }
+    });
   }
 
   /** Asks for a blob until it is here or nobody waits for it. */

@@ -14,8 +14,6 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import type { Store } from '../../protocol/runtime/store.js';
-import type { FileSource } from '../remote/file-sources.js';
-import { LinkedFiles } from '../remote/linked-files.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import { AcrossHomes } from './across-homes.js';
@@ -33,8 +31,9 @@ import type {
   SubmittedJob,
   TextRange,
 } from './job.js';
-import { type JobChange, Keeper } from './keeper.js';
+import { type JobChange, Keeper, type KeeperDeps, type KeeperOptions } from './keeper.js';
 import { giveBackWaiting, type JobSide } from './lending/job-side.js';
+import { type JobManagerOptions, keeperOptionsOf, linksOf } from './manager-options.js';
 import { type HomeLine, Outbox } from './outbox.js';
 import { withoutRun } from './outcome.js';
 import { JobQueue } from './queue.js';
@@ -77,47 +76,9 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'> {
   derivedId: (parent: string, name: string) => string;
 }
 
-export interface JobManagerOptions {
-  dataFolder: string;
-  /** PeerId of this node. */
-  peerId: string;
-  queueMax: number;
-  coresPerJob: number;
-  memoryMbPerJob: number;
-  /** What a job is held to where no rule says otherwise; absent: it is only told the figures above. */
-  coresMax?: number | undefined;
-  memoryMbMax?: number | undefined;
-  processesMax?: number;
-  /** Jobs that batch systems have of this node at a time. */
-  batchSlots?: number;
-  walltimeMs: number | null;
-  logBytesMax: number;
-  killGraceMs: number;
-  fetchBytesMax: number;
-  /** Uploads are unpacked as long as the disk has this left. */
-  minFreeBytes?: number;
-  /** Hosts that uploads may be fetched from though they are not public. */
-  privateHosts?: readonly string[];
-  fileSources?: readonly FileSource[];
-  /** Pause before an outcome or a blob that could not be moved is tried again; doubles up to the second. */
-  retryMs: number;
-  retryMaxMs: number;
-  /** How long `stop` waits for outcomes that are being recorded. */
-  stopMs: number;
-  /** Nothing starts before `open`: in a network an account may have moved while this node was off. */
-  startsClosed: boolean;
-}
+export { JOB_DEFAULTS, type JobManagerOptions } from './manager-options.js';
 
-export const JOB_DEFAULTS = {
-  coresPerJob: 1,
-  walltimeMs: null,
-  logBytesMax: 16 * 2 ** 20,
-  killGraceMs: 5_000,
-  retryMs: 1_000,
-  retryMaxMs: 60_000,
-  stopMs: 10_000,
-  startsClosed: false,
-} as const;
+export type JobRules = Required<Pick<JobManagerDeps, 'routing' | 'interactiveWalltimeMs'>>;
 
 export interface RunningJob {
   account: string;
@@ -136,6 +97,8 @@ export class JobManager implements JobService, Part {
   private readonly outbox: Outbox;
   private readonly giveUps: GiveUps;
   private readonly keeper: Keeper;
+  private readonly keeperDeps: KeeperDeps;
+  private readonly keeperOptions: KeeperOptions;
   private readonly spool: Spool;
   private readonly submitter: Submitter;
   private readonly background: Background;
@@ -146,13 +109,11 @@ export class JobManager implements JobService, Part {
     private readonly options: JobManagerOptions,
   ) {
     const { log, store, leases, blobs, clock, logger, home } = deps;
-    const { queueMax, retryMs, retryMaxMs, walltimeMs, logBytesMax, killGraceMs, fetchBytesMax, startsClosed } =
-      options;
-    const { minFreeBytes = 0, privateHosts = [], fileSources = [], coresMax, memoryMbMax, processesMax } = options;
+    const { retryMs, retryMaxMs } = options;
     this.jobsFolder = join(resolve(options.dataFolder), 'jobs');
     this.spool = new Spool(join(this.jobsFolder, 'spool'));
     this.background = new Background({ log: logger });
-    this.queue = new JobQueue({ store }, { queueMax });
+    this.queue = new JobQueue({ store }, options);
     // The account may have come here meanwhile, and then the job is this node's own.
     const onLoanEnded = (account: string) => {
       if (leases.current(account) !== undefined) this.takeUp(account);
@@ -160,31 +121,17 @@ export class JobManager implements JobService, Part {
     this.outbox = new Outbox({ log, leases, store, blobs, clock, logger, home, onLoanEnded }, { retryMs, retryMaxMs });
     this.giveUps = new GiveUps({ home, clock, logger }, { retryMs, retryMaxMs });
     const tellGaveUp = (account: string, job: string, reason: string) => this.giveUps.tell(account, job, reason);
-    this.keeper = new Keeper(
-      {
-        ...deps,
-        queue: this.queue,
-        outbox: this.outbox,
-        background: this.background,
-        links: new LinkedFiles({ node: options.peerId, sources: fileSources }),
-        onGaveUp: tellGaveUp,
-        onLoanEnded,
-      },
-      {
-        jobsFolder: this.jobsFolder,
-        executor: options.peerId,
-        cores: options.coresPerJob,
-        memoryMb: options.memoryMbPerJob,
-        limits: {
-          ...{ walltimeMs, logBytesMax, killGraceMs, fetchBytesMax, minFreeBytes, privateHosts, fileSources },
-          ...{ coresMax, memoryMbMax, processesMax },
-        },
-        batchSlots: options.batchSlots,
-        retryMs,
-        retryMaxMs,
-        startsClosed,
-      },
-    );
+    this.keeperDeps = {
+      ...deps,
+      queue: this.queue,
+      outbox: this.outbox,
+      background: this.background,
+      links: linksOf(options),
+      onGaveUp: tellGaveUp,
+      onLoanEnded,
+    };
+    this.keeperOptions = keeperOptionsOf(options, this.jobsFolder);
+    this.keeper = new Keeper(this.keeperDeps, this.keeperOptions);
     const { queue, outbox, keeper } = this;
     this.submitter = new Submitter({ ...deps, queue, keeper, spool: this.spool }, options.peerId);
     this.across = new AcrossHomes({ ...deps, queue, outbox, keeper, tellGaveUp });
@@ -209,6 +156,13 @@ export class JobManager implements JobService, Part {
   open(): void {
     this.keeper.dispatcher.intake.open();
     this.keeper.wakeOperations();
+  }
+
+  /** The options or the rules have changed. Jobs that wait are placed anew; runs keep what they were given. */
+  reconfigure(rules: JobRules): void {
+    Object.assign(this.keeperDeps, rules, { links: linksOf(this.options) });
+    Object.assign(this.keeperOptions, keeperOptionsOf(this.options, this.jobsFolder));
+    this.keeper.placeAnew();
   }
 
   /** Tools run on. Uploads, and tools that the machine takes with it, start again, which does not count against them. */

@@ -27,7 +27,7 @@ export type Lane = 'local' | 'upload' | 'batch';
 export type Provision = Pick<RunSpec, 'cores' | 'memoryMb' | 'limits' | 'slots' | 'batch'>;
 
 export class Router {
-  private readonly routing: Routing;
+  private readonly withoutRules: Routing;
 
   constructor(
     private readonly deps: RouterDeps,
@@ -35,7 +35,11 @@ export class Router {
   ) {
     const { cores, limits } = options;
     const defaults = { cores, memoryMb: limits.memoryMbMax ?? null, walltimeMs: limits.walltimeMs };
-    this.routing = deps.routing ?? Routing.none(defaults);
+    this.withoutRules = Routing.none(defaults);
+  }
+
+  private get routing(): Routing {
+    return this.deps.routing ?? this.withoutRules;
   }
 
   route(view: AccountView, job: JobRecord, note?: TrackedJob['note']): Route {

@@ -256,7 +256,10 @@ export type RunLog = z.output<typeof runLog>;
 export type RunResult = z.output<typeof runResult>;
 
 /** Node → handler. `follow`: another handler has begun it. */
-export type ToHandler = { type: 'run' | 'follow'; spec: RunSpec } | { type: 'cancel'; job: string; attempt: number };
+export type ToHandler =
+  | { type: 'run' | 'follow'; spec: RunSpec }
+  | { type: 'cancel'; job: string; attempt: number }
+  | { type: 'log-level'; level: string };
 
 const run = { job: z.string(), attempt: z.number().int().positive() };
 

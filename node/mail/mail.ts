@@ -73,11 +73,23 @@ export class Mail implements Part {
 
   async start(): Promise<void> {
     if (!this.isOn) return;
+    await this.load();
+    this.look();
+  }
+
+  /** Letters that wait are tried at once with the new carrier. Without one they stay on disk. */
+  async use(carrier: Carrier | undefined): Promise<void> {
+    if (!this.isOn && carrier !== undefined) await this.load();
+    this.deps.carrier = carrier;
+    for (const item of this.waiting.values()) if (Number.isFinite(item.due)) item.due = 0;
+    this.look();
+  }
+
+  private async load(): Promise<void> {
     for await (const [key, bytes] of this.deps.store.iterate(NODE_NAMESPACE.mail)) {
       const found = letter.safeParse(JSON.parse(Buffer.from(bytes).toString()));
-      if (found.success) this.waiting.set(key, { letter: found.data, tries: 0, due: 0 });
+      if (found.success && !this.waiting.has(key)) this.waiting.set(key, { letter: found.data, tries: 0, due: 0 });
     }
-    this.look();
   }
 
   async stop(): Promise<void> {
@@ -113,7 +125,7 @@ export class Mail implements Part {
   private look(): void {
     this.wake?.();
     this.wake = undefined;
-    if (this.isSending || this.background.signal.aborted) return;
+    if (!this.isOn || this.isSending || this.background.signal.aborted) return;
     const next = [...this.waiting.values()].sort((a, b) => a.due - b.due)[0];
     if (next === undefined || next.due === Number.POSITIVE_INFINITY) return;
     const delay = next.due - this.deps.clock.monotonic();

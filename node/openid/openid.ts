@@ -52,8 +52,14 @@ export class OpenId {
 
   constructor(
     private readonly deps: { clock: Clock },
-    private readonly providers: readonly OpenIdProvider[],
+    private providers: readonly OpenIdProvider[],
   ) {}
+
+  /** Each provider is asked anew at the next sign-in, and the file with its secret is read again. */
+  use(providers: readonly OpenIdProvider[]): void {
+    this.providers = providers;
+    this.known.clear();
+  }
 
   /** Errors: `openid/no-provider`, `openid/away`. */
   async begin(id: string, redirectUri: string): Promise<{ url: string; flow: Flow }> {

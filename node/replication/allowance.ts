@@ -18,9 +18,9 @@ export interface CopyLimits {
 export class Allowance {
   /** `drain --now`: no cap and no hours hold. */
   isUrgent = false;
-  private readonly all: Throttle | undefined;
-  private readonly repairsOut: Throttle | undefined;
-  private readonly busy: Throttle | undefined;
+  private all: Throttle | undefined;
+  private repairsOut: Throttle | undefined;
+  private busy: Throttle | undefined;
   /** When the next fetch for a repair may begin. */
   private fetchAtMs = 0;
 
@@ -29,6 +29,13 @@ export class Allowance {
     private readonly limits: CopyLimits,
     private readonly isBusy: () => boolean = () => false,
   ) {
+    this.renew();
+  }
+
+  /** The limits have changed. What was owed under the former ones is forgotten; pacers that were given out keep them. */
+  renew(): void {
+    const { clock, limits } = this;
+    this.fetchAtMs = 0;
     const throttle = (perSecond: number | null | undefined) => (perSecond ? new Throttle(clock, perSecond) : undefined);
     this.all = throttle(limits.maxBytesPerSecond);
     this.repairsOut = throttle(limits.repairBytesPerSecond);

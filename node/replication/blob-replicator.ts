@@ -145,6 +145,14 @@ export class BlobReplicator implements Part {
     this.wakeup.wake();
   }
 
+  /** Pushes under way are interrupted, and go on where they stood if the new options allow it. A drain keeps its number of copies. */
+  optionsChanged(): void {
+    if (!this.isLeaving) this.copies = this.options.copies;
+    this.allowance.renew();
+    for (const { pushes } of this.tracks) pushes.interrupt();
+    this.recount();
+  }
+
   isPaused(): boolean {
     return this.paused;
   }

@@ -61,16 +61,20 @@ export class Inventories implements Part {
   /** Both have a line for each holder in the ledger at most. */
   private readonly progress = new Map<string, Progress>();
   private readonly resting = new Map<string, number>();
-  private readonly pauseMs: number;
-  private readonly lookMs: number;
 
   constructor(
     private readonly deps: InventoriesDeps,
     private readonly options: { self: string; intervalMs: number },
   ) {
     this.background = new Background({ log: deps.logger });
-    this.pauseMs = Math.max(PAUSE_MS.least, Math.min(PAUSE_MS.most, options.intervalMs / 1000));
-    this.lookMs = Math.max(this.pauseMs, Math.min(LOOK_MS, options.intervalMs / 4));
+  }
+
+  private get pauseMs(): number {
+    return Math.max(PAUSE_MS.least, Math.min(PAUSE_MS.most, this.options.intervalMs / 1000));
+  }
+
+  private get lookMs(): number {
+    return Math.max(this.pauseMs, Math.min(LOOK_MS, this.options.intervalMs / 4));
   }
 
   async start(): Promise<void> {

@@ -162,7 +162,8 @@ export class LogReplicator implements Part {
     this.wakeAll();
   }
 
-  private assign(): void {
+  /** Chooses the partners: the holders or the options are others. */
+  assign(): void {
     const holders = this.deps.holders.list();
     const repositories = holders.filter((holder) => holder.kind === 'repository' && canReach(holder));
     const { chosen } = place(

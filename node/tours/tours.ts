@@ -13,7 +13,7 @@ const FILE = /^(?<id>[^.].*)\.ya?ml$/;
 const OWN: ReadonlyMap<string, Tour> = new Map(Object.entries(OWN_TOURS));
 
 export class Tours {
-  private readonly known = new Map<string, Tour>(OWN);
+  private known = new Map<string, Tour>(OWN);
 
   constructor(
     private readonly deps: { log: Pick<Logger, 'warn'> },
@@ -22,13 +22,15 @@ export class Tours {
 
   /** A file that cannot be used is told to the administrator, and the others are there. */
   async load(): Promise<void> {
+    const known = new Map(OWN);
     for (const [id, file] of await this.files()) {
       try {
-        this.known.set(id, await this.read(file));
+        known.set(id, await this.read(file));
       } catch (error) {
         this.deps.log.warn({ file, error }, 'a tour was not loaded');
       }
     }
+    this.known = known;
   }
 
   list(): { id: string; tour: Tour }[] {

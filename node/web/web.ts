@@ -83,7 +83,6 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
       own: options.clientFolders ?? ownClientFolders(deps.options.dataFolder),
     },
   );
-  const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
 
   const sendClient = (request: FastifyRequest, reply: FastifyReply, boot: Boot): void => {
     protect(reply);
@@ -100,6 +99,7 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
       reply.redirect(`/login/start${wish}`, 302);
       return;
     }
+    const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
     const hasInteractiveTools = deps.options['interactive.enabled'];
     html(reply, clientPage({ title, options: started, scripts: options.scripts ?? [], network, hasInteractiveTools }));
   };

@@ -84,7 +84,19 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
     offsite.start([...index.ids()].filter((id) => !elsewhere.has(id)));
     shelf.onAdded(({ blob }) => offsite.added(blob));
   }
-  const blobs = new FileBlobStore({ ...deps, disk, index, keeping, shelf, offsite }, { ...options, folder });
+  const blobs = new FileBlobStore(
+    { ...deps, disk, index, keeping, shelf, offsite },
+    {
+      ...options,
+      folder,
+      get minFreeBytes() {
+        return options.minFreeBytes;
+      },
+      get capacityBytes() {
+        return options.capacityBytes;
+      },
+    },
+  );
   await blobs.siblings?.start();
   return blobs;
 }
@@ -129,7 +141,7 @@ class FileBlobStore implements BlobStore {
     }
     this.space = new Space(
       { freeBytes: () => disk.freeBytes(options.folder), storedBytes: () => index.bytes },
-      { minFreeBytes: options.minFreeBytes, capacityBytes: options.capacityBytes },
+      options,
     );
   }
 

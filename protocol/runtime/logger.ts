@@ -11,6 +11,8 @@ export interface Logger {
   warn(data: object, message: string): void;
   error(data: object, message: string): void;
   child(bindings: object): Logger;
+  /** Changes the level of this logger and of all that are related to it. */
+  setLevel?(level: string): void;
 }
 
 export type LogLevel = 'silent' | 'error' | 'warn' | 'info' | 'debug';

@@ -74,7 +74,8 @@ export class Offloader implements Part {
 
   constructor(
     private readonly deps: OffloaderDeps,
-    private readonly options: { maySendTo: readonly string[] | null },
+    /** While it `isOff` no job is offered; those that run elsewhere are still recalled when they are cancelled. */
+    private readonly options: { maySendTo: readonly string[] | null; isOff?: boolean },
   ) {
     this.background = new Background({ log: deps.side.logger });
     this.wakeup = new Wakeup(deps.side.clock);
@@ -106,7 +107,7 @@ export class Offloader implements Part {
     const { queue, clock, logger } = this.deps.side;
     for (let rounds = 0; !signal.aborted; rounds = queue.size === 0 ? 0 : rounds + 1) {
       try {
-        if (await this.round(signal)) rounds = 0;
+        if (!this.options.isOff && (await this.round(signal))) rounds = 0;
       } catch (error) {
         if (signal.aborted) return;
         logger.warn({ reason: describeError(error) }, 'a job could not be sent to another node');

@@ -1,7 +1,9 @@
 /** Reads the administrator's files. It is the only part of routing that touches the disk, and it fetches nothing. */
+
 import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
+import { decodeText } from '../../../protocol/runtime/text-file.js';
 import type { RoutingDefaults } from './facts.js';
 import { type Environment, readJobConf } from './job-conf.js';
 import { isAddress, planOf } from './plan.js';
@@ -56,5 +58,7 @@ async function read(file: string): Promise<Source> {
   // A pipe would be waited on without end.
   if (!found.isFile()) throw refuse('it is not a plain file');
   if (found.size > FILE_BYTES_MAX) throw refuse('it is larger than 16 MiB');
-  return parseSource(file, await readFile(file, 'utf8').catch(failed));
+  const decoded = decodeText(await readFile(file).catch(failed));
+  if (decoded === undefined) throw refuse('it is no text in UTF-8, UTF-16 or Windows-1252');
+  return parseSource(file, decoded.text);
 }

@@ -8,11 +8,12 @@ const FILE = 'docs/OPERATING.md';
 
 function render(specs: OptionSpecs, prefix: string): string {
   return table(
-    ['option', 'default', 'environment', 'what it does'],
-    Object.entries(specs).map(([name, { default: value, doc, secret }]) => [
+    ['option', 'default', 'environment', 'a change holds', 'what it does'],
+    Object.entries(specs).map(([name, { default: value, doc, secret, live }]) => [
       `\`${name}\``,
       `\`${cell(JSON.stringify(value))}\``,
       `\`${environmentName(prefix, name)}\``,
+      live ? 'at once' : 'after a restart',
       cell(doc) + (secret ? ' Never shown by `config show`.' : ''),
     ]),
   );

@@ -1,0 +1,31 @@
+/** Takes secrets out of texts that are logged or shown. Pure; each pattern costs no more than the text is long. */
+
+export const REDACTED = '[redacted]';
+
+/** Values in a query are hidden unless they are known to be harmless: other sites name their secrets as they like. */
+const HARMLESS_PARAMETERS = new Set(
+  'v view keys limit offset order deleted purged visible details full preview to_ext node history_id'.split(' '),
+);
+const URL_CREDENTIALS = /(:\/\/)[^\s/?#"]*@/g;
+const PARAMETER = /([?&])([^\s=&?#"]{1,100})=([^\s&#"]+)/g;
+const BY_SHAPE = [
+  // Sessions, tickets, reset links and ID tokens are signed JSON.
+  /(?<![\w-])eyJ[\w-]{8,}(?:\.[\w-]*){0,4}/g,
+  /(?<=galaxy-invite:)[\w.-]+/g,
+  // An API key.
+  /(?<![0-9a-f])[0-9a-f]{48}(?![0-9a-f])/g,
+  /(?<=\b(?:Bearer|Basic) )[\w+/.~=-]{16,}/g,
+  // Whoever knows the address of a landing request can claim it.
+  /(?<=_landings\/)[0-9a-f-]{32,36}/g,
+];
+
+export function withoutUrlCredentials(text: string): string {
+  return text.replace(URL_CREDENTIALS, `$1${REDACTED}@`);
+}
+
+export function withoutSecrets(text: string): string {
+  const plain = withoutUrlCredentials(text).replace(PARAMETER, (whole, mark: string, name: string) =>
+    HARMLESS_PARAMETERS.has(name) ? whole : `${mark}${name}=${REDACTED}`,
+  );
+  return BY_SHAPE.reduce((rest, shape) => rest.replace(shape, REDACTED), plain);
+}
