@@ -1,5 +1,7 @@
 /** The story's table: step, what was checked, seconds, bytes, passed or not. How it is told meanwhile is the narrator's. */
+
 import { inBytes } from '../../protocol/runtime/amounts.js';
+import { reasonText } from '../../protocol/runtime/errors.js';
 import type { Narrator } from './narrator.js';
 
 export interface Line {
@@ -32,7 +34,7 @@ export class Report {
         bytes += more;
       });
     } catch (error) {
-      reason = error instanceof Error ? error.message : String(error);
+      reason = reasonText(error);
     }
     this.add({
       step,

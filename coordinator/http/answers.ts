@@ -46,7 +46,7 @@ export function refusalOf(error: unknown, retryAfterMs = 2000): Refusal {
 export function sendRefusal(reply: FastifyReply, refusal: Refusal, asPage: boolean): void {
   reply.code(refusal.status).header('cache-control', 'no-store').header('x-galaxy-node', 'coordinator');
   if (refusal.retryAfter !== undefined) reply.header('retry-after', String(refusal.retryAfter));
-  if (asPage) reply.type('text/html; charset=utf-8').send(page(refusal));
+  if (asPage) reply.type('text/html; charset=utf-8').send(page(refusal, reply.request.id));
   else reply.send(refusal.body);
 }
 
@@ -63,7 +63,7 @@ export function writeRefusal(response: ServerResponse, refusal: Refusal): void {
   response.end(body);
 }
 
-function page({ body, retryAfter }: Refusal): string {
+function page({ body, retryAfter }: Refusal, request: string): string {
   const again =
     retryAfter === undefined
       ? ''
@@ -72,5 +72,5 @@ function page({ body, retryAfter }: Refusal): string {
   const after = `<p>${retryAfter === undefined ? '<a href="/">Go to your Galaxy</a>' : 'This page tries again by itself.'}</p>`;
   return `<!doctype html><html lang="en"><head><meta charset="utf-8"><title>Galaxy</title>${again}
 <meta name="viewport" content="width=device-width"><style>body{font:16px/1.5 system-ui,sans-serif;margin:15vh auto;max-width:36em;padding:0 1em;color:#25303d}</style></head>
-<body><h1>${heading}</h1><p>${escapeHtml(printable(body.err_msg))}</p>${after}</body></html>`;
+<body><h1>${heading}</h1><p>${escapeHtml(printable(body.err_msg))}</p>${after}<p><small>Request id: ${escapeHtml(request)}</small></p></body></html>`;
 }

@@ -3,10 +3,12 @@
  * request whose account is just moving is refused by its former home, and for a moment by the new one, before anything is
  * done; it waits here and is sent again, because scripts do not repeat what was refused.
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
+import { REQUEST_ID_HEADER } from '../../protocol/runtime/request-id.js';
 import { type ForwardedFor, isSafe, type ProxyDeps, type ProxyOutcome, proxy } from '../../protocol/wire/http-proxy.js';
 import { KeptShare, SentBody } from '../../protocol/wire/sent-body.js';
 import { gatewayErrors } from '../errors.js';
@@ -70,7 +72,12 @@ export class Delivery {
       if (outcome.kind === 'answered') return node;
       signal.throwIfAborted();
       if (outcome.kind !== 'moved') {
-        const data = { peer: peerId, outcome: outcome.kind, err: outcome.error };
+        const data = {
+          request: request.headers[REQUEST_ID_HEADER],
+          peer: peerId,
+          outcome: outcome.kind,
+          err: outcome.error,
+        };
         this.deps.log.warn(data, 'a request did not get through');
       }
       const mayRepeat =

@@ -78,7 +78,7 @@ export class Gateway {
     try {
       leave = this.come(client);
     } catch (error) {
-      sendRefusal(reply, refusalOf(error), isPage);
+      this.refuse(reply, error, isPage);
       return reply;
     }
     const gone = new AbortController();
@@ -202,7 +202,10 @@ export class Gateway {
   }
 
   refuse(reply: FastifyReply, error: unknown, asPage: boolean, retryAfterMs?: number): void {
-    if (!isDomainError(error)) this.deps.log.error({ err: error }, 'a request at the gateway failed');
+    const { log } = this.deps;
+    const { id: request } = reply.request;
+    if (!isDomainError(error)) log.error({ request, err: error }, 'a request at the gateway failed');
+    else log.info({ request, code: error.code, reason: error.message }, 'a request could not be served');
     if (reply.raw.headersSent) reply.raw.destroy();
     else if (reply.sent) writeRefusal(reply.raw, refusalOf(error, retryAfterMs));
     else sendRefusal(reply, refusalOf(error, retryAfterMs), asPage);
@@ -278,6 +281,8 @@ export class Gateway {
         sticky && near !== peerId ? { 'set-cookie': cookie(AFFINITY_COOKIE, peerId, this.isSecure()) } : {},
       signal,
     });
+    const passed = { request: request.id, method: facts.method, url: facts.url, status: reply.raw.statusCode };
+    this.deps.log.debug({ ...passed, peer: node.record.peerId }, 'a request was passed on');
     if (account !== undefined) this.deps.registry.arrived(node.record.peerId, account.account);
   }
 
@@ -289,7 +294,7 @@ export class Gateway {
 
   private refuseAway(reply: FastifyReply, resolved: Resolved, asPage: boolean): void {
     const error = gatewayErrors('home-away', { reason: resolved.hold ?? resolved.reasons[0] ?? 'it is not known why' });
-    sendRefusal(reply, refusalOf(error, resolved.retryAfterMs), asPage);
+    this.refuse(reply, error, asPage, resolved.retryAfterMs);
   }
 
   /** The account's home; waits for one to be there. */

@@ -2,6 +2,7 @@
  * The network's address: the coordinator's own few pages, and the gateway for all other paths. The body of a request is
  * never parsed here; what is proxied is streamed from the socket.
  */
+
 import { createHash } from 'node:crypto';
 import cookiePlugin from '@fastify/cookie';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
@@ -11,6 +12,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { splitHostPort, webListenError } from '../../protocol/runtime/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
+import { REQUEST_ID_HEADER, settleRequestId } from '../../protocol/runtime/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/rest-of-body.js';
 import { check } from '../../protocol/runtime/schema-words.js';
 import { gatewayErrors } from '../errors.js';
@@ -70,6 +72,8 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
   const app = fastify({
     // The gateway logs what did not get through; a line per request would be the nodes' business.
     logger: false,
+    requestIdHeader: false,
+    genReqId: ({ headers }) => settleRequestId(headers, deps.random),
     forceCloseConnections: true,
     routerOptions: { maxParamLength: 4096 },
     // Headers must come in time (connections.ts); bodies stream for as long as they move.
@@ -138,6 +142,8 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
   app.all('/*', (request, reply) => gateway.serve(request, reply));
   app.addHook('onRequest', async (request, reply) => {
     readRestOfBody(request.raw, reply.raw, deps.clock);
+    // On the raw answer, which the proxy takes over.
+    reply.raw.setHeader(REQUEST_ID_HEADER, request.id);
     reply.header('x-content-type-options', 'nosniff');
   });
   return app;

@@ -6,7 +6,7 @@
  */
 import { isOtherSpace } from '../../protocol/membership/announcement.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import { isDomainError } from '../../protocol/runtime/errors.js';
+import { asError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/host.js';
 import { Background } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
@@ -461,7 +461,7 @@ export class Registrations {
       if (!line.channel.closed && !isDomainError(error, 'stream/closed')) {
         this.deps.log.warn({ peer: line.peer, err: error }, 'a node does not take its messages');
       }
-      line.channel.abort(error instanceof Error ? error : new Error(String(error)));
+      line.channel.abort(asError(error));
     });
   }
 }

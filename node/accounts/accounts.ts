@@ -29,7 +29,7 @@ import { Logins } from './logins.js';
 import type { Hasher, PasswordOptions } from './passwords.js';
 import { Quotas } from './quotas.js';
 import { Roles } from './roles.js';
-import { isRevoked, type Session, type SessionIssuers, Sessions } from './session.js';
+import { isRevoked, LIFE_MS_MAX, type Session, type SessionIssuers, Sessions } from './session.js';
 import { Usage } from './usage.js';
 import { Visitors, type VisitorsDeps } from './visitors.js';
 

@@ -78,6 +78,7 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     const key = keyOf(request);
     if (key !== undefined) request.caller = await callerByKey(deps, request, key, options);
     else await callerBySession(deps, request, reply, options);
+    request.caller = { ...request.caller, request: request.id };
   });
 }
 
@@ -305,7 +306,7 @@ async function asVisitor(
     OWN_HISTORY.test(request.url) || (!SAFE_METHODS.has(request.method) && !ENTRANCE.test(request.url));
   if (!isThere && !needsHistory) return;
   const view = isThere ? known : await accounts.visitors.open(account);
-  request.caller = { account, view, admin: false, via: 'visitor' };
+  request.caller = { account, view, admin: false, via: 'visitor', request: request.id };
 }
 
 /** A page of the client's, also when a program fetches it. */

@@ -96,6 +96,8 @@ export interface Caller {
   isActing?: true;
   /** `visitor`: somebody with a history, who has not signed up. */
   via: 'session' | 'api-key' | 'master-key' | 'visitor' | 'anonymous';
+  /** The id of the request, which its jobs carry. */
+  request?: string;
 }
 
 export type Routes<K extends keyof ApiDeps> = (app: FastifyInstance, deps: Pick<ApiDeps, K>) => void;

@@ -97,6 +97,6 @@ async function convert(
       },
     ],
   };
-  const [submitted] = await jobs.submit(view.account, [submission], [], { jobs: [job] });
+  const [submitted] = await jobs.submit(view.account, [submission], [], { jobs: [job], request: caller.request });
   return datasets.get(view, submitted?.outputs[CONVERTER_OUTPUT] ?? '');
 }

@@ -121,6 +121,7 @@ function tellToWait(request: FastifyRequest, reply: FastifyReply, why: string): 
     text: [why, 'This page tries again by itself.'],
     link: { url: localTarget(request.url), text: 'Try again now' },
     retrySeconds: PAGE_RETRY_SECONDS,
+    request: request.id,
   });
   return reply.code(503).header('retry-after', String(PAGE_RETRY_SECONDS)).type('text/html; charset=utf-8').send(page);
 }

@@ -76,6 +76,7 @@ export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }:
               title: 'This way in is not open any more',
               text: [error.message, 'Each one works once, for a minute, in one browser, and needs cookies.'],
               link: { url: again, text: 'Go to your Galaxy again' },
+              request: request.id,
             }),
           );
       }

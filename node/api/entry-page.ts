@@ -8,10 +8,13 @@ export interface EntryPage {
   link: { url: string; text: string };
   /** Goes on by itself. */
   retrySeconds?: number;
+  /** On a page about a failure: the id by which an administrator finds it in the log. */
+  request?: string;
 }
 
-export function entryPage({ title, text, link, retrySeconds }: EntryPage): string {
+export function entryPage({ title, text, link, retrySeconds, request }: EntryPage): string {
   const url = escapeHtml(link.url);
+  const id = request === undefined ? '' : `\n<p><small>Request id: ${escapeHtml(request)}</small></p>`;
   // By script first: only a script takes along what follow.js noted behind the address.
   const again =
     retrySeconds === undefined
@@ -26,7 +29,7 @@ export function entryPage({ title, text, link, retrySeconds }: EntryPage): strin
 <body>
 <main role="status"><h1>${escapeHtml(title)}</h1>
 ${text.map((paragraph) => `<p>${escapeHtml(paragraph)}</p>`).join('\n')}
-<p><a href="${url}">${escapeHtml(link.text)}</a></p></main>
+<p><a href="${url}">${escapeHtml(link.text)}</a></p>${id}</main>
 </body>
 </html>
 `;

@@ -34,6 +34,7 @@ export const materializeRoutes: Routes<'datasets' | 'histories' | 'libraries' | 
       history,
       tool: '__DATA_FETCH__',
       items: [{ ...item, tags }],
+      request: caller.request,
     });
     return { id: job, ignored: false, name: 'materialize', queue: '' };
   };

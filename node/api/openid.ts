@@ -88,7 +88,7 @@ export const openIdRoutes: RouteFile = (app, context) => {
       log.info({ request: request.id, provider, reason: describeError(error) }, 'a sign-in by a provider was refused');
       const text = [error.message, error.mend].filter((sentence) => sentence !== '');
       const link = { url: '/login/start', text: 'Go to the sign-in' };
-      const page = entryPage({ title: 'You are not signed in', text, link });
+      const page = entryPage({ title: 'You are not signed in', text, link, request: request.id });
       return reply.code(403).type('text/html; charset=utf-8').send(page);
     }
   });

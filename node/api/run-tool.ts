@@ -62,7 +62,10 @@ export async function runTool(
   const replaces = failed === undefined || failed === null ? undefined : parse(entityId, failed);
   const isReused = options.reuses === true && replaces === undefined;
   const submissions = isReused ? doneBefore(caller.view, plan.submissions) : plan.submissions;
-  const jobs = await deps.jobs.submit(caller.account, submissions, plan.implicit, { replaces });
+  const jobs = await deps.jobs.submit(caller.account, submissions, plan.implicit, {
+    replaces,
+    request: reply.request.id,
+  });
   const isMailWanted = String(inputs.send_email_notification) === 'true';
   if (isMailWanted && deps.mail.isOn && jobs.length > 0) {
     await deps.notices.ask(

@@ -14,7 +14,7 @@ import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify }
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { KEEP_ALIVE_MS, splitHostPort, webListenError } from '../../protocol/runtime/listen.js';
 import { redactUrl } from '../../protocol/runtime/logger.js';
-import { randomHex } from '../../protocol/runtime/random.js';
+import { settleRequestId } from '../../protocol/runtime/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/rest-of-body.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
 import { homeErrors } from '../accounts/home-errors.js';
@@ -68,9 +68,9 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     connectionTimeout: BODY_SILENCE_MS,
     keepAliveTimeout: KEEP_ALIVE_MS,
     forceCloseConnections: 'idle',
-    // What a caller sends as an id is not one of ours, and would let him write into the log.
+    // Fastify would take a caller's id unchecked.
     requestIdHeader: false,
-    genReqId: () => randomHex(random, 6),
+    genReqId: ({ headers }) => settleRequestId(headers, random),
     return503OnClosing: true,
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: 512 },
     rewriteUrl: (request) => {
@@ -130,6 +130,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
         { request: request.id, method: request.method, url: redactUrl(request.url), err: error },
         'request failed',
       );
+      answer.body.err_msg += ` Request id: ${request.id}`;
     }
     const network = meansMoved(error) ? options.networkUrl?.() : undefined;
     if (network !== undefined && !reply.sent) {

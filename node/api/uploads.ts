@@ -217,7 +217,7 @@ function knownExtension(datatypes: Pick<ApiDeps['datatypes'], 'get'>, extension:
 
 export async function submitUpload(
   { jobs, datasets, collections, datatypes }: Pick<ApiDeps, 'jobs' | 'datasets' | 'collections' | 'datatypes'>,
-  { account, view }: ReturnType<typeof requireHistory>,
+  { account, view, request }: ReturnType<typeof requireHistory>,
   submission: FetchSubmission,
   files: Map<string, UploadedFile>,
 ) {
@@ -225,7 +225,7 @@ export async function submitUpload(
     job,
     outputs,
     collections: made = {},
-  } = await jobs.submitFetch(account, submission).catch((error: unknown) => {
+  } = await jobs.submitFetch(account, { ...submission, request }).catch((error: unknown) => {
     // Perhaps accepted: a job that is there when the store was opened again needs its files.
     if (isDomainError(error, 'store/unknown')) files.clear();
     throw error;

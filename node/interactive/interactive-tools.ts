@@ -2,10 +2,12 @@
  * The entry points of users' interactive tools: which there are, the way to each, and their end. Nothing is stored for them.
  * What a running one has stands in the spec of its run, which outlives the node's process and a change of the wrapper.
  */
+
 import { writeFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
+import { reasonText } from '../../protocol/runtime/errors.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { derivedId } from '../../protocol/wire/ids.js';
@@ -122,11 +124,7 @@ export class InteractiveTools implements Part {
       run.sockets.add(socket);
       return socket.once('close', () => run.sockets.delete(socket));
     } catch (cause) {
-      throw interactiveErrors(
-        'not-ready',
-        { reason: cause instanceof Error ? cause.message : String(cause) },
-        { cause },
-      );
+      throw interactiveErrors('not-ready', { reason: reasonText(cause) }, { cause });
     } finally {
       run.connecting -= 1;
     }

@@ -3,8 +3,10 @@
  * a file or a folder by a link to somewhere else, or left a pipe, a device or a second name of a file that it may still
  * write. Only plain files with one name inside the run's folder come out of here.
  */
+
 import { lstat, open } from 'node:fs/promises';
 import { join } from 'node:path';
+import { reasonText } from '../../protocol/runtime/errors.js';
 import type { Datatypes, Inspection, InspectLimits } from '../datasets/datatypes.js';
 import { EXTRA_FILES_MAX } from './found.js';
 import { atOnce, DISK_FULL, type InRoom, isNoRoom } from './room.js';
@@ -87,7 +89,7 @@ export function isUndecided(extension: string): boolean {
 
 export function explain(error: unknown): string {
   if ((error as NodeJS.ErrnoException).code === 'ENOSPC') return DISK_FULL;
-  return error instanceof Error ? error.message : String(error);
+  return reasonText(error);
 }
 
 /** What the tool put into the folder beside its output: files that belong to it, as a page's pictures do. */

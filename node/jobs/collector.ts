@@ -142,7 +142,10 @@ export class Collector {
       result = { ...base, ...judged };
     } catch (error) {
       if (around.signal.aborted || isNoRoom(error)) throw error;
-      this.deps.log.warn({ job: spec.job, err: error }, 'what a run left could not be collected');
+      this.deps.log.warn(
+        { request: spec.request, job: spec.job, err: error },
+        'what a run left could not be collected',
+      );
       result = { ...base, ...withoutOutputs(work, `What the job left could not be collected: ${explain(error)}`) };
     }
     // Indexes were left out.

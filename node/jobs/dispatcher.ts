@@ -235,6 +235,7 @@ export class Dispatcher {
     const { commandLine, inputBlobs, epoch } = ready;
     const spec = {
       ...ready.spec,
+      ...(item.note.request === undefined ? {} : { request: item.note.request }),
       facts: { commandLine, inputBlobs, epoch, environment: item.destination?.environment },
     };
     this.events.moved(item, 'starting', why);

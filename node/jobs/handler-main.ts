@@ -16,4 +16,7 @@ new Handler(
   { heartbeatMs, path: jobPath(), slurmConf: process.env.SLURM_CONF },
 ).start();
 // Whatever it still reads or moves, the next start of the node collects the same run.
-channel.onClose(() => process.kill(process.pid, 'SIGKILL'));
+channel.onClose(() => {
+  log.flush?.();
+  process.kill(process.pid, 'SIGKILL');
+});

@@ -115,7 +115,8 @@ export class Handler {
 
   private async take(spec: RunSpec, isBegun: boolean): Promise<void> {
     const { clock, log } = this.deps;
-    const { work, job, attempt } = spec;
+    const { work, job, attempt, request } = spec;
+    log.debug({ request, job, attempt }, isBegun ? 'a run is followed' : 'a run begins');
     const startedAt = clock.now();
     const active = new ActiveRun(spec.folder);
     this.running.set(runKey(spec), { spec, active });
@@ -124,7 +125,7 @@ export class Handler {
       if (work.kind === 'fetch') ending = await this.runFetch(spec, work, active);
       else ending = await (isBegun ? this.followTool(spec, work, active) : this.runTool(spec, work, active));
     } catch (error) {
-      if (!active.signal.aborted) log.warn({ job, err: error }, 'a run could not be carried out');
+      if (!active.signal.aborted) log.warn({ request, job, err: error }, 'a run could not be carried out');
       const message = `The job could not be run: ${explain(error)}`;
       const outputs = work.kind === 'command' && !isNoRoom(error) ? work.outputs : [];
       ending = {
@@ -139,6 +140,7 @@ export class Handler {
     this.running.delete(runKey(spec));
     if (active.signal.aborted)
       ending = cancelled('lost' in ending ? emptyResult(startedAt, clock.now(), '') : ending, work);
+    log.debug({ request, job, attempt, state: 'lost' in ending ? 'lost' : ending.state }, 'a run has ended');
     if ('lost' in ending) this.send({ type: 'lost', job, attempt, text: ending.lost.slice(0, TEXT_CHARS_MAX) });
     else this.send({ type: 'finished', job, attempt, result: ending });
   }

@@ -89,6 +89,8 @@ export interface SubmitOptions {
   jobs?: readonly string[];
   /** What goes into the log with the first of them. */
   drafts?: readonly Draft[];
+  /** The id of the request that asks for them, for the log. */
+  request?: string | undefined;
 }
 
 export interface Submission {
@@ -228,6 +230,8 @@ export interface FetchSubmission {
   tool: 'upload1' | '__DATA_FETCH__';
   items: FetchItem[];
   collections?: FetchCollection[];
+  /** The id of the request that asks for it, for the log. */
+  request?: string | undefined;
 }
 
 export interface SubmittedJob {

@@ -131,6 +131,7 @@ const bounds: z.ZodType<Bounds> = z.discriminatedUnion('by', [
 export const keptSpec: z.ZodType<RunSpec> = z.looseObject({
   job: z.string(),
   attempt: z.number().int().positive(),
+  request: z.string().optional(),
   folder: z.string(),
   work: z.looseObject({
     kind: z.literal('command'),

@@ -31,6 +31,7 @@ import type {
   SubmittedJob,
   TextRange,
 } from './job.js';
+import { withRequests } from './job-log.js';
 import { type JobChange, Keeper, type KeeperDeps, type KeeperOptions } from './keeper.js';
 import { giveBackWaiting, type JobSide } from './lending/job-side.js';
 import { type JobManagerOptions, keeperOptionsOf, linksOf } from './manager-options.js';
@@ -93,6 +94,7 @@ export class JobManager implements JobService, Part {
   readonly across: AcrossHomes;
   /** What recovery works on; and lending, when the node is in a network and has it switched on. */
   readonly jobSide: JobSide;
+  private readonly deps: JobManagerDeps;
   private readonly queue: JobQueue<TrackedJob>;
   private readonly outbox: Outbox;
   private readonly giveUps: GiveUps;
@@ -105,9 +107,11 @@ export class JobManager implements JobService, Part {
   private readonly jobsFolder: string;
 
   constructor(
-    private readonly deps: JobManagerDeps,
+    given: JobManagerDeps,
     private readonly options: JobManagerOptions,
   ) {
+    const deps = { ...given, logger: withRequests(given.logger, (job) => this.keeper.get(job)?.note.request) };
+    this.deps = deps;
     const { log, store, leases, blobs, clock, logger, home } = deps;
     const { retryMs, retryMaxMs } = options;
     this.jobsFolder = join(resolve(options.dataFolder), 'jobs');

@@ -36,6 +36,8 @@ export interface JobNote {
   fetch?: FetchFile[];
   /** It is another node's, and runs in a slot that this one lends. */
   loan?: Loan;
+  /** The id of the request that made it. It is for this node's log, and does not go to other nodes. */
+  request?: string;
 }
 
 export type { Queued };

@@ -136,6 +136,8 @@ export interface ContainerPlace extends Enclosed {
 export interface RunSpec {
   job: string;
   attempt: number;
+  /** The id of the request that made the job, for the handler's log. */
+  request?: string | undefined;
   /** Absolute; made for this attempt alone. */
   folder: string;
   work: RunWork;

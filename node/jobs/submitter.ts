@@ -10,6 +10,7 @@ import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js'
 import type { Draft } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import type { Logger } from '../../protocol/runtime/logger.js';
 import type { ConversionDeps } from './conversions.js';
 import { jobErrors } from './errors.js';
 import { outcomeEpoch, withStandIn } from './guest-jobs.js';
@@ -45,6 +46,7 @@ export interface SubmitterDeps extends ConversionDeps {
   /** Throws for an account that may not keep more: whatever is begun for it would. */
   requireRoom?: (account: string) => Promise<void>;
   clock: Pick<Clock, 'now'>;
+  logger: Pick<Logger, 'info'>;
   ids: { next(): string };
   /** Id of a thing made by a job, from the job's id and the thing's name. */
   derivedId: (parent: string, name: string) => string;
@@ -79,7 +81,7 @@ export class Submitter {
     account: string,
     submissions: Submission[],
     implicit: ImplicitCollection[] = [],
-    { replaces, jobs, drafts = [] }: SubmitOptions = {},
+    { replaces, jobs, drafts = [], request }: SubmitOptions = {},
   ): Promise<SubmittedJob[]> {
     checkSizes(submissions);
     if (replaces !== undefined && submissions.length > 1) {
@@ -132,7 +134,7 @@ export class Submitter {
             },
           }),
         );
-        accepted.push(...(await this.accept(account, batch)));
+        accepted.push(...(await this.accept(account, batch, request)));
       }
       // Jobs that were paused because of the one that failed wait for this one.
       if (replaces !== undefined) this.deps.keeper.wake(this.deps.keeper.of(account).map(({ job }) => job));
@@ -160,7 +162,11 @@ export class Submitter {
       const { files, written } = await this.deps.spool.filesFor(job, fetch.items);
       spooled = written;
       const plan: PlanWith = (identity, hid, now) => planFetch(fetch, identity, hid, now, this.peerId);
-      const [submitted] = await this.accept(account, [{ plan, history: fetch.history, job, fetch: files }]);
+      const [submitted] = await this.accept(
+        account,
+        [{ plan, history: fetch.history, job, fetch: files }],
+        fetch.request,
+      );
       return submitted as SubmittedJob;
     } catch (error) {
       giveBack(1);
@@ -171,7 +177,7 @@ export class Submitter {
   }
 
   /** Entries and notes of some jobs in one batch; then each goes where it belongs. */
-  private async accept(account: string, wanted: Wanted[]): Promise<SubmittedJob[]> {
+  private async accept(account: string, wanted: Wanted[], request: string | undefined): Promise<SubmittedJob[]> {
     const notes: JobNote[] = [];
     const planned: PlannedJob[] = [];
     const { view } = await this.deps.log.append(account, (before) => {
@@ -196,6 +202,7 @@ export class Submitter {
           epoch,
           forgiven: 0,
           ...(fetch ? { fetch } : {}),
+          ...(request ? { request } : {}),
         });
       }
       const drafts = withNewAccess(
@@ -204,6 +211,7 @@ export class Submitter {
       );
       return { drafts, also: notes.map((note) => this.deps.queue.record(note)) };
     });
+    if (request) this.deps.logger.info({ request, account, jobs: notes.map(({ job }) => job) }, 'jobs were accepted');
     for (const note of notes) this.deps.keeper.consider(this.deps.keeper.track(note, undefined, true), view);
     return planned.map(({ submitted }) => submitted);
   }

@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type CreateHost, hostOnLibp2p } from '../../protocol/runtime/create-host.js';
-import { defineErrors } from '../../protocol/runtime/errors.js';
+import { defineErrors, reasonText } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { Store } from '../../protocol/runtime/store.js';
@@ -192,5 +192,5 @@ export function inWords({ ok, reason }: Reachability): string {
 }
 
 function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return reasonText(error);
 }

@@ -8,6 +8,7 @@
 import type { z } from 'zod';
 import { type Cancel, type Clock, sleep } from '../../protocol/runtime/clock.js';
 import {
+  asError,
   type DomainError,
   defineErrors,
   describeError,
@@ -272,7 +273,7 @@ export class Registration implements Part {
       await this.deps.onWelcome(welcome);
     } catch (error) {
       this.deps.log.warn({ reason: describeError(error) }, 'what follows a registration could not be done');
-      channel.abort(error instanceof Error ? error : new Error(String(error)));
+      channel.abort(asError(error));
       return;
     }
     if (channel.closed) return;

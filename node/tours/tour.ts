@@ -2,7 +2,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { defineErrors, printable } from '../../protocol/runtime/errors.js';
+import { defineErrors, printable, reasonText } from '../../protocol/runtime/errors.js';
 import { check, sentenceOf } from '../../protocol/runtime/schema-words.js';
 
 export type Tour = components['schemas']['TourDetails'];
@@ -87,6 +87,6 @@ function stepOf(given: z.output<typeof step>, title: string | null): Step {
 }
 
 function firstLine(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error);
+  const message = reasonText(error);
   return printable(message.split('\n')[0] ?? '').replace(/[.:]+$/, '');
 }

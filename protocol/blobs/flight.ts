@@ -6,7 +6,7 @@
  * `BLOB_HEDGE_MS`, when one fails, or when there is enough left for several.
  */
 import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
-import { isDomainError, printable } from '../runtime/errors.js';
+import { asError, isDomainError, printable, reasonText } from '../runtime/errors.js';
 import type { ByteStream, Host } from '../runtime/host.js';
 import type { Logger } from '../runtime/logger.js';
 import { orAborted, within } from '../runtime/waiting/deadline.js';
@@ -215,8 +215,7 @@ export class Flight implements ComingBlob {
     const { peer } = source;
     const work = this.use(source)
       .catch((error: unknown) => {
-        if (this.settle !== undefined)
-          this.reasons.set(peer, printable(error instanceof Error ? error.message : String(error)));
+        if (this.settle !== undefined) this.reasons.set(peer, printable(reasonText(error)));
       })
       .finally(() => {
         this.running.delete(peer);
@@ -243,7 +242,7 @@ export class Flight implements ComingBlob {
       unwatch(); // what follows is only politeness, and may outlast the fetch
       await this.close(stream, reader);
     } catch (error) {
-      stream.abort(error instanceof Error ? error : new Error(String(error)));
+      stream.abort(asError(error));
       throw error;
     } finally {
       unwatch();

@@ -1,5 +1,7 @@
 /** Asks a peer which of some blobs it holds, complete and ready to serve. */
+
 import type { Clock } from '../runtime/clock.js';
+import { asError } from '../runtime/errors.js';
 import type { Host } from '../runtime/host.js';
 import { within } from '../runtime/waiting/deadline.js';
 import { abortOn, FrameReader, writeFrame } from '../wire/bulk.js';
@@ -39,7 +41,7 @@ export async function askHeld(
     for await (const _ of reader.rest());
     return { storeId, held };
   } catch (error) {
-    stream.abort(error instanceof Error ? error : new Error(String(error)));
+    stream.abort(asError(error));
     throw signal?.aborted ? signal.reason : error;
   } finally {
     unwatch();

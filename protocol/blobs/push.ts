@@ -4,7 +4,7 @@
  */
 import { pipe } from 'it-pipe';
 import type { Clock } from '../runtime/clock.js';
-import { isDomainError } from '../runtime/errors.js';
+import { asError, isDomainError } from '../runtime/errors.js';
 import type { ByteStream, Host } from '../runtime/host.js';
 import type { Logger } from '../runtime/logger.js';
 import { within } from '../runtime/waiting/deadline.js';
@@ -84,7 +84,7 @@ export async function pushBlobs(deps: PushDeps, request: PushRequest, signal?: A
     await push?.end();
   } catch (error) {
     const told = signal?.aborted ? signal.reason : error;
-    push?.abort(told instanceof Error ? told : new Error(String(told)));
+    push?.abort(asError(told));
     throw told;
   } finally {
     await push?.close();
@@ -288,7 +288,7 @@ class Push {
     const watched = works.map((work) =>
       work.catch((error: unknown) => {
         first ??= { error };
-        this.stream.abort(error instanceof Error ? error : new Error(String(error)));
+        this.stream.abort(asError(error));
       }),
     );
     await Promise.all(watched);

@@ -10,7 +10,7 @@ import { type FileHandle, open, readdir, rename, rm, stat } from 'node:fs/promis
 import { join } from 'node:path';
 import { blake3 } from '../runtime/blake3.js';
 import type { Clock } from '../runtime/clock.js';
-import { isDomainError } from '../runtime/errors.js';
+import { isDomainError, reasonText } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logger.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobFile, BlobId, Reinstated } from './blob.js';
@@ -91,7 +91,7 @@ async function takeInOrMoveAside(deps: RecoverDeps, id: BlobId): Promise<void> {
   } catch (error) {
     // Nobody was told that it is here; the next start looks again.
     if (isDomainError(error, 'blobs/bucket-away')) return;
-    reason = error instanceof Error ? error.message : String(error);
+    reason = reasonText(error);
   }
   deps.log.error({ blob: id, reason }, 'a file without a record was moved to the quarantine folder');
   await rename(file, deps.shelf.quarantinePath(id));

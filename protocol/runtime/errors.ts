@@ -101,8 +101,33 @@ export function isDomainError(error: unknown, code?: string): error is DomainErr
 /** The one line a person sees: what happened, the cause, what to do. */
 export function describeError(error: unknown): string {
   if (error instanceof DomainError) return `${error.message} ${error.mend}`.trim();
-  if (error instanceof Error) return printable(error.message);
-  return printable(String(error));
+  return printable(reasonText(error));
+}
+
+const CAUSES_MAX = 4;
+
+/**
+ * Whatever was thrown, in words. Libraries reject with events, plain objects and errors without a message, of which `String`
+ * makes "[object Event]" or nothing.
+ */
+export function reasonText(thrown: unknown, depth = 0): string {
+  if (typeof thrown !== 'object' || thrown === null) return thrown == null ? 'no reason was given' : String(thrown);
+  const { message, errors, error, reason, cause, code, name } = thrown as Record<string, unknown>;
+  if (typeof message === 'string' && message !== '') return message.replace(/\[object \w+\]/g, 'no reason was given');
+  const signal = thrown instanceof Event && thrown.target instanceof AbortSignal ? thrown.target : undefined;
+  const inner = (Array.isArray(errors) ? errors : [error ?? reason ?? cause ?? signal?.reason]).filter(
+    (one) => one != null,
+  );
+  if (inner.length > 0 && depth < CAUSES_MAX) {
+    return [...new Set(inner.slice(0, CAUSES_MAX).map((one) => reasonText(one, depth + 1)))].join('; ');
+  }
+  if (thrown instanceof Event) return thrown.type === 'abort' ? 'it was broken off' : `it ended with "${thrown.type}"`;
+  return [code, name].find((word): word is string => typeof word === 'string' && word !== '') ?? 'no reason was given';
+}
+
+/** For streams and promises that must be given an error. */
+export function asError(thrown: unknown): Error {
+  return thrown instanceof Error ? thrown : new Error(reasonText(thrown), { cause: thrown });
 }
 
 /** Foreign text made safe for a terminal or a log line: no control characters, at most 300 characters. */

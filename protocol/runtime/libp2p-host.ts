@@ -10,7 +10,7 @@ import { type Multiaddr, multiaddr } from '@multiformats/multiaddr';
 import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import type { Clock } from './clock.js';
-import { printable } from './errors.js';
+import { asError, printable, reasonText } from './errors.js';
 import { firstToAnswer, type TcpAddress } from './first-to-answer.js';
 import type { ByteStream, GossipVerdict, Host, StreamHandler, StreamLimits } from './host.js';
 import { hostErrors } from './host-errors.js';
@@ -235,7 +235,7 @@ class Libp2pHost implements Host {
       );
     } catch (error) {
       this.deps.log.debug({ protocol, peer, reason: reasonOf(error) }, 'a stream ended with an error');
-      stream.abort(error instanceof Error ? error : new Error(String(error)));
+      stream.abort(asError(error));
     }
   }
 
@@ -368,5 +368,5 @@ function reasonOf(cause: unknown): string {
     const reasons = cause.errors.map((error: unknown) => reasonOf(error));
     return printable([...new Set(reasons)].join('; '));
   }
-  return printable(cause instanceof Error ? cause.message || cause.name : String(cause));
+  return printable(reasonText(cause));
 }

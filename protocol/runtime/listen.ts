@@ -2,7 +2,7 @@
  * Why an address cannot be listened on, in words and with a code, the same in both programs: for the web addresses and
  * for those of libp2p, whose own text speaks of its settings, which nobody here can change.
  */
-import { type DomainError, defineErrors, printable } from './errors.js';
+import { type DomainError, defineErrors, printable, reasonText } from './errors.js';
 import { hostErrors } from './host-errors.js';
 
 const httpErrors = defineErrors('http', {
@@ -45,7 +45,11 @@ export function splitHostPort(listen: string): { host: string; port: number } {
 export function webListenError(cause: unknown, listen: string): DomainError {
   const { code, message } = cause as { code?: string; message?: string };
   if (code === 'EADDRINUSE') return httpErrors('port-taken', { address: listen }, { cause });
-  return httpErrors('cannot-listen', { address: listen, reason: reasonOf(code, message ?? String(cause)) }, { cause });
+  return httpErrors(
+    'cannot-listen',
+    { address: listen, reason: reasonOf(code, message ?? reasonText(cause)) },
+    { cause },
+  );
 }
 
 /** A line of what libp2p says when it could not listen: an address, and what came of it. */
@@ -53,7 +57,7 @@ const LIBP2P_LINE = /^\s*(\/\S+): (.+)$/gm;
 
 /** For addresses of libp2p: `host/port-taken`, `host/cannot-listen`. */
 export function hostListenError(cause: unknown, listen: readonly string[]): DomainError {
-  const text = cause instanceof Error ? cause.message : String(cause);
+  const text = reasonText(cause);
   const failed = [...text.matchAll(LIBP2P_LINE)].map(([, address = '', why = '']) => {
     const code = /\b(?:E[A-Z]{3,}|ERR_[A-Z_]+)\b/.exec(why)?.[0];
     return { address, isTaken: code === 'EADDRINUSE', reason: reasonOf(code, why) };

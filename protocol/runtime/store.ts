@@ -18,7 +18,7 @@ import { join } from 'node:path';
 import { Level } from 'level';
 import { BatchMarks, isInLog, MARK } from './batch-mark.js';
 import { nextTurn } from './clock.js';
-import { DomainError, defineErrors, describeError } from './errors.js';
+import { DomainError, defineErrors, describeError, reasonText } from './errors.js';
 import { systemRandom } from './random.js';
 import { damagedTables, type FindOptions, findDamage, sealStore, unsealStore } from './store-check.js';
 import { Listeners } from './waiting/listeners.js';
@@ -386,7 +386,7 @@ function toLevelOp(op: StoreOp) {
 function writeError(folder: string, cause: unknown) {
   // The opening failed, and says why in the words of `openLevel`: its cause is the disk's own word.
   if (cause instanceof DomainError && cause.cause !== undefined) return writeError(folder, innermost(cause));
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = reasonText(cause);
   if (/no space left|ENOSPC|disk quota/i.test(reason)) return storeErrors('full', { folder }, { cause });
   return storeErrors('failed', { folder, reason }, { cause });
 }

@@ -2,6 +2,7 @@
  * Bytes on a stream, with backpressure: what `it-pipe` takes as source and sink, and frames (an unsigned varint length,
  * then that many bytes) that may be followed by raw bytes on the same stream without losing one.
  */
+import { asError } from '../runtime/errors.js';
 import type { ByteStream } from '../runtime/host.js';
 import { wireErrors } from './errors.js';
 
@@ -26,7 +27,7 @@ export function send(
       for await (const bytes of source) await stream.write(bytes);
       if (options.end !== false) await stream.closeWrite();
     } catch (error) {
-      stream.abort(error instanceof Error ? error : new Error(String(error)));
+      stream.abort(asError(error));
       throw error;
     }
   };
@@ -35,7 +36,7 @@ export function send(
 /** Aborts the stream when the signal does. The function returned ends the watch. */
 export function abortOn(stream: ByteStream, signal: AbortSignal | undefined): () => void {
   if (signal === undefined) return () => {};
-  const onAbort = () => stream.abort(signal.reason instanceof Error ? signal.reason : new Error(String(signal.reason)));
+  const onAbort = () => stream.abort(asError(signal.reason));
   if (signal.aborted) onAbort();
   signal.addEventListener('abort', onAbort, { once: true });
   return () => signal.removeEventListener('abort', onAbort);

@@ -2,8 +2,10 @@
  * A long conversation on one stream: typed messages in both directions, in order, with backpressure. Registration is
  * one. Messages are JSON in frames, as in rpc.ts, from which it differs in that neither side waits for an answer.
  */
+
 import type { z } from 'zod';
 import { type Clock, systemClock } from '../runtime/clock.js';
+import { asError } from '../runtime/errors.js';
 import type { ByteStream, Host } from '../runtime/host.js';
 import { startDeadline } from '../runtime/waiting/deadline.js';
 import { Limit } from '../runtime/waiting/limit.js';
@@ -84,7 +86,7 @@ export class MessageChannel<Out extends z.ZodType, In extends z.ZodType> {
       const frame = await this.reader.readFrame(LIMITS[protocol].messageBytesMax);
       return frame === undefined ? undefined : parse(protocol, receives, decode(protocol, frame));
     } catch (error) {
-      this.abort(error instanceof Error ? error : new Error(String(error)));
+      this.abort(asError(error));
       throw signal?.aborted ? signal.reason : error;
     } finally {
       unwatch();

@@ -6,9 +6,12 @@
  * that the account is at home elsewhere, or does not know yet that it is at home there, and that it has done nothing;
  * `answered` that the client has got at least the head of an answer.
  */
+
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import { pipeline } from 'node:stream';
 import type { Clock } from '../runtime/clock.js';
+import { asError } from '../runtime/errors.js';
+import { REQUEST_ID_HEADER } from '../runtime/request-id.js';
 import { within } from '../runtime/waiting/deadline.js';
 import type { Places, TunnelAgent } from './http-tunnel.js';
 import { LIMITS } from './limits.js';
@@ -75,7 +78,7 @@ export function proxy(
   );
   return place.then(
     (release) => send(deps, request, response, target, forwarded, options).finally(release),
-    (error: unknown) => ({ kind: 'unreached', error: error instanceof Error ? error : new Error(String(error)) }),
+    (error: unknown) => ({ kind: 'unreached', error: asError(error) }),
   );
 }
 
@@ -164,6 +167,9 @@ function headersForNode(request: IncomingMessage, forwarded: ForwardedFor): http
   if (request.headers['transfer-encoding'] !== undefined) headers['transfer-encoding'] = 'chunked';
   const cookie = cookiesForNode(request.headers.cookie);
   if (cookie !== undefined) headers.cookie = cookie;
+  // The door has settled it; a client that names it in `Connection` does not take it away.
+  const id = request.headers[REQUEST_ID_HEADER];
+  if (id !== undefined) headers[REQUEST_ID_HEADER] = id;
   headers['x-forwarded-for'] = forwarded.client;
   headers['x-forwarded-proto'] = forwarded.proto;
   headers['x-forwarded-host'] = forwarded.host;

@@ -9,7 +9,7 @@
 import http from 'node:http';
 import { Duplex } from 'node:stream';
 import type { Cancel, Clock } from '../runtime/clock.js';
-import { defineErrors } from '../runtime/errors.js';
+import { asError, defineErrors } from '../runtime/errors.js';
 import type { ByteStream, Host } from '../runtime/host.js';
 import { within } from '../runtime/waiting/deadline.js';
 import { Limit } from '../runtime/waiting/limit.js';
@@ -163,7 +163,7 @@ export class TunnelAgent extends http.Agent {
       host.openStream(String(options.host), PROTOCOLS.http, limit),
     ).then(
       (stream) => done(null, toDuplex(stream, this.deps)),
-      (error: unknown) => done(error instanceof Error ? error : new Error(String(error))),
+      (error: unknown) => done(asError(error)),
     );
     return undefined;
   }

@@ -1,6 +1,8 @@
 /** A YAML file of the administrator: its values, and the line on which each stands. */
+
 import { isMap, isNode, isScalar, isSeq, LineCounter, type Pair, parseDocument } from 'yaml';
 import { z } from 'zod';
+import { reasonText } from '../../../protocol/runtime/errors.js';
 import { type Place, routingErrors } from './problems.js';
 
 type Path = readonly (string | number)[];
@@ -30,7 +32,7 @@ export function parseSource(file: string, text: string): Source {
   try {
     data = document.toJS({ maxAliasCount: ALIASES_MAX }) ?? {};
   } catch (cause) {
-    throw refuse(cause instanceof Error ? cause.message : String(cause));
+    throw refuse(reasonText(cause));
   }
   if (!isMapping(data)) throw refuse('it is not a mapping of sections');
 

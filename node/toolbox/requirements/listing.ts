@@ -3,7 +3,9 @@
  * made aside and put in its place whole. A listing that fails leaves the last one standing, since a network file system
  * that stumbles has lost nothing; only what is not there at all has nothing.
  */
+
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { reasonText } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logger.js';
 import { orAborted, within } from '../../../protocol/runtime/waiting/deadline.js';
 
@@ -61,7 +63,7 @@ export class Listing<T> {
 
   private failed(error: unknown): void {
     const { what } = this.source;
-    const reason = (error instanceof Error ? error.message : String(error)).trim().split('\n').at(-1)?.slice(0, 500);
+    const reason = reasonText(error).trim().split('\n').at(-1)?.slice(0, 500);
     if (this.problem === undefined) {
       this.deps.log.warn(
         { what, reason },

@@ -6,7 +6,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { printable } from '../../../protocol/runtime/errors.js';
+import { printable, reasonText } from '../../../protocol/runtime/errors.js';
 import { check, sentenceOf } from '../../../protocol/runtime/schema-words.js';
 import { toolErrors } from '../errors.js';
 
@@ -50,7 +50,7 @@ export async function wrapperFiles(folder: string): Promise<string[]> {
   try {
     await walk(folder, 0);
   } catch (error) {
-    throw toolErrors('folder', { folder, reason: printable(error instanceof Error ? error.message : String(error)) });
+    throw toolErrors('folder', { folder, reason: printable(reasonText(error)) });
   }
   return files;
 }
@@ -67,13 +67,13 @@ export async function readSections(folder: string): Promise<Section[]> {
     text = await readFile(file, 'utf8');
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') return [];
-    throw toolErrors('sections', { file, reason: printable(error instanceof Error ? error.message : String(error)) });
+    throw toolErrors('sections', { file, reason: printable(reasonText(error)) });
   }
   let document: unknown;
   try {
     document = parse(text, { maxAliasCount: 0 });
   } catch (error) {
-    throw toolErrors('sections', { file, reason: printable(error instanceof Error ? error.message : String(error)) });
+    throw toolErrors('sections', { file, reason: printable(reasonText(error)) });
   }
   const { data, problem } = check(sectionsFile, document ?? []);
   if (problem === undefined) return data;

@@ -4,7 +4,7 @@
  * Rejected: keeping every tool whole, which for thousands of tools is most of a gigabyte that nobody looks at.
  */
 import { basename } from 'node:path';
-import { describeError, isDomainError, printable } from '../../../protocol/runtime/errors.js';
+import { describeError, isDomainError, printable, reasonText } from '../../../protocol/runtime/errors.js';
 import { Recent } from '../../../protocol/runtime/recent.js';
 import type { LoadedTool, ToolBody, ToolHead } from '../loaded.js';
 import type { ToolProblem } from '../tool.js';
@@ -112,7 +112,7 @@ function rootName({ bytes }: SourceFile): string | undefined {
 }
 
 export function problemOf(file: string, error: unknown): ToolProblem {
-  if (!isDomainError(error)) return { file, line: undefined, message: printable(String(error)) };
+  if (!isDomainError(error)) return { file, line: undefined, message: printable(reasonText(error)) };
   const { line, file: named } = error.data;
   const place = { line: typeof line === 'number' ? line : undefined, message: describeError(error) };
   if (typeof named !== 'string' || named === '' || named === file) return { file, ...place };

@@ -38,6 +38,7 @@ const work: Required<Extract<RunWork, { kind: 'command' }>> = {
   },
 };
 const spec: Required<RunSpec> = {
+  request: 'ticket-4711',
   ...{ job: 'j', attempt: 1, folder, work, cores: 1, memoryMb: 100, slots: 0 },
   limits: { walltimeMs: null, logBytesMax: 1, killGraceMs: 1, fetchBytesMax: 0, coresMax: 0.5, privateHosts: [] },
   batch: { system: 'slurm', gpus: 0, arguments: [] },

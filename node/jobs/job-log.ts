@@ -1,0 +1,13 @@
+/** A log in which every line about a job names the request that made the job. */
+import type { Logger } from '../../protocol/runtime/logger.js';
+
+export function withRequests(log: Logger, requestOf: (job: string) => string | undefined): Logger {
+  const at = (level: 'debug' | 'info' | 'warn' | 'error') => (data: object, message: string) => {
+    const request = 'job' in data && typeof data.job === 'string' ? requestOf(data.job) : undefined;
+    log[level](request === undefined ? data : { request, ...data }, message);
+  };
+  return {
+    ...{ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') },
+    child: (bindings) => withRequests(log.child(bindings), requestOf),
+  };
+}

@@ -1,0 +1,229 @@
+/** One real network at the level debug: reloads, a request's id from the gateway to the handler, and no secret in any log. */
+import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { parse } from 'yaml';
+import { Visitor } from '../../bin/demo/visitor.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { CLIENT, type OpenIdProviderServer, openIdProvider } from '../support/openid-provider.js';
+import { endAllPrograms, type Program, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import { openSmtpServer, type SmtpServer } from '../support/smtp-server.js';
+import { CHEAP_PASSWORDS, eventually, isAlive } from '../support/stand-alone.js';
+
+const [CENTRE, NODE] = ['127.0.43.1', '127.0.43.2'];
+const SECRETS = {
+  password: 'sesame-of-ada',
+  wrongPassword: 'sesame-mistyped',
+  newPassword: 'sesame-chosen-anew',
+  master: 'sesame-of-the-master-key',
+  smtp: 'sesame-of-the-mail-server',
+  s3: 'sesame-of-the-bucket',
+  inUrl: 'sesame-in-an-address',
+};
+const scratch = scratchFolder();
+const folders = { node: join(scratch.path, 'node'), coordinator: join(scratch.path, 'coordinator') };
+const nodeFile = join(folders.node, 'galaxy-node.yml');
+/** Those that the programs make themselves are added as they are seen. */
+const secrets = [...Object.values(SECRETS), CLIENT.secret, btoa(`\0galaxy\0${SECRETS.smtp}`)];
+/** Stands for a bucket and for a site with data. It fails, and repeats what it was sent as such servers do. */
+const failing = createServer((request, response) => response.writeHead(500).end(`cannot serve ${request.url}`));
+let coordinator: Program;
+let node: Program;
+let smtp: SmtpServer;
+let provider: OpenIdProviderServer;
+let failingAt: string;
+let url: string;
+let ada: Visitor;
+let history: string;
+
+const command = (kind: keyof typeof folders, ...args: string[]) =>
+  runToEnd(`galaxy-${kind}`, [...args, '--data', folders[kind]]);
+const logOf = ({ errors }: Program) =>
+  errors.filter((line) => line.startsWith('{')).map((line) => JSON.parse(line) as Record<string, unknown>);
+const logged = (program: Program, wanted: Record<string, unknown>) =>
+  eventually(JSON.stringify(wanted), () =>
+    logOf(program).find((line) => Object.entries(wanted).every(([key, value]) => line[key] === value)),
+  );
+const post = (json: object, more = {}) => ({ method: 'POST', json, headers: { origin: url, ...more } });
+
+beforeAll(async () => {
+  [smtp, provider] = await Promise.all([openSmtpServer(), openIdProvider()]);
+  await new Promise<void>((resolve) => failing.listen(0, '127.0.0.1', resolve));
+  failingAt = `127.0.0.1:${(failing.address() as AddressInfo).port}`;
+  const secretFile = join(scratch.path, 'openid-secret');
+  writeFileSync(secretFile, CLIENT.secret);
+  const start = (kind: keyof typeof folders, host: string, environment: Record<string, string>, set: string[]) => {
+    const where = ['--data', folders[kind], '--listen', `${host}:0`];
+    const options = [`network.listen=["/ip4/${host}/tcp/0"]`, ...set].flatMap((one) => ['--set', one]);
+    return runProgram(`galaxy-${kind}`, ['start', '--init', '--json', ...where, ...options], { environment });
+  };
+  coordinator = start('coordinator', CENTRE, { AWS_ACCESS_KEY_ID: 'galaxy', AWS_SECRET_ACCESS_KEY: SECRETS.s3 }, [
+    `lobby.listen=["/ip4/${CENTRE}/tcp/0"]`,
+    `repository.s3.endpoint=http://ada:${SECRETS.inUrl}@${failingAt}`,
+  ]);
+  node = start('node', NODE, { GALAXY_NODE_MASTER_API_KEY: SECRETS.master, GALAXY_NODE_MAIL_PASSWORD: SECRETS.smtp }, [
+    ...[CHEAP_PASSWORDS, `mail.server=${smtp.address}`, 'mail.security=none', 'mail.user=galaxy'],
+    ...['mail.from=galaxy@example.org', 'uploads.privateHosts=["127.0.0.1"]'],
+    `openid.providers=${JSON.stringify([{ id: 'institute', issuer: provider.issuer, clientId: CLIENT.id, secretFile }])}`,
+  ]);
+  url = String((await coordinator.ready).networkUrl);
+  await node.ready;
+  expect((await command('coordinator', 'config', 'set', 'logLevel', 'debug')).stdout).toContain('has taken it');
+  appendFileSync(nodeFile, 'logLevel: debug\njobs.slots: 1\n');
+  await callControl(folders.node, 'reload', {});
+  const invitation = { name: 'Uppsala', at: null, days: null };
+  const { line } = (await callControl(folders.coordinator, 'invite', invitation)) as { line: string };
+  secrets.push(line.slice(-40));
+  await callControl(folders.node, 'join', { line });
+  ada = new Visitor(url);
+  await eventually('the node takes users', async () => (await ada.fetch('/api/version')).status === 200);
+  await ada.signUp('ada@example.org', 'ada', SECRETS.password);
+  history = (await ada.currentHistory()).id;
+});
+
+afterAll(async () => {
+  await endAllPrograms();
+  failing.closeAllConnections();
+  failing.close();
+  await Promise.all([smtp.close(), provider.close()]);
+  scratch.remove();
+});
+
+it('a request has one id at the gateway, at the node, in its answer, and in the lines of its job and handler', async () => {
+  const request = 'ticket-4711';
+  const elements = [{ src: 'pasted', paste_content: 'a\n', ext: 'txt' }];
+  const upload = { history_id: history, targets: [{ destination: { type: 'hdas' }, elements }] };
+  const answer = await ada.fetch('/api/tools/fetch', post(upload, { 'x-request-id': request }));
+  expect(answer.headers['x-request-id']).toBe(request);
+  const job = answer.json<{ jobs: { id: string }[] }>().jobs[0]?.id;
+  await logged(coordinator, { request, msg: 'a request was passed on' });
+  await logged(node, { request, msg: 'request' });
+  expect(await logged(node, { request, msg: 'jobs were accepted' })).toMatchObject({ jobs: [job] });
+  await logged(node, { request, job, name: 'job-handler', msg: 'a run has ended' });
+
+  const made = (await ada.fetch('/api/version', { headers: { 'x-request-id': 'not an id' } })).headers['x-request-id'];
+  expect(made).toMatch(/^[0-9a-f]{12}$/);
+  await Promise.all([coordinator, node].map((program) => logged(program, { request: made })));
+});
+
+it('SIGHUP loads a new tool and gives a waiting job its slot, while a job runs on', async () => {
+  const [started, tool] = [join(scratch.path, 'started'), join(scratch.path, 'waits.xml')];
+  const script = `echo \\$\\$ >> ${started}; while [ -e ${started} ]; do sleep 0.1; done`;
+  const outputs = '<outputs><data name="out" format="txt"/></outputs>';
+  writeFileSync(
+    tool,
+    `<tool id="waits" name="Waits" version="1"><command><![CDATA[${script}]]></command><inputs/>${outputs}</tool>`,
+  );
+  const hangUp = () => process.kill(-(node.child.pid as number), 'SIGHUP');
+  const pids = () => (existsSync(started) ? readFileSync(started, 'utf8').trim().split('\n').map(Number) : []);
+  appendFileSync(nodeFile, `tools.folders: ["${tool}"]\n`);
+  hangUp();
+  await eventually('the tool is there', () => ada.runTool(history, 'waits', {}));
+  await ada.runTool(history, 'waits', {});
+  await eventually('one job runs', () => pids().length === 1);
+  writeFileSync(
+    nodeFile,
+    readFileSync(nodeFile, 'utf8').replace('\njobs.slots: 1', '\njobs.slots: 3\njobs.handlers: 2'),
+  );
+  hangUp();
+  await eventually('both jobs run', () => pids().length === 2);
+  expect(pids().map(isAlive)).toEqual([true, true]);
+  expect(await logged(node, { msg: 'changed options wait for a restart' })).toMatchObject({
+    options: ['jobs.handlers'],
+  });
+  const shown = (await command('node', 'config', 'show')).stdout;
+  expect(parse(shown)).toMatchObject({ 'jobs.slots': 3, 'jobs.handlers': 1 });
+  expect(shown).toContain('# DIFFERS: after a restart it is 2');
+  expect(shown).not.toContain('sesame');
+});
+
+it('a bad file changes nothing and keeps no command from working, and config set mends it', async () => {
+  appendFileSync(nodeFile, 'sessionHours: 24\n');
+  node.child.kill('SIGHUP');
+  const refusal = await logged(node, { msg: 'the configuration was not reloaded; nothing has changed' });
+  expect(refusal.reason).toContain('at most 12');
+  expect(await command('node', 'status')).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/^Warning: .*sessionHours/),
+  });
+  expect((await command('node', 'config', 'set', 'sessionHours', '8')).stdout).toContain('has taken it');
+  expect(parse(readFileSync(nodeFile, 'utf8')).sessionHours).toBe(8);
+});
+
+it('no log has a secret, or a key twice', async () => {
+  const { id } = await ada.whoAmI();
+  const key = (await ada.fetch(`/api/users/${id}/api_key`, post({}))).body.toString().replaceAll('"', '');
+  expect(key).toHaveLength(48);
+  const script = new Visitor(url);
+  for (const query of [
+    `key=${key}`,
+    `k%65y=${key}`,
+    `key=${SECRETS.master}`,
+    `next=%2Fapi%3Fkey%3D${SECRETS.master}`,
+  ]) {
+    await script.fetch(`/api/histories?${query}`);
+  }
+  await script.fetch('/api/histories', { headers: { 'x-api-key': key } });
+  const basic = btoa(`ada@example.org:${SECRETS.password}`);
+  await script.api('/api/authenticate/baseauth', { headers: { authorization: `Basic ${basic}` } });
+  await expect(script.signIn('ada', SECRETS.wrongPassword)).rejects.toThrow();
+  const cookies = (await script.signIn('ada', SECRETS.password)).headers['set-cookie'] ?? [];
+  const session = /galaxysession=([^;]+)/.exec(cookies.join())?.[1] ?? '';
+
+  const elements = [{ src: 'url', url: `http://ada:${SECRETS.inUrl}@${failingAt}/data?signature=${SECRETS.inUrl}` }];
+  await ada.fetch(
+    '/api/tools/fetch',
+    post({ history_id: history, targets: [{ destination: { type: 'hdas' }, elements }] }),
+  );
+
+  const browser = new Visitor(url);
+  provider.user = { sub: 'grace', email: 'grace@example.org', email_verified: true };
+  const begun = await browser.api<{ redirect_uri: string }>('/authnz/institute/login', post({}));
+  const back = String((await browser.fetch(begun.redirect_uri, { redirects: 0 })).headers.location);
+  await browser.open(back);
+
+  await script.api('/user/reset_password', post({ email: 'ada@example.org' }));
+  await smtp.received(1);
+  const letter = (smtp.letters[0]?.text ?? '').replaceAll('=\n', '').replaceAll('=3D', '=');
+  const token = /token=([\w.-]+)/.exec(letter)?.[1] ?? '';
+  const forgetful = new Visitor(url);
+  await forgetful.open(`/login/start?token=${token}`);
+  await forgetful.api(
+    '/user/change_password',
+    post({ token, password: SECRETS.newPassword, confirm: SECRETS.newPassword }),
+  );
+  secrets.push(key, basic, session.slice(-40), token.slice(-40), new URL(back).searchParams.get('code') ?? '');
+
+  await logged(coordinator, { msg: 'the bucket does not answer; nothing new is taken' });
+  const shown = await command('coordinator', 'config', 'show', '--json');
+  expect(JSON.parse(shown.stdout)).toMatchObject({ logLevel: 'debug' });
+  await Promise.all([node.killAlone(), coordinator.stop()]);
+  const lines = [...node.errors, ...coordinator.errors, shown.stdout];
+  for (const secret of secrets) {
+    expect(secret.length).toBeGreaterThan(10);
+    expect(lines.filter((line) => line.includes(secret))).toEqual([]);
+  }
+  const isRewritten = (line: string) => line.startsWith('{') && JSON.stringify(JSON.parse(line)) !== line;
+  expect(lines.filter((line) => isRewritten(line) || line.includes('[object '))).toEqual([]);
+});
+
+it('a process whose terminal closes stops in order', async () => {
+  const folder = join(scratch.path, 'in-terminal');
+  const local = `'["/ip4/${CENTRE}/tcp/0"]'`;
+  const start = `start --init --json --data ${folder} --listen ${CENTRE}:0 --set network.listen=${local} --set lobby.listen=${local}`;
+  // `script` gives the program a terminal, and takes it along when it is killed.
+  const launcher = ['sh', '-c', `exec script -qfc "exec $0 $1 $START" /dev/null`];
+  const terminal = runProgram('galaxy-coordinator', [], { launcher, environment: { START: start } });
+  const { pid } = await terminal.ready;
+  try {
+    process.kill(pid, 'SIGHUP');
+    await eventually('it reloads', () => terminal.output.some((line) => line.includes('was reloaded')));
+    expect(existsSync(join(folder, 'process.lock'))).toBe(true);
+    await terminal.killAlone();
+    await eventually('it gives its folder back', () => !existsSync(join(folder, 'process.lock')));
+  } finally {
+    if (isAlive(pid)) process.kill(pid, 'SIGKILL');
+  }
+});

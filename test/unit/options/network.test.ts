@@ -1,0 +1,181 @@
+/** Live options that matter in a network, in simulated worlds. */
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
+import type { NodeReport } from '../../../node/node-status.js';
+import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
+import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
+
+function handsOf({ world }: Scene) {
+  return {
+    set: (name: keyof NodeOptions, value: unknown, node: NodeMachine) =>
+      world.until(node.command('option', { name, value })),
+    setCentrally: (name: keyof CoordinatorOptions, value: unknown) =>
+      world.until(world.coordinator.running.live.set(name, value)),
+    statusOf: async (node: NodeMachine) => (await world.until(node.command('status'))) as NodeReport,
+  };
+}
+
+it('copies follow their number, the hours, the caps, the room and whom they may go to', () =>
+  playScript({
+    nodes: 2,
+    async play(scene) {
+      const { world } = scene;
+      const { set, setCentrally, statusOf } = handsOf(scene);
+      const [home, other] = [scene.node('Uppsala'), scene.node('Freiburg')];
+      const anna = await scene.user('anna', home);
+      const isSafeAfter = async (ms: number) => {
+        await world.pass(ms);
+        return (await statusOf(home)).copies.atRisk.objects === 0;
+      };
+      /** One more file waits for its copies while `hold` is in force, and gets them after `release`. */
+      const expectHeld = async (hold: () => Promise<unknown>, release: () => Promise<unknown>, withinMs = 5000) => {
+        await hold();
+        await world.pass(2000);
+        await scene.upload(anna);
+        expect(await isSafeAfter(5000), String(hold)).toBe(false);
+        await release();
+        expect(await isSafeAfter(withinMs), String(release)).toBe(true);
+      };
+      const hour = (ahead: number) =>
+        `${String((new Date(home.parts.clock.now()).getHours() + ahead) % 24).padStart(2, '0')}:00`;
+      await expectHeld(
+        () => set('replication.paused', true, home),
+        () => set('replication.paused', false, home),
+      );
+      await expectHeld(
+        () => set('replication.copies', 3, home),
+        () => set('replication.copies', 2, home),
+      );
+      await expectHeld(
+        () => set('replication.hours', `${hour(3)}-${hour(4)}`, home),
+        () => set('replication.hours', null, home),
+      );
+      await expectHeld(
+        () => set('replication.maySendTo', [], home),
+        () => set('replication.maySendTo', null, home),
+      );
+      // What a holder has refused is offered again after a minute.
+      await expectHeld(
+        () => set('replication.mayHoldFrom', [], other),
+        () => set('replication.mayHoldFrom', null, other),
+        70_000,
+      );
+      await expectHeld(
+        () => set('storage.capacityBytes', 0, other),
+        () => set('storage.capacityBytes', 2 ** 40, other),
+        70_000,
+      );
+      await expectHeld(
+        () => setCentrally('repository.capacityBytes', 0),
+        () => setCentrally('repository.capacityBytes', 2 ** 40),
+        70_000,
+      );
+
+      await set('replication.maxBytesPerSecond', 100_000, home);
+      await world.until(anna.upload(historyOf(anna), 'a line of a large file\n'.repeat(45_000)));
+      expect(await isSafeAfter(5000)).toBe(false);
+      await set('replication.maxBytesPerSecond', null, home);
+      expect(await isSafeAfter(3000)).toBe(true);
+
+      await set('replication.busyBytesPerSecond', 200_000, home);
+      await set('replication.repairBytesPerSecond', 300_000, home);
+      await set('replication.compareHours', 2, home);
+      const { now } = home.parts.neighbours;
+      expect(now).toHaveProperty('blobReplicator.allowance.busy.perSecond', 200_000);
+      expect(now).toHaveProperty('blobReplicator.allowance.repairsOut.perSecond', 300_000);
+      expect(now).toHaveProperty('parts.inventories.options.intervalMs', 7_200_000);
+    },
+  }));
+
+it('slots are lent and borrowed from the moment at which both nodes say so, and no longer', () =>
+  playScript({
+    nodes: 2,
+    async play(scene) {
+      const { world } = scene;
+      const { set } = handsOf(scene);
+      const [home, other] = [scene.node('Uppsala'), scene.node('Freiburg')];
+      const anna = await scene.user('anna', home);
+      await scene.upload(anna);
+      await world.pass(10_000);
+      await world.until(anna.look());
+      home.runMs = other.runMs = 60_000;
+      for (let count = 0; count < 10; count++) await world.until(anna.runTool(historyOf(anna)));
+      const lentAfter = async (ms: number) => {
+        await world.pass(ms);
+        return other.parts.jobs.running().length;
+      };
+      await set('jobs.lendSlots', 3, other);
+      await set('jobs.lend', true, other);
+      expect(await lentAfter(5000)).toBe(0);
+      await set('jobs.offload', true, home);
+      expect(await lentAfter(30_000)).toBe(3);
+      await set('jobs.offload', false, home);
+      for (let count = 0; count < 10; count++) await world.until(anna.runTool(historyOf(anna)));
+      expect(await lentAfter(70_000)).toBe(0);
+      home.runMs = 100;
+      await world.pass(60_000);
+    },
+  }));
+
+it('how long a node is waited for, and what its leaving means', () =>
+  playScript({
+    nodes: 3,
+    async play(scene) {
+      const { world } = scene;
+      const { set, setCentrally, statusOf } = handsOf(scene);
+      const [home, other, third] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
+      const anna = await scene.user('anna', home);
+      const { registry } = world.coordinator.parts;
+
+      await setCentrally('liveness.silentMs', 20_000);
+      await setCentrally('liveness.deadMs', 40_000);
+      await setCentrally('liveness.graceMinutes', 1);
+      await set('replication.graceMinutes', 600, other);
+      const mend = scene.cutOff(home);
+      await world.pass(30_000);
+      expect(registry.get(home.key.peerId)?.presence).toBe('unroutable');
+      await world.pass(120_000);
+      expect((await statusOf(other)).repair?.missing[0]?.repairInMs).toBeGreaterThan(500 * 60_000);
+      const refuge = scene.homeOf(anna) as NodeMachine;
+      expect(refuge).not.toBe(home);
+
+      await setCentrally('liveness.wellMs', 1000);
+      await set('network.quietMinutes', 0.1, refuge);
+      mend();
+      await world.pass(120_000);
+      expect(scene.homeOf(anna)).toBe(home);
+
+      await set('network.awayMinutes', 300, other);
+      await world.until(other.terminate());
+      const away = (await statusOf(home)).peers.find(({ name }) => name === other.name)?.awayUntil ?? 0;
+      expect(Math.round((away - home.parts.clock.now()) / 60_000)).toBe(300);
+      await scene.restart(other);
+      await world.pass(5000);
+
+      await setCentrally('copies', 9);
+      await expect(world.until(third.command('drain'))).rejects.toThrow(/9/);
+      await setCentrally('copies', 2);
+      await set('drain.deadlineMinutes', 90, third);
+      expect(third.parts.neighbours.now.leaving?.steps[1]).toHaveProperty('options.uploadsMs', 600_000);
+      await set('drain.deadlineMinutes', 20, third);
+      expect(third.parts.neighbours.now.leaving?.steps[1]).toHaveProperty('options.uploadsMs', 300_000);
+      await set('network.onTerminate', 'drain', third);
+      await world.until(third.terminate());
+      expect(registry.get(third.key.peerId)?.record.state).toBe('drained');
+      scene.lose(third);
+    },
+  }));
+
+it.each([
+  ['node', NODE_OPTIONS],
+  ['coordinator', COORDINATOR_OPTIONS],
+])('most options of a %s are live, and a test of this folder sets each of them', (_kind, specs) => {
+  const tests = readdirSync(import.meta.dirname).map((name) => readFileSync(join(import.meta.dirname, name), 'utf8'));
+  const live = Object.entries(specs).filter(([, spec]) => spec.live);
+  expect(live.length).toBeGreaterThanOrEqual(Object.keys(specs).length / 2);
+  const isSet = (name: string) => tests.some((text) => new RegExp(`\\bset\\w*\\(\\s*'${name}',`).test(text));
+  expect(live.map(([name]) => name).filter((name) => !isSet(name))).toEqual([]);
+});
