@@ -79,7 +79,9 @@ async function show({ source, kind }: Configured, flags: CommonFlags & { origins
 
 async function set({ source, kind }: Configured, name: string, text: string, flags: CommonFlags): Promise<number> {
   const value = optionValue(source, name, text);
-  const { folder, fileToWrite, sources } = findOptions(source, flags);
+  const { folder, fileToWrite, sources, problems } = findOptions(source, flags);
+  // A wrong value may be the very thing that is mended here; a mistyped --config is not.
+  if (problems[0]?.code === 'config/unreadable') throw problems[0];
   const ask = async (how: string) => (await callControl(folder, 'option', { name, value, how })) as Partial<OptionSet>;
   const running = await inForceAt(folder);
   let file = fileToWrite;

@@ -64,11 +64,11 @@ export interface AuthOptions {
 export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthOptions = {}): void {
   app.decorateRequest('caller');
   app.decorateRequest('session');
-  let proxies: { texts: readonly string[]; ranges: Cidr[] } | undefined;
+  const parsed = (texts: readonly string[]) => ({ texts, ranges: texts.map(parseCidr) });
+  let proxies = parsed(deps.options.trustedProxies);
   app.decorateRequest('clientAddress', {
     getter(this: FastifyRequest) {
-      const texts = deps.options.trustedProxies;
-      if (proxies?.texts !== texts) proxies = { texts, ranges: texts.map(parseCidr) };
+      if (proxies.texts !== deps.options.trustedProxies) proxies = parsed(deps.options.trustedProxies);
       return addressOf(this, proxies.ranges);
     },
   });

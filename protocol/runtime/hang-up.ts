@@ -5,6 +5,7 @@
 import { closeSync, constants, openSync } from 'node:fs';
 import { isatty } from 'node:tty';
 
+const INPUT = 0;
 const OUTPUTS = [1, 2];
 
 /**
@@ -13,6 +14,11 @@ const OUTPUTS = [1, 2];
  */
 export function watchTerminal(): () => boolean {
   const terminals = OUTPUTS.filter((descriptor) => isatty(descriptor));
+  const restored = isatty(INPUT) ? [INPUT, ...terminals] : terminals;
+  // At its exit Node restores the settings of each terminal that is still open, and crashes on one that has gone.
+  process.once('exit', () => {
+    for (const descriptor of restored) if (!isatty(descriptor)) closeSync(descriptor);
+  });
   const wasControlled = terminals.length > 0 && hasControllingTerminal();
   // A closed window makes the descriptors useless; the end of the shell only takes the controlling terminal away.
   return () => terminals.some((descriptor) => !isatty(descriptor)) || (wasControlled && !hasControllingTerminal());

@@ -214,15 +214,19 @@ it('a process whose terminal closes stops in order', async () => {
   const local = `'["/ip4/${CENTRE}/tcp/0"]'`;
   const start = `start --init --json --data ${folder} --listen ${CENTRE}:0 --set network.listen=${local} --set lobby.listen=${local}`;
   // `script` gives the program a terminal, and takes it along when it is killed.
-  const launcher = ['sh', '-c', `exec script -qfc "exec $0 $1 $START" /dev/null`];
-  const terminal = runProgram('galaxy-coordinator', [], { launcher, environment: { START: start } });
+  // The shell between them passes SIGHUP on as a user's shell does, and notes how the program ended.
+  const ended = join(scratch.path, 'exit-code');
+  const shell = `trap 'kill -HUP $!' HUP; "$NODE" "$PROGRAM" ${start} & wait $!; wait $!; echo $? > ${ended}`;
+  const launcher = ['sh', '-c', 'NODE=$0 PROGRAM=$1 exec script -qfc "$START" /dev/null'];
+  const terminal = runProgram('galaxy-coordinator', [], { launcher, environment: { START: shell } });
   const { pid } = await terminal.ready;
   try {
     process.kill(pid, 'SIGHUP');
     await eventually('it reloads', () => terminal.output.some((line) => line.includes('was reloaded')));
     expect(existsSync(join(folder, 'process.lock'))).toBe(true);
     await terminal.killAlone();
-    await eventually('it gives its folder back', () => !existsSync(join(folder, 'process.lock')));
+    expect(await eventually('it ends', () => readFileSync(ended, 'utf8') || undefined)).toBe('0\n');
+    expect(existsSync(join(folder, 'process.lock'))).toBe(false);
   } finally {
     if (isAlive(pid)) process.kill(pid, 'SIGKILL');
   }

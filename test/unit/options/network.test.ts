@@ -75,7 +75,7 @@ it('copies follow their number, the hours, the caps, the room and whom they may 
       );
 
       await set('replication.maxBytesPerSecond', 100_000, home);
-      await world.until(anna.upload(historyOf(anna), 'a line of a large file\n'.repeat(45_000)));
+      await world.until(anna.upload(historyOf(anna), 'a line of a large file\n'.repeat(40_000)));
       expect(await isSafeAfter(5000)).toBe(false);
       await set('replication.maxBytesPerSecond', null, home);
       expect(await isSafeAfter(3000)).toBe(true);
