@@ -4,6 +4,7 @@
  */
 
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
+import { Monitor } from '../protocol/monitor/monitor.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config.js';
 import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/create-host.js';
@@ -20,6 +21,7 @@ import type { Directory } from './directory.js';
 import { type CreateDoor, createDoors } from './doors.js';
 import type { Homes } from './homes.js';
 import type { OpenInvitation } from './invitations.js';
+import { declareCoordinator } from './metrics.js';
 import { invite, rehome, revoke } from './operator.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions, type LiveCoordinatorOptions } from './options.js';
 import type { Registry } from './registry.js';
@@ -52,12 +54,15 @@ export interface CoordinatorParts {
   homes: Homes;
   registry: Registry;
   repository: Repository;
+  monitor: Monitor;
 }
 
 export interface CoordinatorAddresses {
   http: string;
   /** The network's address for users. */
   networkUrl: string;
+  /** With `metrics.listen`. */
+  metricsUrl?: string | undefined;
   lobby: string[];
   network: string[];
 }
@@ -105,12 +110,16 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
 
   async function compose(): Promise<Coordinator> {
     const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options, deps.sources);
+    const monitor = lifecycle.add('monitor', await Monitor.create({ program: 'coordinator', clock, log }, options));
+    lifecycle.add('store watch', { start: async () => monitor.watchStore(opened, storeFolder) });
     const core = await createCore(options, {
       live,
       ...{ folder, key, log, clock, random, fetch: fetcher, createHost, openBlobs, opened, storeFolder, lifecycle },
       onRenewed: (): void => doors.registrations.welcomeAgain(),
     });
-    const doors = createDoors({ core, lifecycle, createDoor: deps.createDoor });
+    if (monitor.metrics) lifecycle.add('metrics', declareCoordinator(monitor.metrics, core));
+    const doors = createDoors({ core, lifecycle, createDoor: deps.createDoor, monitor });
+    lifecycle.add('readiness', monitor.running);
     lifecycle.add('options', live);
     const { host, lobby, invitations, directory, homes, registry, repository } = core;
     return {
@@ -120,6 +129,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       addresses: () => ({
         http: doors.http.address ?? '',
         networkUrl: doors.networkUrl(),
+        metricsUrl: monitor.metricsUrl,
         lobby: lobby.addresses(),
         network: host.addresses(),
       }),
@@ -130,7 +140,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       revoke: (who, reason) => revoke(core, who, reason),
       rehome: (who, to) => rehome(core, who, to),
       status: () => statusOf(core, doors, 'operator'),
-      parts: { directory, homes, registry, repository },
+      parts: { directory, homes, registry, repository, monitor },
     };
   }
 }

@@ -29,6 +29,7 @@ export interface DoorsDeps {
   /** The doors and the hosts are added to it. */
   lifecycle: Lifecycle;
   createDoor?: CreateDoor | undefined;
+  monitor?: HttpDeps['monitor'];
 }
 
 export interface CoordinatorDoors extends DoorFacts {
@@ -66,6 +67,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   );
   const door = createDoor(
     {
+      monitor: deps.monitor,
       gateway,
       sessions,
       registry,

@@ -9,6 +9,7 @@ import { settleBlobFolder } from '../protocol/blobs/shared-folder.js';
 import type { AccountLog } from '../protocol/log/account-log.js';
 import { createSegmentTrust } from '../protocol/log/segment-trust.js';
 import { openAccountLog } from '../protocol/log/store-account-log.js';
+import type { Monitor } from '../protocol/monitor/monitor.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config.js';
 import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/create-host.js';
@@ -96,6 +97,8 @@ export interface NodeCore {
   /** Whose word on who somebody is counts here. */
   sessionTrust: () => SessionIssuers;
   membership: Membership;
+  /** Undefined for commands beside a stopped node. */
+  monitor: Monitor | undefined;
   /** Registers parts; the root adds its doors to the same list, so that one stop reverses it all. */
   lifecycle: Lifecycle;
 }
@@ -126,6 +129,7 @@ export async function openNodeCore(
   options: NodeOptions,
   folder: DataFolder,
   given: NodeRuntime = systemRuntime(options),
+  monitor?: Monitor,
 ): Promise<NodeCore> {
   const runtime = { ...MACHINE, ...given };
   const { clock, random, logger, stores } = runtime;
@@ -137,6 +141,8 @@ export async function openNodeCore(
   folder.lock(new Date(clock.now()).toISOString());
   const lifecycle = new Lifecycle({ log: logger });
   lifecycle.add('folder', { stop: async () => folder.unlock() });
+  // Opening a large folder takes a while, and whoever watches is told that it is starting.
+  if (monitor) lifecycle.add('monitor', monitor);
   try {
     // Each part is there as soon as it is registered; what failed to open leaves nothing running behind it.
     await lifecycle.start();
@@ -149,6 +155,7 @@ export async function openNodeCore(
     const blobFolder = await settleBlobFolder({ log: logger, random }, places);
     const opened = await stores.open(storeFolder);
     lifecycle.add('store', { stop: () => opened.close() });
+    monitor?.watchStore(opened, storeFolder);
     const lineage = lifecycle.add('lineage', await Lineage.open(opened, clock, randomHex(random, 16)));
     const { store } = lineage;
     const info = folder.countStart();
@@ -272,6 +279,7 @@ export async function openNodeCore(
       keyRing,
       accounts,
       sessionTrust,
+      monitor,
       membership,
       lifecycle,
     };

@@ -45,6 +45,7 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
     {
       listen: options.listen,
       opening: deps.opening,
+      monitor: core.monitor,
       networkUrl,
       detour: () => core.neighbours.now.detour,
       signer,

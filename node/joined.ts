@@ -20,7 +20,7 @@ import type { Leaving } from './drain/leaving.js';
 import type { JoinedDetours } from './joined-detours.js';
 import { createNetwork, type JoinedDeps } from './joined-network.js';
 import { JoinedParts } from './joined-parts.js';
-import type { NetworkNeighbours, Preference } from './neighbours.js';
+import type { NetworkFigures, NetworkNeighbours, Preference } from './neighbours.js';
 import type { NetworkFacts } from './node-status.js';
 import type { AccountCalls } from './peers/account-calls.js';
 import { askMayDelete } from './peers/deletion.js';
@@ -193,6 +193,12 @@ export class Joined implements NetworkNeighbours, Part {
           .of(account)
           .map((waiting) => ({ name: waiting.name, changes: waiting.changes, what: describeWaiting(waiting) })),
     };
+  }
+
+  figures(): NetworkFigures {
+    const { host, members } = this.network;
+    const credentialExpiresAt = members.get(host.peerId)?.credential.expiresAt;
+    return { host: host.figures?.(), sent: this.blobReplicator.sent(), credentialExpiresAt };
   }
 
   readonly mayDelete: OtherJudge = (blobs, holder, signal) =>

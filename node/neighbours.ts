@@ -6,6 +6,7 @@
 import type { OnComing } from '../protocol/blobs/blob.js';
 import type { LeaseSource } from '../protocol/log/account-log.js';
 import { defineErrors } from '../protocol/runtime/errors.js';
+import type { HostFigures } from '../protocol/runtime/host.js';
 import { directoryErrors } from '../protocol/wire/calls/directory-errors.js';
 import type { Reachability } from '../protocol/wire/calls/join.js';
 import { CurrentDirectory } from './accounts/current-directory.js';
@@ -23,6 +24,7 @@ import { type HomeLine, noOtherHome } from './jobs/outbox.js';
 import type { LandingsElsewhere } from './landings/landings.js';
 import type { NetworkFacts } from './node-status.js';
 import type { EntranceElsewhere } from './openid/entrance.js';
+import type { SentCount } from './replication/blob-replicator.js';
 import { CurrentHolders } from './replication/current-holders.js';
 import type { Holders } from './replication/holders.js';
 import type { LogReplicator } from './replication/log-replicator.js';
@@ -41,6 +43,14 @@ export interface Preference {
   preferred: string | null;
   /** Those that can be chosen. */
   nodes: { id: string; name: string }[];
+}
+
+/** What metrics show of a member, besides its `NetworkFacts`. */
+export interface NetworkFigures {
+  host: HostFigures | undefined;
+  sent: SentCount;
+  /** In ms since 1970. */
+  credentialExpiresAt: number | undefined;
 }
 
 export interface Neighbours {
@@ -82,6 +92,7 @@ export interface Neighbours {
   /** Where peers reach this node. */
   addresses(): string[];
   facts(): NetworkFacts | undefined;
+  figures(): NetworkFigures | undefined;
   /** Blobs that were asked for, and how many of them the DHT found. */
   readonly fetched: { asked: number; dht: number };
   /** Resolves when the coordinator was asked for the first time, or found to be away. */
@@ -137,6 +148,7 @@ export const alone: Neighbours = {
   networkUrl: undefined,
   addresses: () => [],
   facts: () => undefined,
+  figures: () => undefined,
   fetched: { asked: 0, dht: 0 },
   tried: Promise.resolve(),
   whenChecked: async () => {},

@@ -9,6 +9,7 @@
 
 import type { BlobStore } from '../protocol/blobs/blob.js';
 import type { AccountLog } from '../protocol/log/account-log.js';
+import { Monitor } from '../protocol/monitor/monitor.js';
 import { type Clock, nextTurn } from '../protocol/runtime/clock.js';
 import { type ControlHandler, ControlServer } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
@@ -39,6 +40,7 @@ import { jobCommands } from './job-commands.js';
 import type { JobManager } from './jobs/manager.js';
 import { join, joinCommand } from './join-command.js';
 import { Mail } from './mail/mail.js';
+import { watchNode } from './monitor/watch-node.js';
 import type { NetworkRecord } from './network-record.js';
 import { NodeStatus } from './node-status.js';
 import type { NodeOptions } from './options.js';
@@ -65,6 +67,8 @@ export interface NodeDescription {
   addresses: string[];
   network: string | undefined;
   toolProblems: number;
+  /** With `metrics.listen`. */
+  metricsUrl?: string | undefined;
 }
 
 export interface GalaxyNode extends Part {
@@ -109,6 +113,7 @@ export interface NodeParts {
   ledger: Ledger;
   replication: Replication;
   neighbours: NodeCore['neighbours'];
+  monitor: Monitor;
 }
 
 /** The part of a node that commands beside a stopped one need. */
@@ -151,16 +156,17 @@ export async function createNode(
   runtime: NodeRuntime = systemRuntime(options),
   entries: Entries = ENTRIES,
 ): Promise<GalaxyNode> {
-  const core = await openNodeCore(options, folder, runtime);
+  const monitor = await Monitor.create({ program: 'node', clock: runtime.clock, log: runtime.logger }, options);
+  const core = await openNodeCore(options, folder, runtime, monitor);
   try {
-    return await assemble(core, entries);
+    return await assemble(core, entries, monitor);
   } catch (error) {
     await core.lifecycle.stop();
     throw error;
   }
 }
 
-async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
+async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Promise<GalaxyNode> {
   const { options, folder, key, store, ids, log, blobs, accounts, lifecycle, membership, neighbours } = core;
   const { clock, random, logger } = core.runtime;
   const { live } = core;
@@ -232,6 +238,8 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
     },
     live.follow(() => ({ deadlineMs: options['drain.deadlineMinutes'] * 60_000 })),
   );
+
+  watchNode(monitor, { core, domain, replication, drain });
 
   const identity = { name: membership.record?.name ?? options.name, peerId: key.peerId };
   const status = new NodeStatus({
@@ -329,6 +337,8 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
     },
   });
 
+  lifecycle.add('readiness', monitor.running);
+
   const describe = (): NodeDescription => ({
     url: options.publicUrl ?? url,
     name: identity.name,
@@ -336,6 +346,7 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
     addresses: neighbours.now.addresses(),
     network: membership.record?.network,
     toolProblems: toolbox.problems().length,
+    metricsUrl: monitor.metricsUrl,
   });
 
   /** Stopped in a drain: an orderly end, but a failure, or whoever waits for it would take the folder for safe. */
@@ -427,6 +438,6 @@ async function assemble(core: NodeCore, entries: Entries): Promise<GalaxyNode> {
     reload: () => live.reload(),
     describe,
     done,
-    parts: { ...domain, accounts, blobs, log, clock, ledger, replication, neighbours },
+    parts: { ...domain, accounts, blobs, log, clock, ledger, replication, neighbours, monitor },
   };
 }

@@ -95,6 +95,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
       networkUrl,
       peerId: key.peerId,
       addresses: network,
+      metricsUrl: coordinator.addresses().metricsUrl,
       lobby,
     };
     if (flags.json) process.stdout.write(`${JSON.stringify(ready)}\n`);

@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import cookiePlugin from '@fastify/cookie';
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import type { MonitorDoor } from '../../protocol/monitor/monitor.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
@@ -20,10 +21,13 @@ import type { Registry } from '../registry.js';
 import type { Sessions } from '../sessions.js';
 import { boundConnections, CONNECTION_LIMITS, type ConnectionLimits, serverOptions } from './connections.js';
 import { cookie, type Gateway, NETWORK_COOKIE, redirect } from './gateway.js';
+import { installMonitor } from './monitor.js';
 import { safeTarget } from './request-kind.js';
 
 export interface HttpDeps {
   gateway: Gateway;
+  /** Answers /healthz, /readyz and /metrics. */
+  monitor?: MonitorDoor | undefined;
   sessions: Sessions;
   registry: Registry;
   random: Random;
@@ -85,6 +89,7 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
   boundConnections(app.server, limits, options.trustedProxies);
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', (_request, _payload, done) => done(null));
+  if (deps.monitor) installMonitor(app, deps.monitor);
   app.register(cookiePlugin);
 
   app.get('/network/go', async (request, reply) => {

@@ -4,6 +4,7 @@
  */
 
 import type { FastifyInstance } from 'fastify';
+import type { MonitorDoor } from '../../protocol/monitor/monitor.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { DetourLine } from '../detour/detours.js';
 import type { AuthOptions } from './auth.js';
@@ -23,6 +24,8 @@ export interface ApiServerOptions extends AuthOptions {
   signer?: Signer;
   /** Requests wait until it resolves: this node listens before everything behind the API is up. */
   opening?: Promise<void>;
+  /** Answers /healthz, /readyz and /metrics. */
+  monitor?: MonitorDoor | undefined;
   /** Further route files: those of other issues, and tests. */
   routes?: readonly RouteFile[];
 }

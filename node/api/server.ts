@@ -26,6 +26,7 @@ import { installDetours } from './detour.js';
 import type { RequestEffects } from './effects.js';
 import { answerOf, apiErrors } from './errors.js';
 import { installHandOff } from './hand-off.js';
+import { installMonitor } from './monitor.js';
 import { answerMoved, meansMoved } from './moved.js';
 import { obeyNamedMethod } from './named-method.js';
 import type { ApiContext, ApiServerOptions } from './route-file.js';
@@ -83,6 +84,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   app.server.maxConnections = CONNECTIONS_MAX;
   app.server.headersTimeout = HEADERS_TIMEOUT_MS;
 
+  if (options.monitor) installMonitor(app, options.monitor);
   await app.register(cookie);
   await app.register(formbody, { bodyLimit: API_BODY_BYTES_MAX });
   await app.register(multipart, {

@@ -18,6 +18,7 @@ import { sweep } from './process-sweep.js';
 import {
   type Bounds,
   type Executor,
+  type ExecutorFigures,
   type FromHandler,
   fromHandler,
   type RunEvents,
@@ -83,6 +84,7 @@ export class HandlerPool implements Executor, Part {
   /** Runs that wait for a handler to follow them. */
   private readonly unfollowed = new Map<string, ActiveRun>();
   private slotsTaken = 0;
+  private replaced = 0;
   private found: Bounds = { by: 'none' };
   private stopped = true;
 
@@ -141,6 +143,12 @@ export class HandlerPool implements Executor, Part {
 
   isReady(): boolean {
     return this.handlers.some((handler) => this.holdsLease(handler));
+  }
+
+  figures(): ExecutorFigures {
+    const handlers = { starting: 0, serving: 0, late: 0 };
+    for (const { state } of this.handlers) if (state !== 'dead') handlers[state] += 1;
+    return { slotsTaken: this.slotsTaken, handlers, replaced: this.replaced };
   }
 
   bounds(): Bounds['by'] {
@@ -308,6 +316,7 @@ export class HandlerPool implements Executor, Part {
     }
     if (!this.stopped) {
       log.warn({ handler: handler.child.pid, runs: runs.length, reason }, 'a job handler ended; it is replaced');
+      this.replaced += 1;
       const wasStable = clock.monotonic() - handler.startedAt > this.options.restartMaxMs;
       const failures = wasStable ? 0 : (this.failures.get(handler.place) ?? 0);
       this.failures.set(handler.place, failures + 1);

@@ -104,6 +104,10 @@ export class Keeper {
     return this.table.get(job);
   }
 
+  all(): Iterable<TrackedJob> {
+    return this.table.values();
+  }
+
   /** One account's, in order of acceptance. */
   of(account: string): TrackedJob[] {
     return [...this.table.values()].filter((item) => item.account === account);

@@ -255,6 +255,11 @@ export class JobManager implements JobService, Part {
     return this.keeper.counts();
   }
 
+  /** What metrics are read from. */
+  get watched(): { keeper: Pick<Keeper, 'get' | 'all' | 'onChange'>; executor: Pick<Executor, 'slots' | 'figures'> } {
+    return { keeper: this.keeper, executor: this.deps.executor };
+  }
+
   prospect(job: string): Prospect | undefined {
     const item = this.keeper.get(job);
     return item && this.keeper.prospects.of(item);

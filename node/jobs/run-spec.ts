@@ -296,12 +296,21 @@ export interface RunEvents {
 }
 
 /** What runs jobs: handler processes here, something else in tests. */
+export interface ExecutorFigures {
+  slotsTaken: number;
+  handlers: Record<'starting' | 'serving' | 'late', number>;
+  /** Handlers that ended by themselves, or had to be ended, since the start. */
+  replaced: number;
+}
+
 export interface Executor {
   slots(): number;
   /** Slots that are not taken; 0 while no handler has a valid lease. */
   free(): number;
   /** Whether a run that takes no slot could start. Absent: when a slot is free. */
   isReady?(): boolean;
+  /** For metrics. An executor without handler processes has none. */
+  figures?(): ExecutorFigures;
   /** What holds runs to their limits. */
   bounds?(): Bounds['by'];
   /** Takes up a run that an earlier start of the node has left. Absent: runs end with the node. */

@@ -37,6 +37,11 @@ export interface BlobReplicatorOptions extends CopyLimits {
 /** What lacks only the copies of holders that may come back, and what is to be copied because copies were lost. */
 export type RepairCount = Record<'awaited' | 'due', { objects: number; bytes: number }>;
 
+export interface SentCount {
+  bytes: { copy: number; repair: number };
+  failures: number;
+}
+
 /** Placed in one go; then everything else has its turn. */
 const BLOBS_PER_ROUND = 1000;
 /** Queued or on their way at a time, to all holders. */
@@ -174,6 +179,12 @@ export class BlobReplicator implements Part {
   /** What goes to all holders together, measured since the start; undefined before enough was sent to tell. */
   bytesPerSecond(): number | undefined {
     return this.usual.pushes.bytesPerSecond();
+  }
+
+  /** Since the start. */
+  sent(): SentCount {
+    const [usual, repairs] = [this.usual.pushes.sent, this.repairs.pushes.sent];
+    return { bytes: { copy: usual.bytes, repair: repairs.bytes }, failures: usual.failures + repairs.failures };
   }
 
   /** Costs as much as there are sets of holders that lack copies. */

@@ -45,6 +45,8 @@ export interface PushesDeps {
 }
 
 export class Pushes {
+  /** Since the start: the bytes that holders have confirmed, and the pushes that failed. */
+  readonly sent = { bytes: 0, failures: 0 };
   private readonly queues = new Map<string, PushQueue>();
   /** With the holders that each is queued for or on its way to. */
   private readonly placed = new Map<BlobId, { size: number; peers: Set<string> }>();
@@ -162,6 +164,7 @@ export class Pushes {
       }
     } catch (error) {
       if (signals.some(({ aborted }) => aborted)) return;
+      this.sent.failures += 1;
       const failures = (this.resting.get(peer)?.failures ?? 0) + 1;
       this.resting.set(peer, { failures, until: clock.monotonic() + backoffMs(failures, this.deps.random.float()) });
       if (failures >= FAILURES_PATIENCE) this.deps.onEnded(this.unqueue(peer));
@@ -175,6 +178,7 @@ export class Pushes {
   }
 
   private measure(bytes: number, begunMs: number): void {
+    this.sent.bytes += bytes;
     if (bytes < MEASURED_BYTES_MIN) return;
     const { measured } = this;
     const now = this.deps.clock.monotonic();

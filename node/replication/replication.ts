@@ -49,6 +49,7 @@ export class Replication implements Part {
   /** writer → last position of its journal, before whoever wrote it is answered. */
   private readonly ownLast = new Map<string, number>();
   private readonly releases: (() => void)[] = [];
+  private last: { status: ReplicationStatus; atMs: number } | undefined;
 
   constructor(
     private readonly deps: {
@@ -132,7 +133,20 @@ export class Replication implements Part {
     const { copies } = this.options;
     const count = this.countFor(copies);
     count.atRisk.blobs += this.deps.uploadsLeft?.() ?? 0;
-    return { ...count, copies, paused: this.deps.paused() };
+    const status = { ...count, copies, paused: this.deps.paused() };
+    this.last = { status, atMs: this.deps.clock.monotonic() };
+    return status;
+  }
+
+  /** The last status while it is that fresh. A new one looks at each account that has come from another home. */
+  recentStatus(ageMaxMs: number): ReplicationStatus {
+    const { last } = this;
+    return last !== undefined && this.deps.clock.monotonic() - last.atMs <= ageMaxMs ? last.status : this.status();
+  }
+
+  /** The age of the oldest file that nobody else has; 0 when there is none. */
+  lagMs(): number {
+    return this.deps.ledger.count(1, servingDomains(this.deps.holders)).atRisk.oldestAgeMs;
   }
 
   /** What would be missed if this node went now: nobody else has it. Cheap to ask again and again. */

@@ -47,6 +47,24 @@ export interface StreamLimits {
 
 export type GossipVerdict = 'accept' | 'ignore' | 'reject';
 
+/** The counts are since the host was made. */
+export interface TopicCounts {
+  published: number;
+  received: Record<GossipVerdict, number>;
+}
+
+export interface DhtCounts {
+  provides: { ok: number; failed: number };
+  lookups: { found: number; none: number };
+}
+
+export interface HostFigures {
+  peers: number;
+  streams: number;
+  topics: Record<string, TopicCounts & { subscribers: number }>;
+  dht: (DhtCounts & { peers: number }) | undefined;
+}
+
 export interface Host {
   readonly peerId: string;
   /** The time by which answers of peers are waited for. */
@@ -79,6 +97,8 @@ export interface Host {
   /** DHT provider records, by any text. They last 48 h and are in memory: provide again after a restart. */
   provide(key: string, signal: AbortSignal): Promise<void>;
   findProviders(key: string, signal: AbortSignal): AsyncIterable<{ peer: string; addresses: string[] }>;
+  /** For metrics. A host in memory has none. */
+  figures?(): HostFigures | undefined;
   start(): Promise<void>;
   stop(): Promise<void>;
 }

@@ -12,13 +12,23 @@ import { create as createDigest } from 'multiformats/hashes/digest';
 import type { Clock } from './clock.js';
 import { asError, printable, reasonText } from './errors.js';
 import { firstToAnswer, type TcpAddress } from './first-to-answer.js';
-import type { ByteStream, GossipVerdict, Host, StreamHandler, StreamLimits } from './host.js';
+import type {
+  ByteStream,
+  DhtCounts,
+  GossipVerdict,
+  Host,
+  HostFigures,
+  StreamHandler,
+  StreamLimits,
+  TopicCounts,
+} from './host.js';
 import { hostErrors } from './host-errors.js';
 import {
   createNode,
   GOSSIP_BYTES_MAX,
   type Libp2pHostDeps,
   type Libp2pHostOptions,
+  routingTableSize,
   type Services,
   scoreTopic,
   verdict,
@@ -63,6 +73,8 @@ class Libp2pHost implements Host {
   private readonly peerIds = new Map<string, ReturnType<typeof peerIdFromString>>();
   private readonly peerListeners = new Listeners<{ peer: string; connected: boolean }>();
   private readonly deliveries = new Map<string, (from: string, bytes: Uint8Array) => void>();
+  private readonly topicCounts = new Map<string, TopicCounts>();
+  private readonly dhtCounts: DhtCounts = { provides: { ok: 0, failed: 0 }, lookups: { found: 0, none: 0 } };
   private running = false;
   private stopping: Promise<void> | undefined;
 
@@ -252,9 +264,13 @@ class Libp2pHost implements Host {
     if (this.deliveries.has(topic)) throw new Error(`already subscribed to ${topic}`);
     this.deliveries.set(topic, deliver);
     scoreTopic(gossip, topic);
+    const received = { accept: 0, ignore: 0, reject: 0 };
+    this.topicCounts.set(topic, { published: 0, received });
     gossip.topicValidators.set(topic, (_source, message) => {
-      if (message.type !== 'signed' || message.data.byteLength > GOSSIP_BYTES_MAX) return verdict('reject');
-      return verdict(validate(message.from.toString(), message.data));
+      const isWellFormed = message.type === 'signed' && message.data.byteLength <= GOSSIP_BYTES_MAX;
+      const judged = isWellFormed ? validate(message.from.toString(), message.data) : 'reject';
+      received[judged] += 1;
+      return verdict(judged);
     });
     gossip.subscribe(topic);
   }
@@ -262,27 +278,49 @@ class Libp2pHost implements Host {
   async publish(topic: string, bytes: Uint8Array): Promise<void> {
     if (bytes.byteLength > GOSSIP_BYTES_MAX) throw new Error(`a gossip message has at most ${GOSSIP_BYTES_MAX} bytes`);
     await this.mustGossip().publish(topic, bytes);
+    const counts = this.topicCounts.get(topic);
+    if (counts !== undefined) counts.published += 1;
   }
 
   async provide(key: string, signal: AbortSignal): Promise<void> {
     if (this.node.services.dht === undefined) throw hostErrors('no-dht');
-    for await (const _event of this.node.services.dht.provide(dhtKey(key), { signal })) {
-      // The record is placed when the query has run to its end.
+    try {
+      for await (const _event of this.node.services.dht.provide(dhtKey(key), { signal })) {
+        // The record is placed when the query has run to its end.
+      }
+      this.dhtCounts.provides.ok += 1;
+    } catch (error) {
+      this.dhtCounts.provides.failed += 1;
+      throw error;
     }
   }
 
   async *findProviders(key: string, signal: AbortSignal): AsyncIterable<{ peer: string; addresses: string[] }> {
     if (this.node.services.dht === undefined) throw hostErrors('no-dht');
     const seen = new Set<string>();
-    for await (const event of this.node.services.dht.findProviders(dhtKey(key), { signal })) {
-      if (event.name !== 'PROVIDER' && event.name !== 'PEER_RESPONSE') continue;
-      for (const provider of event.providers) {
-        const peer = provider.id.toString();
-        if (seen.has(peer)) continue;
-        seen.add(peer);
-        yield { peer, addresses: provider.multiaddrs.map(String) };
+    try {
+      for await (const event of this.node.services.dht.findProviders(dhtKey(key), { signal })) {
+        if (event.name !== 'PROVIDER' && event.name !== 'PEER_RESPONSE') continue;
+        for (const provider of event.providers) {
+          const peer = provider.id.toString();
+          if (seen.has(peer)) continue;
+          seen.add(peer);
+          yield { peer, addresses: provider.multiaddrs.map(String) };
+        }
       }
+    } finally {
+      this.dhtCounts.lookups[seen.size > 0 ? 'found' : 'none'] += 1;
     }
+  }
+
+  figures(): HostFigures {
+    const { dht } = this.node.services;
+    const topics: HostFigures['topics'] = {};
+    for (const [topic, counts] of this.topicCounts) {
+      topics[topic] = { ...counts, subscribers: this.mustGossip().getSubscribers(topic).length };
+    }
+    const peers = this.node.getPeers().length;
+    return { peers, streams: this.open.size, topics, dht: dht && { ...this.dhtCounts, peers: routingTableSize(dht) } };
   }
 
   private inTime<T>(ms: number, work: Promise<T>): Promise<T> {

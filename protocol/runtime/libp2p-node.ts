@@ -182,6 +182,11 @@ export function scoreTopic(gossip: GossipSub, topic: string): void {
   opts.scoreParams.topics[topic] = TOPIC_SCORE;
 }
 
+/** kad-dht has the table, and leaves it out of its public type. */
+export function routingTableSize(dht: KadDHT): number {
+  return (dht as unknown as { routingTable: { size: number } }).routingTable.size;
+}
+
 /** gossipsub's enum has the same texts; importing it as a value would need the enum in our own types. */
 export function verdict(of: GossipVerdict) {
   return of as Awaited<ReturnType<NonNullable<ReturnType<GossipSub['topicValidators']['get']>>>>;

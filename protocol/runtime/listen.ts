@@ -52,6 +52,12 @@ export function webListenError(cause: unknown, listen: string): DomainError {
   );
 }
 
+/** For an address of another option than `listen`, which has an error of its own. */
+export function whyNotListening(cause: unknown): string {
+  const { code, message } = cause as { code?: string; message?: string };
+  return reasonOf(code, message ?? String(cause));
+}
+
 /** A line of what libp2p says when it could not listen: an address, and what came of it. */
 const LIBP2P_LINE = /^\s*(\/\S+): (.+)$/gm;
 

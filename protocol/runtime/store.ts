@@ -69,6 +69,9 @@ export interface Range {
   limit?: number;
 }
 
+/** One write to the disk, with all the commits that waited for it. One is under way at a time. */
+export type BatchEvent = { is: 'begun' } | { is: 'ended'; commits: number; failure: Error | undefined };
+
 export interface Store {
   get(ns: string, key: string): Promise<Uint8Array | undefined>;
   /**
@@ -85,6 +88,8 @@ export interface Store {
   commit(ops: readonly StoreOp[]): Promise<void>;
   /** Called after a failed batch: whoever keeps memory ahead of the disk must forget it. */
   onFailure(listener: () => void): () => void;
+  /** For whoever watches the disk. A store that is on no disk has none. */
+  onBatch?(listener: (event: BatchEvent) => void): () => void;
   close(): Promise<void>;
 }
 
@@ -145,6 +150,7 @@ class LevelStore implements Store {
   private waiting: Waiting[] = [];
   private flushing: Promise<void> | undefined;
   private readonly listeners = new Listeners();
+  private readonly batches = new Listeners<BatchEvent>();
   private readonly marks = new BatchMarks(systemRandom);
   private broken = false;
   private closed = false;
@@ -221,6 +227,10 @@ class LevelStore implements Store {
     return this.listeners.add(listener);
   }
 
+  onBatch(listener: (event: BatchEvent) => void): () => void {
+    return this.batches.add(listener);
+  }
+
   async close(): Promise<void> {
     this.closed = true;
     await this.flushing;
@@ -232,7 +242,9 @@ class LevelStore implements Store {
     while (this.waiting.length > 0) {
       const group = this.waiting;
       this.waiting = [];
+      this.batches.tell({ is: 'begun' });
       const failure = await this.write(group.flatMap(({ ops }) => ops));
+      this.batches.tell({ is: 'ended', commits: group.length, failure });
       if (failure === undefined) {
         for (const waiting of group) waiting.resolve();
         continue;

@@ -43,6 +43,7 @@ const PROTOCOL: Record<string, string[]> = {
   log: ['runtime', 'wire', 'trust', 'entry', 'account'],
   blobs: ['runtime', 'wire'],
   deletion: ['runtime', 'wire', 'blobs', 'calls'],
+  monitor: ['runtime', 'blobs', 'deletion'],
   calls: ['runtime', 'wire', 'trust', 'account'],
 };
 
@@ -57,6 +58,7 @@ const WORLDS: [name: string, places: string[]][] = [
   ['@chainsafe/*', ['protocol/runtime/libp2p-']],
   ['@multiformats/*', ['protocol/runtime/libp2p-']],
   ['pino', ['protocol/runtime/logger.ts']],
+  ['prom-client', ['protocol/monitor/metrics.ts']],
   ['commander', ['bin/']],
   ['cli-progress', ['bin/progress.ts']],
   ['fastify', ['node/api/', 'node/web/', 'coordinator/http/', 'coordinator/dashboard/']],

@@ -1,0 +1,46 @@
+/** Tells the monitor where the node's readiness and metrics come from. The root (node.ts) calls it before the parts start. */
+import { declareDisk } from '../../protocol/monitor/disk-metrics.js';
+import type { Monitor } from '../../protocol/monitor/monitor.js';
+import type { NodeFacts } from '../../protocol/monitor/readiness.js';
+import type { NodeCore } from '../core.js';
+import type { Domain } from '../domain.js';
+import { declareJobs } from './job-metrics.js';
+import { declareNetwork, type NetworkSources } from './network-metrics.js';
+
+export interface WatchedNode {
+  core: Pick<NodeCore, 'options' | 'runtime' | 'folder' | 'log' | 'blobs' | 'neighbours' | 'lifecycle'>;
+  domain: Pick<Domain, 'jobs' | 'scrub' | 'deletion'>;
+  replication: NetworkSources['replication'];
+  drain: { readonly state: NodeFacts['drain'] };
+}
+
+export function watchNode(monitor: Monitor, { core, domain, replication, drain }: WatchedNode): void {
+  const { options, folder, log, blobs, neighbours } = core;
+  const { jobs, scrub, deletion } = domain;
+  const roomBytes = () => {
+    try {
+      return blobs.room();
+    } catch {
+      return undefined;
+    }
+  };
+  monitor.watchNode(() => ({
+    drain: drain.state,
+    isGoingAway: neighbours.now.absence?.isGoing ?? false,
+    roomBytes: roomBytes(),
+  }));
+
+  const { metrics } = monitor;
+  if (metrics === undefined) return;
+  const shared = options['storage.sharedFolder'];
+  const folders = { data: folder.path, ...(shared === null ? {} : { shared }) };
+  core.lifecycle.add('disk metrics', declareDisk(metrics, { folders, blobs: () => blobs, scrub, deletion }));
+  declareJobs(metrics, {
+    ...jobs.watched,
+    log,
+    isLocked: () => jobs.isLocked,
+    queueMax: () => options['jobs.queueMax'],
+    clock: core.runtime.clock,
+  });
+  declareNetwork(metrics, { neighbours, replication });
+}

@@ -1,0 +1,25 @@
+/** The options that turn metrics on. Both programs have the same. */
+import { z } from 'zod';
+import { type OptionValues, option } from '../runtime/config.js';
+
+export const METRICS_OPTIONS = {
+  'metrics.listen': option(
+    z
+      .string()
+      .regex(/^(\[[0-9a-fA-F:]+\]|[^\s:]+):\d{1,5}$/, 'must be HOST:PORT, for example 127.0.0.1:9480')
+      .nullable(),
+    null,
+    'A separate address and port for /metrics, /healthz and /readyz. Without metrics.token everybody who reaches it can read the\nmetrics. null: none.',
+  ),
+  'metrics.token': option(
+    z
+      .string()
+      .regex(/^[\x21-\x7e]{16,200}$/, 'must be 16 to 200 ASCII characters without a space')
+      .nullable(),
+    null,
+    'The bearer token that Prometheus must send for /metrics. With it the metrics are served on the usual port too. null: none.',
+    { secret: true },
+  ),
+} as const;
+
+export type MetricsOptions = OptionValues<typeof METRICS_OPTIONS>;

@@ -1,0 +1,26 @@
+/** Small conversions for those who declare metrics. They stand apart from metrics.ts, so that importing them loads no library. */
+import type { Sample } from './metrics.js';
+
+/** A sample for every name, also at 0, so that a series does not come and go. */
+export function countBy<T>(names: readonly string[], items: Iterable<T>, nameOf: (item: T) => string): Sample[] {
+  const counts = new Map(names.map((name) => [name, 0]));
+  for (const item of items) {
+    const name = nameOf(item);
+    const count = counts.get(name);
+    if (count !== undefined) counts.set(name, count + 1);
+  }
+  return [...counts].map(([name, count]) => [[name], count]);
+}
+
+/** The keys become the values of one label. */
+export function samplesOf(counts: Readonly<Record<string, number | undefined>> | undefined): Sample[] {
+  return Object.entries(counts ?? {}).map(([name, count]) => [[name], count]);
+}
+
+export function inSeconds(ms: number | null | undefined): number | undefined {
+  return ms === null || ms === undefined ? undefined : ms / 1000;
+}
+
+export function asFlag(holds: boolean | undefined): number | undefined {
+  return holds === undefined ? undefined : Number(holds);
+}
