@@ -2,11 +2,14 @@
 import { z } from 'zod';
 import { type OptionValues, option } from '../runtime/config.js';
 
+/** A bare port is the usual mistake, and YAML reads it as a number. */
+const HOST_PORT = 'must be HOST:PORT, for example 127.0.0.1:9480';
+
 export const METRICS_OPTIONS = {
   'metrics.listen': option(
     z
-      .string()
-      .regex(/^(\[[0-9a-fA-F:]+\]|[^\s:]+):\d{1,5}$/, 'must be HOST:PORT, for example 127.0.0.1:9480')
+      .string(HOST_PORT)
+      .regex(/^(\[[0-9a-fA-F:]+\]|[^\s:]+):\d{1,5}$/, HOST_PORT)
       .nullable(),
     null,
     'A separate address and port for /metrics, /healthz and /readyz. Without metrics.token everybody who reaches it can read the\nmetrics. null: none.',

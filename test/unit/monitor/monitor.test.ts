@@ -6,16 +6,19 @@ import type { JobChange } from '../../../node/jobs/keeper.js';
 import { newTracked, type Phase, stateOf, type TrackedJob } from '../../../node/jobs/tracked.js';
 import { declareJobs } from '../../../node/monitor/job-metrics.js';
 import { whyNoMetrics } from '../../../protocol/monitor/access.js';
+import { declareHost } from '../../../protocol/monitor/host-metrics.js';
 import { Metrics } from '../../../protocol/monitor/metrics.js';
 import { Monitor } from '../../../protocol/monitor/monitor.js';
-import type { MetricsOptions } from '../../../protocol/monitor/options.js';
+import { METRICS_OPTIONS, type MetricsOptions } from '../../../protocol/monitor/options.js';
 import { decideReadiness, type NodeFacts, STALLED_MS, type StoreFacts } from '../../../protocol/monitor/readiness.js';
+import { loadConfig } from '../../../protocol/runtime/config.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
 import { type Db, openLevel, openStore } from '../../../protocol/runtime/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { scratchFolder } from '../../support/processes.js';
 import { eventually } from '../coordinator/support.js';
+import { connect, Ear, Hosts, soon } from '../host/fixture.js';
 import { seriesIn, TOKEN } from './support.js';
 
 const scratch = scratchFolder();
@@ -114,6 +117,13 @@ describe('who may read metrics', () => {
 });
 
 describe('the monitor', () => {
+  it('says what a bare port lacks, and does not repeat a token that it refuses', () => {
+    const load = (flags: Record<string, unknown>) => () =>
+      loadConfig(METRICS_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags });
+    expect(load({ 'metrics.listen': 9480 })).toThrow('must be HOST:PORT');
+    expect(load({ 'metrics.token': 'too-short' })).toThrow(/^(?!.*too-short).*16 to 200/);
+  });
+
   it('has no registry and no timer while metrics are off, and says how to turn them on', async () => {
     const { monitor, clock } = await started();
     expect([monitor.metrics, monitor.countRequest, clock.timersLeft]).toEqual([undefined, undefined, 0]);
@@ -185,6 +195,36 @@ it('a job waits from entering the queue to its start, and is counted once', asyn
     'galaxy_job_wait_seconds_count{kind="tool"}': 1,
     'galaxy_job_runs{runner="batch"}': 1,
   });
+});
+
+it('gossip and the DHT are counted by what came of them', async () => {
+  const hosts = new Hosts();
+  onTestFinished(() => hosts.stop());
+  const [here, other] = await hosts.members(2, { gossip: true, dht: true });
+  if (here === undefined || other === undefined) throw new Error('two hosts');
+  const metrics = Metrics.create(silentLogger);
+  declareHost(metrics, () => here.figures?.());
+  const ear = new Ear(here, 'news', (text) => (text === 'old' ? 'ignore' : 'accept'));
+  new Ear(other, 'news');
+  await connect(here, other);
+  await eventually(() => [here, other].every((host) => host.figures?.()?.dht?.peers === 1));
+  await eventually(() => other.figures?.()?.topics.news?.subscribers === 1);
+  await eventually(async () => {
+    for (const text of ['old', 'new']) await other.publish('news', Buffer.from(text));
+    return ear.texts.length > 0 && here.figures?.()?.topics.news?.received.ignore !== 0;
+  });
+  await here.publish('news', Buffer.from('mine'));
+  await here.provide('a key', soon());
+  for (const key of ['a key', 'another key']) for await (const _found of here.findProviders(key, soon())) break;
+  const series = await scraped(metrics);
+  expect(series).toMatchObject({
+    'galaxy_gossip_published_total{topic="news"}': 1,
+    'galaxy_gossip_received_total{topic="news",verdict="reject"}': 0,
+    'galaxy_dht_provides_total{result="ok"}': 1,
+    'galaxy_dht_lookups_total{result="found"}': 1,
+    'galaxy_dht_lookups_total{result="none"}': 1,
+  });
+  expect(series['galaxy_gossip_received_total{topic="news",verdict="accept"}']).toBeGreaterThan(0);
 });
 
 it('the series of single nodes are bounded, and those that are down keep theirs', async () => {
