@@ -3,7 +3,9 @@ import type { PeerListing } from '../coordinator/dashboard/pages.js';
 import { deletionText } from '../protocol/deletion/deletion-text.js';
 import { counted, inBytes, inDate } from '../protocol/runtime/amounts.js';
 import { printable } from '../protocol/runtime/errors.js';
+import { FIRST_VERSION } from '../protocol/wire/versions.js';
 import { columns } from './columns.js';
+import { peersBehindText } from './peers-behind.js';
 import { rebuildText, repositoryText } from './repository-text.js';
 
 export function peerTable(listing: PeerListing): string[] {
@@ -27,7 +29,8 @@ export function peerTable(listing: PeerListing): string[] {
     listing.leftBefore > 0
       ? ['', `${listing.leftBefore} that left over a month ago: galaxy-coordinator peers --all`]
       : [];
-  const told = listing.notice === null ? [] : ['', printable(listing.notice)];
+  // A coordinator of version 0.1.0 that still runs leaves out `notice` and `awayUntilMs`.
+  const told = listing.notice ? ['', printable(listing.notice)] : [];
   if (listing.repository.problem) told.push('', printable(repositoryText(listing.repository)));
   if (listing.rebuild) told.push('', printable(rebuildText(listing.rebuild, listing.now)));
   if (listing.deletion) told.push(...deletionText(listing.deletion).map(printable));
@@ -35,16 +38,18 @@ export function peerTable(listing: PeerListing): string[] {
   if (rows.length === 0)
     return [summary, ...told, 'No node has joined yet. Invite one: galaxy-coordinator invite --name "…"'];
   const away = listing.peers.flatMap(({ name, awayUntilMs }) =>
-    awayUntilMs === null ? [] : [`${printable(name)} is away for a while, expected back by ${inDate(awayUntilMs)}.`],
+    awayUntilMs ? [`${printable(name)} is away for a while, expected back by ${inDate(awayUntilMs)}.`] : [],
   );
   const problems = listing.peers.flatMap(({ name, problem }) =>
     problem === null ? [] : [`Problem at ${printable(name)}: ${printable(problem)}`],
   );
+  const behind = peersBehindText(listing.version ?? FIRST_VERSION, listing.peers);
   return [
     summary,
     ...told,
     '',
     ...columns([header, ...rows]),
+    ...(behind.length > 0 ? ['', ...behind] : []),
     ...(away.length > 0 ? ['', ...away] : []),
     ...(problems.length > 0 ? ['', ...problems] : []),
     ...more,

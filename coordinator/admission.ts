@@ -10,6 +10,9 @@
 import type { ErrorData } from '../protocol/runtime/errors.js';
 import { goesOnFrom, type Start } from '../protocol/runtime/lineage.js';
 import { CLOCK_SKEW_MAX_MS } from '../protocol/wire/limits.js';
+import { type MemberVersion, versionRefusal } from './versions.js';
+
+export { compareVersions } from '../protocol/wire/versions.js';
 
 export interface AdmissionRequest {
   peerId: string;
@@ -21,6 +24,8 @@ export interface AdmissionRequest {
   /** The node's clock when it sent this. */
   nowMs: number;
   version: string;
+  /** The oldest version that it works with. */
+  oldest?: string | undefined;
 }
 
 export interface LastStart {
@@ -48,6 +53,10 @@ export interface AdmissionRules {
   /** Days an expired credential is still good for asking for a new one. */
   graceMs: number;
   versionMin: string;
+  /** The coordinator's own; without it, that of the node. */
+  version?: string;
+  /** The other nodes that are there. */
+  members?: readonly MemberVersion[];
   requireReachableUrl: boolean;
 }
 
@@ -61,6 +70,8 @@ export type AdmissionCode =
   | 'other-store'
   | 'clock-skew'
   | 'protocol-version'
+  | 'coordinator-version'
+  | 'member-version'
   | 'no-reachable-url';
 
 export type Admission =
@@ -85,10 +96,9 @@ export function admit(
     const expired = new Date(record.credentialExpiresAtMs).toISOString().slice(0, 10);
     return refuse('credential-expired', { expired }, `its credential ended on ${expired}`);
   }
-  if (compareVersions(request.version, rules.versionMin) < 0) {
-    const data = { version: request.version, needed: rules.versionMin };
-    return refuse('protocol-version', data, `version ${data.version} is older than ${data.needed}`);
-  }
+  const own = { version: rules.version ?? request.version, oldest: rules.versionMin };
+  const unfit = versionRefusal(request, own, rules.members);
+  if (unfit !== undefined) return refuse(unfit.code, unfit.data, unfit.reason);
   const skewMs = Math.abs(request.nowMs - rules.nowMs);
   if (skewMs > CLOCK_SKEW_MAX_MS) {
     const data = { seconds: Math.round(skewMs / 1000), max: CLOCK_SKEW_MAX_MS / 1000 };
@@ -127,16 +137,4 @@ export function admit(
 
 function refuse(code: AdmissionCode, data: ErrorData, reason: string): Admission {
   return { admitted: false, code, data, reasons: [reason] };
-}
-
-/** Numeric parts of dotted versions; anything after a hyphen is ignored. A text without numbers is the oldest. */
-export function compareVersions(a: string, b: string): number {
-  const parts = (text: string) =>
-    (text.split('-')[0] as string).split('.').map((part) => (/^\d{1,9}$/.test(part) ? Number(part) : 0));
-  const [left, right] = [parts(a), parts(b)];
-  for (let index = 0; index < Math.max(left.length, right.length); index++) {
-    const difference = (left[index] ?? 0) - (right[index] ?? 0);
-    if (difference !== 0) return Math.sign(difference);
-  }
-  return 0;
 }

@@ -4,6 +4,7 @@
  */
 import type { Lifecycle, Part } from '../protocol/runtime/lifecycle.js';
 import { Places, TunnelAgent } from '../protocol/wire/http-tunnel.js';
+import { OLDEST_PEER_VERSION } from '../protocol/wire/versions.js';
 import type { CoordinatorCore } from './core.js';
 import { dashboardPages } from './dashboard/pages.js';
 import { Gateway } from './http/gateway.js';
@@ -18,8 +19,6 @@ import { serveMembers } from './peers/members.js';
 import { Registrations } from './peers/registration.js';
 import { type DoorFacts, peerListing, statusOf } from './status.js';
 
-/** Nodes older than this speak other messages. */
-const NODE_VERSION_MIN = '0.1.0';
 const WAITING_PER_NODE_MAX = 1024;
 
 export type CreateDoor = (deps: HttpDeps, options: HttpOptions) => Part & { readonly address: string | undefined };
@@ -82,7 +81,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
     { host, terms, registry, members, directory, reachability, heads, reports, signer: key, clock, log },
     core.live.follow(() => ({
       network,
-      versionMin: NODE_VERSION_MIN,
+      versionMin: OLDEST_PEER_VERSION,
       requireReachableUrl: options.requireReachableUrl,
       redialMs: options['liveness.redialMs'],
       networkUrl,

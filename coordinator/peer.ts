@@ -13,6 +13,8 @@
  *   revoked   final                                                  → nothing
  */
 import { z } from 'zod';
+import { packageVersion } from '../protocol/runtime/package.js';
+import { compareVersions } from '../protocol/wire/versions.js';
 import type { LatLon } from './location.js';
 import type { Presence } from './presence.js';
 
@@ -48,6 +50,7 @@ export interface Hello {
   storeId: string;
   mark?: number | undefined;
   version: string;
+  oldest?: string | undefined;
   publicUrl: string | null;
   addresses: readonly string[];
   capacityBytes: number;
@@ -66,6 +69,8 @@ export const storedPeer = z.object({
   publicUrl: z.string().nullable(),
   addresses: z.array(z.string()),
   version: z.string(),
+  /** The oldest version that it works with. */
+  oldest: z.string().optional(),
   capacityBytes: z.number(),
   readsGuests: z.boolean().optional(),
   receipt: z.string().optional(),
@@ -129,7 +134,10 @@ export interface PeerRow {
   running: number;
   freeBytes: number;
   atRiskBytes: number;
+  /** As in its last hello; empty before the first. */
   version: string;
+  /** It is a member, and its version is older than the coordinator's. */
+  isBehind: boolean;
 }
 
 /** Nodes that left are listed for so long. */
@@ -160,6 +168,7 @@ export function registeredRecord(before: PeerRecord, hello: Hello, resumed: bool
     ...(goesOn ? before : { ...inState(before, 'joining'), awayUntil: undefined }),
     last: { boot, bootNonce, storeId, ...(mark === undefined ? {} : { mark }) },
     version,
+    oldest: hello.oldest,
     publicUrl,
     capacityBytes,
     readsGuests: hello.readsGuests,
@@ -208,5 +217,10 @@ export function rowOf(peer: Peer): PeerRow {
     freeBytes: peer.load?.freeBytes ?? 0,
     atRiskBytes: peer.load?.atRiskBytes ?? 0,
     version: peer.record.version,
+    isBehind: isBehind(peer),
   };
+}
+
+function isBehind({ record: { version, state }, presence }: Peer): boolean {
+  return version !== '' && state !== 'revoked' && presence !== 'left' && compareVersions(version, packageVersion()) < 0;
 }

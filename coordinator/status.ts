@@ -71,6 +71,7 @@ export function peerListing(core: CoordinatorCore, doors: DoorFacts, audience: A
     rebuild: rebuild.status(),
     deletion: deletion.status(),
     copies: options.copies,
+    version: packageVersion(),
     notice: noticeOf(core),
     ...rowsOf(core, doors, audience, all),
   };

@@ -174,6 +174,7 @@ export class Joined implements NetworkNeighbours, Part {
       registered: network.registration.registered,
       heardAt: network.registration.heardAt,
       problem: network.registration.refusal?.message,
+      coordinatorVersion: network.registration.coordinatorVersion,
       reachable: network.reachable,
       diagnosis: {
         ...network.registration.diagnosis,

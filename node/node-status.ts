@@ -10,6 +10,7 @@ import type { DeletionStatus } from '../protocol/deletion/deletion.js';
 import type { Liveness } from '../protocol/membership/liveness.js';
 import type { Clock } from '../protocol/runtime/clock.js';
 import type { PeerStatus } from '../protocol/wire/calls/register.js';
+import { compareVersions } from '../protocol/wire/versions.js';
 import type { DrainStatus } from './drain/report.js';
 import type { RepairCount } from './replication/blob-replicator.js';
 import type { MissingHolder } from './replication/holder-watch.js';
@@ -49,6 +50,8 @@ export interface NetworkFacts {
   heardAt: number;
   /** Why the coordinator refuses this node, while it does. */
   problem: string | undefined;
+  /** Undefined until it has welcomed this start. */
+  coordinatorVersion?: string | undefined;
   /** Whether browsers reach this node's own address, by the coordinator's trial. */
   reachable: { ok: boolean; reason: string } | undefined;
   /** For `galaxy-node doctor`. */
@@ -131,6 +134,9 @@ export interface NodeReport {
     reachable: { ok: boolean; reason: string } | null;
     /** Accounts for whose home this node stands in; absent when there are none. */
     guests?: number;
+    /** Both are absent until the coordinator has welcomed this start. `isBehind`: this node's version is the older. */
+    coordinatorVersion?: string;
+    isBehind?: boolean;
   } | null;
   peers: PeerReport[];
   /** `bounds`: what holds them to their memory, cores and processes. */
@@ -207,6 +213,7 @@ export class NodeStatus {
               problem: network.problem ?? null,
               reachable: network.reachable ?? null,
               ...(network.guests ? { guests: network.guests } : {}),
+              ...versionsOf(version, network),
             },
       peers: network === undefined ? [] : peerReports(network, admin),
       jobs: { ...jobs.counts(), ...(jobs.bounds === undefined ? {} : { bounds: jobs.bounds }) },
@@ -306,6 +313,11 @@ export function peerReports(
         ...(admin && kind === 'node' ? { details } : {}),
       };
     });
+}
+
+function versionsOf(own: string, { coordinatorVersion }: NetworkFacts) {
+  if (coordinatorVersion === undefined) return {};
+  return { coordinatorVersion, isBehind: compareVersions(own, coordinatorVersion) < 0 };
 }
 
 /** The receipt is the operator's. */

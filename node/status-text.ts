@@ -6,6 +6,7 @@ import { counted, inBytes, inDate, inTime } from '../protocol/runtime/amounts.js
 import { printable } from '../protocol/runtime/errors.js';
 import type { NodeReport, RepairStatus } from './node-status.js';
 import { publicUrlMend } from './public-url.js';
+import { behindText } from './version-text.js';
 
 /** Peers that are named. */
 const NAMED_MAX = 5;
@@ -40,6 +41,7 @@ export function statusText(report: NodeReport, problems: readonly { file: string
         `Users come through the coordinator, because the public URL failed its check: ${printable(reason)}. ${publicUrlMend(reason)}`,
       );
     }
+    lines.push(...behindText(node.version, network.coordinatorVersion));
     const { safe, atRisk } = copies;
     lines.push(
       `Safe (${counted(copies.wanted, 'other holder')}): ${counted(safe.objects, 'file')}, ${inBytes(safe.bytes)}`,

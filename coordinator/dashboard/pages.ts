@@ -20,6 +20,8 @@ export interface PeerListing {
   /** What nothing refers to any more: how much is still in the repository, and who holds its deletion up. */
   deletion?: DeletionStatus;
   copies: number;
+  /** The coordinator's own; 0.1.0 does not say it here. */
+  version?: string;
   /** What the operator has to know of the coordinator itself. */
   notice: string | null;
   /** `problem`: what it was told and could not do. On the page it names no account. */

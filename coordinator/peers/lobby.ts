@@ -5,12 +5,16 @@
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Host } from '../../protocol/runtime/host.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { joinCall, standingCall } from '../../protocol/wire/calls/join.js';
 import { joinErrors } from '../../protocol/wire/calls/join-errors.js';
+import { registerErrors } from '../../protocol/wire/calls/register-errors.js';
 import { ADDRESSES_MAX } from '../../protocol/wire/calls/shapes.js';
 import { answer, serveCalls } from '../../protocol/wire/rpc.js';
+import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { Invitations } from '../invitations.js';
+import { versionRefusal } from '../versions.js';
 import type { ReachabilityCheck } from './reachability.js';
 
 /** Characters of the member list that fit beside the rest of an answer. */
@@ -33,6 +37,9 @@ export async function serveLobby(
 ): Promise<void> {
   const join = answer(joinCall, async (request, { peer, signal }) => {
     if (request.network !== options.network) throw joinErrors('wrong-network');
+    // Before the invitation is used up.
+    const unfit = versionRefusal(request, { version: packageVersion(), oldest: OLDEST_PEER_VERSION });
+    if (unfit !== undefined) throw registerErrors(unfit.code, unfit.data);
     const redeemed = await deps.invitations.redeem(request.secret, peer).catch((error: unknown) => {
       deps.log.warn({ peer, err: error }, 'a join was refused');
       throw error;

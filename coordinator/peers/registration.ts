@@ -10,6 +10,7 @@ import { asError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/host.js';
 import { Background } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { Turns } from '../../protocol/runtime/waiting/turns.js';
@@ -34,6 +35,7 @@ import type { Peer } from '../peer.js';
 import type { Registry } from '../registry.js';
 import type { Reports } from '../reports.js';
 import type { Terms } from '../terms.js';
+import { othersThere } from '../versions.js';
 import { type Audience, Commands, commandProblem } from './commands.js';
 import type { ReachabilityCheck } from './reachability.js';
 
@@ -241,12 +243,15 @@ export class Registrations {
         starts: hello.starts,
         nowMs: hello.time,
         version: hello.version,
+        oldest: hello.oldest,
       },
       record,
       {
         nowMs: arrivedAtMs,
         graceMs: CREDENTIAL_GRACE_MS,
         versionMin: this.options.versionMin,
+        version: packageVersion(),
+        members: othersThere(registry.list(), peer),
         requireReachableUrl: this.options.requireReachableUrl,
       },
     );
@@ -282,6 +287,7 @@ export class Registrations {
     const version = members.version();
     const welcomed = line.channel.send({
       kind: 'welcome',
+      version: packageVersion(),
       ...(credential !== undefined ? { credential } : {}),
       digestIntervalMs: DIGEST_INTERVAL_MS,
       networkUrl: this.options.networkUrl(),

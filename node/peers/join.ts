@@ -20,6 +20,7 @@ import { joinCall, type Reachability, standingCall } from '../../protocol/wire/c
 import { ADDRESSES_MAX } from '../../protocol/wire/calls/shapes.js';
 import { CLOCK_SKEW_MAX_MS, LIMITS } from '../../protocol/wire/limits.js';
 import { call } from '../../protocol/wire/rpc.js';
+import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 import { type NetworkRecord, readNetworkRecord, writeNetworkRecord } from '../network-record.js';
 
@@ -104,6 +105,7 @@ export async function joinNetwork(
         network: invitation.network,
         secret: invitation.secret,
         version: packageVersion(),
+        oldest: OLDEST_PEER_VERSION,
         addresses: (about.listening ?? lobby.addresses()).slice(0, ADDRESSES_MAX),
         publicUrl: about.publicUrl,
       };

@@ -33,6 +33,7 @@ import { type Command, HEADS_PER_DIGEST_MAX, HELLO_STARTS_MAX } from '../../prot
 import { ADDRESSES_MAX } from '../../protocol/wire/calls/shapes.js';
 import { LIMITS, PEERS_MAX, PROTOCOLS } from '../../protocol/wire/limits.js';
 import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
+import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { HeldLeases } from '../accounts/held-leases.js';
 import type { DrainGate } from '../drain/gate.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
@@ -323,6 +324,7 @@ export class Network implements Part {
       mark: lineage.now.mark,
       ...(witness === undefined ? {} : { witness }),
       version: packageVersion(),
+      oldest: OLDEST_PEER_VERSION,
       publicUrl: options.publicUrl,
       addresses: host.addresses().slice(0, ADDRESSES_MAX),
       capacityBytes: options.capacityBytes,

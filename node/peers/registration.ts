@@ -36,6 +36,7 @@ import {
 } from '../../protocol/wire/calls/register.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
 import { LIMITS } from '../../protocol/wire/limits.js';
+import { compareVersions, FIRST_VERSION } from '../../protocol/wire/versions.js';
 
 export const registrationErrors = defineErrors('registration', {
   lost: {
@@ -137,6 +138,7 @@ export class Registration implements Part {
   private lastFailure: string | undefined;
   private aheadMs: number | undefined;
   private isStandingKnown = false;
+  private welcomedBy: string | undefined;
 
   constructor(
     private readonly deps: RegistrationDeps,
@@ -161,6 +163,11 @@ export class Registration implements Part {
   /** When the coordinator was last heard, ms since 1970; 0: never. */
   get heardAt(): number {
     return this.heard;
+  }
+
+  /** As of its last welcome; undefined before the first. */
+  get coordinatorVersion(): string | undefined {
+    return this.welcomedBy;
   }
 
   /** Why the coordinator refused this node, while it does. */
@@ -226,10 +233,12 @@ export class Registration implements Part {
     signal.addEventListener('abort', onAbort, { once: true });
     try {
       await host.connect(coordinator, this.deps.addresses(), limit.signal);
+      let oldest: string | undefined;
       const greet = async (asked?: string): Promise<[Channel, RegisterDown | undefined]> => {
         const opened = await openChannel(host, coordinator, registerChannel, limit.signal, clock);
         channel = opened;
         const hello = await this.deps.hello(asked);
+        oldest = hello.oldest;
         await opened.send({ kind: 'hello', time: clock.now(), members: members.version(), ...hello });
         return [opened, await opened.receive(limit.signal)];
       };
@@ -242,6 +251,7 @@ export class Registration implements Part {
       limit.cancel();
       if (first?.kind === 'refused') throw this.refusedBy(first);
       if (first?.kind !== 'welcome') throw registrationErrors('lost', { reason: 'no welcome came' });
+      this.meet(first.version ?? FIRST_VERSION, oldest);
       this.problem = undefined;
       this.isWelcome = true;
       this.aheadMs = clock.now() - first.time;
@@ -265,6 +275,14 @@ export class Registration implements Part {
       // Two of them at once would do everything twice.
       await welcomed;
     }
+  }
+
+  /** A coordinator of the first version does not read `oldest`, and welcomes a node that cannot work with it. */
+  private meet(version: string, oldest: string | undefined): void {
+    this.welcomedBy = version;
+    if (oldest === undefined || compareVersions(version, oldest) >= 0) return;
+    const data = { version, needed: oldest };
+    throw this.refusedBy({ kind: 'refused', code: 'register/coordinator-version', data, message: '' });
   }
 
   /** Registered once everything that follows a welcome is done; if that fails, the stream is built again. */

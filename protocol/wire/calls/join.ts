@@ -5,6 +5,7 @@ import { defineCall } from '../rpc.js';
 import { multiaddrs, peerId, publicUrl, time, token, version, words } from './shapes.js';
 // Loaded with the calls, so that the calling side knows the errors that the other side throws by code.
 import './join-errors.js';
+import './register-errors.js';
 
 export const reachability = z.object({
   /** The address answered. */
@@ -18,6 +19,8 @@ export const joinRequest = z.object({
   /** The invitation's secret. */
   secret: z.string().regex(/^[0-9a-f]{32,128}$/),
   version,
+  /** The oldest version that it works with; see protocol/wire/versions.ts. */
+  oldest: version.optional(),
   /** Where members would dial this node; empty when it cannot be dialled. */
   addresses: multiaddrs,
   publicUrl: publicUrl.nullable(),

@@ -47,6 +47,16 @@ export const registerErrors = defineErrors('register', {
     say: 'This node runs version {version}; the network needs at least {needed}.',
     mend: 'Update the node.',
   },
+  'coordinator-version': {
+    kind: 'bad-request',
+    say: 'The coordinator runs version {version}; this node needs it at {needed} or later.',
+    mend: 'The operator of the coordinator has to upgrade it. Until then, run the version before on this node.',
+  },
+  'member-version': {
+    kind: 'bad-request',
+    say: '{name} runs version {version}; this node needs its peers at {needed} or later.',
+    mend: 'That node has to be upgraded first. Until then, run the version before on this node.',
+  },
   'no-reachable-url': {
     kind: 'bad-request',
     say: 'This network needs nodes with a public URL that the coordinator can reach: {reason}.',

@@ -48,6 +48,8 @@ export const hello = z.object({
   /** The node's clock. */
   time,
   version,
+  /** The oldest version that it works with; see protocol/wire/versions.ts. */
+  oldest: version.optional(),
   publicUrl: publicUrl.nullable(),
   addresses: multiaddrs,
   /** What it offers for copies of others. */
@@ -110,6 +112,8 @@ export type RegisterUp = z.output<typeof registerUp>;
 
 export const welcome = z.object({
   kind: z.literal('welcome'),
+  /** The coordinator's own. Absent: 0.1.0. */
+  version: version.optional(),
   /** A renewed credential, when it was due. */
   credential: token.optional(),
   /** How often to send digests. */

@@ -105,6 +105,7 @@ export async function presentInvitation(
   key: NodeKey,
   line: string,
   publicUrl: string | null = null,
+  versions: { version: string; oldest?: string } = { version: '0.1.0' },
 ): Promise<z.output<typeof joinCall.response>> {
   const { coordinator, lobby, secret, network } = parseInvitation(line);
   const stranger = await createLibp2pHost(
@@ -114,7 +115,7 @@ export async function presentInvitation(
   await stranger.start();
   try {
     await stranger.connect(coordinator, lobby, AbortSignal.timeout(5000));
-    return await call(stranger, coordinator, joinCall, { network, secret, version: '0.1.0', addresses: [], publicUrl });
+    return await call(stranger, coordinator, joinCall, { network, secret, ...versions, addresses: [], publicUrl });
   } finally {
     await stranger.stop();
   }

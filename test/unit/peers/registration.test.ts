@@ -172,6 +172,18 @@ describe('registering', () => {
     expect(registration.heardAt).toBeGreaterThan(0);
   });
 
+  it('does not go on with a coordinator that is too old to refuse it, and says who has to upgrade', async () => {
+    const start = { boot: 1, bootNonce: '0'.repeat(32), storeId: '0'.repeat(32) };
+    const offered = { publicUrl: null, addresses: [], capacityBytes: 1, credential: papers.credential(key, 'own', 0) };
+    const hello = () => ({ ...start, ...offered, version: '0.3.0', oldest: '0.2.0' });
+    const { clock, registration, told } = await world({ hello });
+    await registration.start();
+    await expect(drive(clock, registration.whenRegistered(never()))).rejects.toThrow(
+      'The coordinator runs version 0.1.0; this node needs it at 0.2.0 or later.',
+    );
+    expect(told).not.toContain('welcome');
+  });
+
   it('tells news in a moment, once for all that came meanwhile, and not after it was stopped', async () => {
     const { clock, coordinator, registration, live } = await world();
     registration.news();

@@ -1,0 +1,92 @@
+/** Which versions share a network, and who is told to upgrade when they cannot. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { peersBehindText } from '../../../bin/peers-behind.js';
+import { versionRefusal } from '../../../coordinator/versions.js';
+import { behindText } from '../../../node/version-text.js';
+import { packageVersion } from '../../../protocol/runtime/package.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
+import {
+  joinPeer,
+  openRegistration,
+  presentInvitation,
+  startCoordinator,
+  type TestCoordinator,
+  type TestPeer,
+  temporaryFolder,
+} from '../coordinator/support.js';
+
+const FIRST = { version: '0.1.0' };
+const SECOND = { version: '0.2.0', oldest: '0.1.0' };
+const THIRD = { version: '0.3.0', oldest: '0.2.0' };
+
+describe('versions in one network', () => {
+  it('neighbours work together, whichever is the coordinator', () => {
+    for (const other of [FIRST, SECOND, THIRD]) {
+      expect([versionRefusal(other, SECOND), versionRefusal(SECOND, other)]).toEqual([undefined, undefined]);
+    }
+  });
+
+  it('where there is no common version, the older side is named', () => {
+    const data = { version: '0.1.0', needed: '0.2.0' };
+    expect(versionRefusal(FIRST, THIRD)).toMatchObject({ code: 'protocol-version', data });
+    expect(versionRefusal(THIRD, FIRST)).toMatchObject({ code: 'coordinator-version', data });
+    expect(versionRefusal(FIRST, SECOND, [{ ...THIRD, name: 'Oslo' }])).toMatchObject({
+      code: 'protocol-version',
+      data,
+    });
+  });
+
+  it('a node says whether it or its coordinator is behind', () => {
+    expect(behindText('0.9.0', '0.10.0')).toEqual([expect.stringMatching(/^This node is behind: it runs 0\.9\.0/)]);
+    expect(behindText('0.10.0', '0.9.0')).toEqual([expect.stringMatching(/^The coordinator is behind/)]);
+    expect([behindText('0.2.0', '0.2.0'), behindText('0.2.0', undefined)]).toEqual([[], []]);
+  });
+
+  it('nobody is behind who has left, was revoked or never came, and ten are named at most', () => {
+    const peer = { name: 'Oslo', version: '0.1.0', state: 'serving', presence: 'alive' };
+    const others = [{ presence: 'left' }, { state: 'revoked' }, { version: '' }].map((one) => ({ ...peer, ...one }));
+    expect(peersBehindText('0.2.0', others)).toEqual([]);
+    expect(peersBehindText('0.2.0', Array(12).fill(peer))).toEqual([expect.stringMatching(/\) and 2 more$/)]);
+  });
+});
+
+describe('a coordinator', () => {
+  let folder: Awaited<ReturnType<typeof temporaryFolder>>;
+  let coordinator: TestCoordinator;
+  const peers: TestPeer[] = [];
+  const join = async (name: string) => {
+    const peer = await joinPeer(coordinator, { name });
+    peers.push(peer);
+    return peer;
+  };
+
+  beforeAll(async () => {
+    folder = await temporaryFolder();
+    coordinator = await startCoordinator(folder.path);
+  });
+  afterAll(async () => {
+    for (const { host } of peers) await host.stop();
+    await coordinator.stop();
+    await folder.remove();
+  });
+
+  it('refuses to be joined by a version that it cannot work with, and the invitation stays good', async () => {
+    const { line } = await coordinator.invite({ name: 'Later' });
+    const far = { version: '99.0.0', oldest: '98.0.0' };
+    await expect(presentInvitation(await NodeKey.generate(), line, null, far)).rejects.toThrow(
+      `The coordinator runs version ${packageVersion()}; this node needs it at 98.0.0 or later.`,
+    );
+    expect(await presentInvitation(await NodeKey.generate(), line)).toMatchObject({ name: 'Later' });
+  });
+
+  it('names its version in the welcome, and names the member that a newer node cannot work with', async () => {
+    const [oslo, turku] = [await join('Oslo'), await join('Turku')];
+    expect((await openRegistration(oslo)).first).toMatchObject({ kind: 'welcome', version: packageVersion() });
+    expect((await openRegistration(turku, { version: '99.0.0', oldest: packageVersion() })).first).toMatchObject({
+      code: 'register/member-version',
+      message: `Oslo runs version 0.1.0; this node needs its peers at ${packageVersion()} or later.`,
+    });
+    const behind = coordinator.peers().peers.filter(({ isBehind }) => isBehind);
+    expect(behind.map(({ name }) => name)).toEqual(['Oslo']);
+  });
+});
