@@ -15,6 +15,8 @@ import { addStartCommands } from './coordinator-commands/start.js';
 import { addStatusCommands } from './coordinator-commands/status.js';
 import { addDoctorCommand } from './doctor/command.js';
 import { oneLineErrors } from './options.js';
+import { addUpgradeCommand } from './upgrade-command.js';
+import { addVersionCommand, answerVersionOnTerminal } from './version-command.js';
 
 const program = oneLineErrors(new Command('galaxy-coordinator'))
   .description('Holds a network of Galaxy nodes together: invitations, users’ way to their home, the main repository.')
@@ -39,6 +41,11 @@ addDoctorCommand(
   async () => (await import('./doctor/coordinator.js')).coordinatorChecks,
 );
 addMemberCommands(program);
+addUpgradeCommand(program, 'coordinator', optionsOf, async (options) =>
+  (await import('../coordinator/migrations.js')).coordinatorMigrations(options),
+);
+addVersionCommand(program, 'coordinator', optionsOf);
+await answerVersionOnTerminal('coordinator', optionsOf);
 addReceiptCommands(program);
 addConfigCommands(program);
 

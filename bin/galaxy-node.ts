@@ -19,6 +19,8 @@ import { addUserCommands } from './node-commands/user.js';
 import { NODE_SOURCE } from './node-source.js';
 import { type CommonFlags, oneLineErrors, readOptions } from './options.js';
 import { addToolCommands } from './tool-commands.js';
+import { addUpgradeCommand } from './upgrade-command.js';
+import { addVersionCommand, answerVersionOnTerminal } from './version-command.js';
 import { addWorkflowCommands } from './workflow-commands.js';
 
 function optionsOf(flags: CommonFlags): { options: NodeOptions; folder: string; configFile: string | undefined } {
@@ -43,6 +45,9 @@ addJoinCommands(program, optionsOf);
 addStatusCommand(program, optionsOf);
 addDoctorCommand(program, 'node', optionsOf, async () => (await import('./doctor/node.js')).nodeChecks);
 addLeaveCommands(program, optionsOf);
+addUpgradeCommand(program, 'node', optionsOf, async () => (await import('../node/migrations.js')).NODE_MIGRATIONS);
+addVersionCommand(program, 'node', optionsOf);
+await answerVersionOnTerminal('node', optionsOf);
 addUserCommands(program, optionsOf);
 addConfigCommands(program);
 addToolCommands(program, optionsOf);

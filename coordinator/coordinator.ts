@@ -9,6 +9,7 @@ import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config.js';
 import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/create-host.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
+import { upgradeFolder } from '../protocol/runtime/formats/upgrade.js';
 import { Lifecycle } from '../protocol/runtime/lifecycle.js';
 import { LiveOptions } from '../protocol/runtime/live-options.js';
 import type { Logger } from '../protocol/runtime/logger.js';
@@ -22,6 +23,7 @@ import { type CreateDoor, createDoors } from './doors.js';
 import type { Homes } from './homes.js';
 import type { OpenInvitation } from './invitations.js';
 import { declareCoordinator } from './metrics.js';
+import { coordinatorMigrations } from './migrations.js';
 import { invite, rehome, revoke } from './operator.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions, type LiveCoordinatorOptions } from './options.js';
 import type { Registry } from './registry.js';
@@ -96,6 +98,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
   const { folder, key, log, clock = systemClock, random = systemRandom, fetch: fetcher = fetch } = deps;
   const { createHost = hostOnLibp2p, stores = levelStores, openBlobs = openBlobStore } = deps;
 
+  await upgradeFolder({ folder, migrations: coordinatorMigrations(options), stores, clock, log });
   const storeFolder = folder.file('store');
   const opened = await stores.open(storeFolder);
   const lifecycle = new Lifecycle({ log });

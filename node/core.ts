@@ -14,6 +14,7 @@ import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config.js';
 import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/create-host.js';
 import { type DataFolder, type FolderInfo, folderErrors } from '../protocol/runtime/data-folder.js';
+import { upgradeFolder } from '../protocol/runtime/formats/upgrade.js';
 import { Lifecycle, type Part } from '../protocol/runtime/lifecycle.js';
 import { Lineage } from '../protocol/runtime/lineage.js';
 import { LiveOptions, NO_SOURCES } from '../protocol/runtime/live-options.js';
@@ -37,6 +38,7 @@ import { admitsVisitors, visitorsIn } from './accounts/visitors.js';
 import { GuestLeases } from './detour/guest-leases.js';
 import { HandlerPool, type HandlerPoolOptions } from './jobs/handler-pool.js';
 import type { Executor } from './jobs/run-spec.js';
+import { NODE_MIGRATIONS } from './migrations.js';
 import { NODE_NAMESPACE } from './namespaces.js';
 import { CurrentNeighbours } from './neighbours.js';
 import { type NetworkRecord, readNetworkRecord } from './network-record.js';
@@ -146,6 +148,7 @@ export async function openNodeCore(
   try {
     // Each part is there as soon as it is registered; what failed to open leaves nothing running behind it.
     await lifecycle.start();
+    await upgradeFolder({ folder, migrations: NODE_MIGRATIONS, stores, clock, log: logger });
     const storeFolder = folder.file('store');
     // What may refuse this start comes before the first change.
     stores.refuseDamaged(storeFolder, { mustExist: folder.info.boot > 0, tables: false });

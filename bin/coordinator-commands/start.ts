@@ -5,6 +5,7 @@ import type { CoordinatorOptions } from '../../coordinator/options.js';
 import type { ConfigSources } from '../../protocol/runtime/config.js';
 import { ControlServer } from '../../protocol/runtime/control.js';
 import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
+import { finishPuttingBack } from '../../protocol/runtime/formats/kept-copy.js';
 import { createLogger } from '../../protocol/runtime/logger.js';
 import { refuseDamaged } from '../../protocol/runtime/store.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
@@ -71,6 +72,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
   }
   folder.lock(new Date().toISOString());
   try {
+    await finishPuttingBack(folder);
     refuseDamaged(folder.file('store'), { mustExist: folder.info.boot > 0, tables: false });
     const { createCoordinator } = await import('../../coordinator/coordinator.js');
     const coordinator = await createCoordinator(options, { folder, key, log, sources: flags.sources });

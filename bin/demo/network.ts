@@ -36,6 +36,8 @@ export interface DemoOptions {
   /** Where each process runs, when not all are on this machine: by the id of the node, or `coordinator`. */
   machines?: { address: string; launcher(id: string): readonly string[] };
   coordinatorArguments?: readonly string[];
+  /** The package that a process is started from, by the same ids; undefined: this one. */
+  packageOf?(id: string): string | undefined;
 }
 
 /** What the story looks at in the answer of `galaxy-node status`. */
@@ -118,7 +120,8 @@ export class DemoNetwork {
   /** What a process logs stays with the data. */
   private runOptions(id: string): RunOptions {
     const launcher = this.options.machines?.launcher(id) ?? [];
-    return { logFile: join(this.options.folder, LOGS, `${id}.log`), launcher };
+    const packageFolder = this.options.packageOf?.(id);
+    return { logFile: join(this.options.folder, LOGS, `${id}.log`), launcher, packageFolder };
   }
 
   folderOf(name: string): string {

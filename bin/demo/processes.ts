@@ -63,6 +63,8 @@ export interface RunOptions {
   launcher?: readonly string[];
   /** What it writes to standard error goes there as well. */
   logFile?: string;
+  /** The package whose program runs, when it is another version than this one. */
+  packageFolder?: string | undefined;
 }
 
 /** Handed on, so that whoever started all this finds what is left of it (test/run.ts). */
@@ -77,7 +79,8 @@ export function runProgram(
   args: string[],
   options: RunOptions = {},
 ): Program {
-  const program = [process.execPath, ...(options.nodeFlags ?? []), join(root, 'dist/bin', `${name}.js`), ...args];
+  const script = join(options.packageFolder ?? root, 'dist/bin', `${name}.js`);
+  const program = [process.execPath, ...(options.nodeFlags ?? []), script, ...args];
   const [first, ...others] = [...(options.launcher ?? []), ...program] as [string, ...string[]];
   const child = spawn(first, others, {
     cwd: options.cwd ?? root,

@@ -98,6 +98,23 @@ export class BlobTable {
     await this.load();
   }
 
+  /** In place of the start: leaves the rows as format 1 has them. Cut short anywhere, `start` takes them over again. */
+  async giveBack(): Promise<void> {
+    await this.start();
+    let ops: StoreOp[] = [{ ...COMPLETE, delete: true }];
+    for await (const [blob, { size, since, by }] of this.all()) {
+      for (const [number, at] of by) {
+        const holder = this.holders.get(number);
+        if (holder) ops.push(json(NS_CONFIRMED, `${blob}/${holder.peer}`, { storeId: holder.storeId, at }));
+      }
+      if (ops.push(json(NS_BLOBS, blob, { size, since })) < ROWS_AT_ONCE) continue;
+      await this.store.commit(ops);
+      ops = [];
+    }
+    await this.store.commit(ops);
+    for (const ns of [NS_INDEX, NS_SETS, NS_HOLDERS]) await this.clear(ns);
+  }
+
   /** Before the start: nobody's word counts any more. */
   async forgetHolders(): Promise<void> {
     for (const ns of [NS_HOLDERS, NS_CONFIRMED]) await this.clear(ns);

@@ -108,6 +108,11 @@ export async function settleBlobFolder(deps: Deps, { dataFolder, sharedFolder, p
   }
 }
 
+/** The places outside a data folder that hold its files. Error: `shared-folder/bad-note`. */
+export function sharedPlaces(dataFolder: string): Promise<string[]> {
+  return readNote(join(dataFolder, NOTE));
+}
+
 async function readNote(file: string): Promise<string[]> {
   try {
     return note.parse(JSON.parse(await readFile(file, 'utf8'))).folders;

@@ -2,8 +2,8 @@
  * The folder that holds everything of a process: who it belongs to, and that only one process uses it.
  *
  * `folder.json` says what it is (kind, format, PeerId, storeId, boot number); `process.lock` names the running process.
- * The lock is a hint for people; LevelDB's own lock is what excludes. A format newer than this program is refused,
- * never "upgraded down".
+ * The lock is a hint for people; LevelDB's own lock is what excludes. A format newer than this program is refused;
+ * an older one is upgraded before the store is used (formats/upgrade.ts).
  */
 
 import { createHash } from 'node:crypto';
@@ -85,7 +85,8 @@ export const folderErrors = defineErrors('folder', {
   },
 });
 
-export const FOLDER_FORMAT = 1;
+/** Raised with a migration in node/migrations.ts and in coordinator/migrations.ts. */
+export const FOLDER_FORMAT = 2;
 const BOOTS_BEGAN_MS = Date.UTC(2024, 0, 1);
 
 const folderFile = z.object({
@@ -214,6 +215,13 @@ export class DataFolder {
     const next: FolderInfo = { ...this.info, storeId, boot: Math.max(boot + 1, seconds) };
     writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
     return next;
+  }
+
+  /** For formats/upgrade.ts, which knows when the store allows it. */
+  setFormat(format: number): void {
+    const next: FolderInfo = { ...(readInfo(this.path) ?? this.info), format };
+    writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);
+    this.info.format = format;
   }
 
   /** Tells commands run beside this process where to reach it: the path of its control socket. */

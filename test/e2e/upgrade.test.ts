@@ -1,0 +1,269 @@
+/**
+ * The upgrade drill: real processes of version 0.1.0 are upgraded one by one while people work, and are taken back.
+ * The tests of each group build on each other. A clone without that version's commit runs only the last group.
+ */
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import type { PeerListing } from '../../coordinator/dashboard/pages.js';
+import type { NodeReport } from '../../node/node-status.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import type { FolderInfo } from '../../protocol/runtime/data-folder.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
+import { folderHash } from '../support/folder-hash.js';
+import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import { itWith } from '../support/programs.js';
+import { CHEAP_PASSWORDS, eventually, startArguments } from '../support/stand-alone.js';
+import { firstRelease, hasFirstRelease } from '../support/upgrade/first-release.js';
+import { storeFolder, unpackFolder } from '../support/upgrade/stored-folder.js';
+import { User } from '../support/upgrade/user.js';
+
+const scratch = scratchFolder('galaxy-upgrade-');
+const describeWithHistory = describe.skipIf(!hasFirstRelease() && process.env.CI !== 'true');
+const NOW = packageVersion();
+const ADDRESS = '127.0.1.41';
+const WORKFLOW = {
+  class: 'GalaxyWorkflow',
+  label: 'twice',
+  inputs: { text: 'data' },
+  steps: { cat: { tool_id: 'cat1', in: { input1: 'text' } } },
+};
+
+afterAll(async () => {
+  await endAllPrograms();
+  scratch.remove();
+});
+
+const infoOf = (folder: string) => JSON.parse(readFileSync(join(folder, 'folder.json'), 'utf8')) as FolderInfo;
+
+async function expectOldRefuses(program: 'galaxy-node' | 'galaxy-coordinator', folder: string): Promise<void> {
+  const before = folderHash(folder);
+  const { code, stderr } = await runToEnd(program, ['start', '--data', folder], { packageFolder: firstRelease() });
+  expect(code).toBe(1);
+  expect(stderr).toContain(`${folder} was written by a newer version (format 2; this program reads up to 1)`);
+  expect(folderHash(folder)).toEqual(before);
+}
+
+async function startAlone(folder: string, user: User | undefined, packageFolder?: string) {
+  const listen = user === undefined ? ADDRESS : new URL(user.url).host;
+  const program = runProgram('galaxy-node', startArguments({ folder, listen }), { packageFolder });
+  return { program, url: (await program.ready).url };
+}
+
+describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)', () => {
+  const NODES = ['uppsala', 'freiburg'] as const;
+  type Id = (typeof NODES)[number] | 'coordinator';
+  const old = new Set<string>(['coordinator', ...NODES]);
+  const network = new DemoNetwork({
+    folder: join(scratch.path, 'network'),
+    logLevel: 'info',
+    port: 0,
+    nodeArguments: ['--set', CHEAP_PASSWORDS],
+    packageOf: (id) => (old.has(id) ? firstRelease() : undefined),
+  });
+  let ada: User;
+  let bea: User;
+
+  const programOf = (id: Id) => (id === 'coordinator' ? 'galaxy-coordinator' : 'galaxy-node');
+  const ask = (id: Id, command: string, args = {}) => callControl(network.folderOf(id), command, args);
+  const listing = async () => (await ask('coordinator', 'peers')) as PeerListing;
+  const statusOf = async (id: Id) => (await ask(id, 'status')) as NodeReport & { text: string[] };
+  const command = (id: Id, ...args: string[]) => commandJson(programOf(id), [...args, '--data', network.folderOf(id)]);
+  const text = async (id: Id, name: string) =>
+    (await runToEnd(programOf(id), [name, '--data', network.folderOf(id)])).stdout;
+  const stop = (id: Id) => (id === 'coordinator' ? network.coordinator : network.node(id).program)?.stop();
+  const move = (user: User, to: (typeof NODES)[number]) =>
+    ask('coordinator', 'rehome', { login: user.name, from: null, to: PLACES[to].name });
+
+  async function start(id: Id, version: 'old' | 'new'): Promise<void> {
+    if (version === 'old') old.add(id);
+    else old.delete(id);
+    await (id === 'coordinator' ? network.startCoordinator() : network.startNode(id, PLACES[id]));
+    await eventually('both nodes serve', async () => {
+      const { peers } = await listing();
+      const statuses = await Promise.all(NODES.map(statusOf));
+      const isServing = peers.every(({ state, presence }) => state === 'serving' && presence === 'alive');
+      return isServing && statuses.every((status) => status.network?.registered);
+    });
+  }
+
+  /** Safe needs the repository and the other node, whichever versions they run. */
+  async function allSafe(): Promise<void> {
+    for (const id of NODES) {
+      await eventually(`all of ${id} is safe`, async () => {
+        const { accepted, atRisk, logEntriesAtRisk } = (await statusOf(id)).copies;
+        return accepted.objects > 0 && atRisk.objects === 0 && logEntriesAtRisk === 0;
+      });
+    }
+  }
+
+  async function bothWork(name: string): Promise<void> {
+    await Promise.all([ada.work(name), bea.work(name)]);
+    await allSafe();
+  }
+
+  beforeAll(async () => {
+    await Promise.all([network.startCoordinator(), ...NODES.map((id) => network.startNode(id, PLACES[id]))]);
+    await Promise.all(NODES.map((id) => network.join(id)));
+    ada = await User.signUp('ada', network.node('uppsala').ready.url, network.networkUrl);
+    bea = await User.signUp('bea', network.node('freiburg').ready.url, network.networkUrl);
+    await bothWork('before');
+  }, 400_000);
+
+  afterAll(() => endAllPrograms());
+
+  it('commands of this version leave the folder of a running older process as it is', async () => {
+    const [checked, version] = await Promise.all([
+      command('uppsala', 'upgrade', '--check'),
+      text('uppsala', 'version'),
+      expect(command('uppsala', 'upgrade')).rejects.toMatchObject({ code: 'folder/in-use' }),
+    ]);
+    expect(checked).toMatchObject({ format: 1, isDue: true, pid: network.node('uppsala').ready.pid });
+    expect(version).toContain('The running node has version 0.1.0. It is behind what is installed');
+    expect(infoOf(network.folderOf('uppsala')).format).toBe(1);
+    expect(existsSync(join(network.folderOf('uppsala'), 'upgrade'))).toBe(false);
+  });
+
+  it('a node is upgraded with a job under way, and works under the old coordinator and beside the old node', async () => {
+    const [history = '', dataset = ''] = ['history', 'dataset'].map(
+      (kind) => Object.entries(ada.noted).find(([name, { purged }]) => name.startsWith(kind) && !purged)?.[0],
+    );
+    const inputs = { sleep_time: 2, input1: { src: 'hda', id: dataset.split(' ')[1] } };
+    const { outputs } = await ada.script.runTool(history.split(' ')[1] ?? '', 'cat_data_and_sleep', inputs);
+    await eventually('the job runs', async () => (await statusOf('uppsala')).jobs.running === 1);
+    await stop('uppsala');
+    await start('uppsala', 'new');
+    const output = outputs[0]?.id ?? '';
+    expect((await ada.script.waitForDataset(output)).state).toBe('ok');
+    await ada.note();
+    expect(ada.noted[`dataset ${output}`]?.sha256).toBe(ada.noted[dataset]?.sha256);
+
+    // An entry of a kind that the others do not know, and have to keep.
+    await ada.script.importWorkflow(WORKFLOW);
+    await bothWork('one node is new');
+    const status = await statusOf('uppsala');
+    expect(status.network).toMatchObject({ coordinatorVersion: '0.1.0', isBehind: false });
+    expect(status.text.join('\n')).toContain(`The coordinator is behind: it runs 0.1.0, and this node runs ${NOW}.`);
+    expect(await text('coordinator', 'peers')).toContain(
+      `The coordinator (0.1.0) is behind: ${PLACES.uppsala.name} (${NOW})`,
+    );
+  });
+
+  it('the coordinator is upgraded, serves the old node, and says that it is behind', async () => {
+    await stop('coordinator');
+    await start('coordinator', 'new');
+    const { peers } = await listing();
+    expect(Object.fromEntries(peers.map(({ name, version, isBehind }) => [name, [version, isBehind]]))).toEqual({
+      [PLACES.uppsala.name]: [NOW, false],
+      [PLACES.freiburg.name]: ['0.1.0', true],
+    });
+    expect(await text('coordinator', 'peers')).toContain(
+      `Behind the coordinator (${NOW}): ${PLACES.freiburg.name} (0.1.0)`,
+    );
+    await Promise.all([ada.expectSignIn(), bea.expectSignIn()]);
+  });
+
+  it('accounts move from the new node to the old one and the other way round, whole', async () => {
+    await move(ada, 'freiburg');
+    await move(bea, 'uppsala');
+    await bothWork('homes are swapped');
+  });
+
+  it('the last node is upgraded, and shows what it had kept without knowing it', async () => {
+    await stop('freiburg');
+    expect(await command('freiburg', 'upgrade')).toMatchObject({ from: 1, to: 2 });
+    await expectOldRefuses('galaxy-node', network.folderOf('freiburg'));
+    await start('freiburg', 'new');
+    await bothWork('all are new');
+    expect(await ada.script.api('/api/workflows')).toMatchObject([{ name: 'twice' }]);
+    expect((await listing()).peers.map(({ isBehind }) => isBehind)).toEqual([false, false]);
+  });
+
+  it('a node that goes back to its copy is known as restored, and gets later work from the others', async () => {
+    const { storeId } = infoOf(network.folderOf('freiburg'));
+    await stop('freiburg');
+    expect(await command('freiburg', 'upgrade', '--undo', '--from-copy')).toMatchObject({ to: 1, isRestored: true });
+    expect(infoOf(network.folderOf('freiburg')).storeId).not.toBe(storeId);
+    await start('freiburg', 'old');
+    await ada.work('one node is back');
+    await allSafe();
+  });
+
+  it('the other node and the coordinator go back with all that was done since', async () => {
+    await Promise.all([stop('uppsala'), stop('coordinator')]);
+    await expectOldRefuses('galaxy-coordinator', network.folderOf('coordinator'));
+    await expect(command('coordinator', 'upgrade', '--undo', '--from-copy')).rejects.toMatchObject({
+      code: 'upgrade/would-forget',
+    });
+    for (const id of ['uppsala', 'coordinator'] as const) {
+      expect(await command(id, 'upgrade', '--undo')).toMatchObject({ from: 2, to: 1, isRestored: false });
+      old.add(id);
+    }
+    await Promise.all([network.startCoordinator(), start('uppsala', 'old')]);
+    await bothWork('all are back');
+    await Promise.all([ada.expectSignIn(), bea.expectSignIn()]);
+  });
+});
+
+describeWithHistory('a stand-alone node of version 0.1.0 (needs its commit in the clone)', () => {
+  it('is upgraded after a crash, goes back and forth again, and loses nothing on the way', async () => {
+    const folder = join(scratch.path, 'alone');
+    let node = await startAlone(folder, undefined, firstRelease());
+    const user = await User.signUp('cleo', node.url);
+    await user.work('before');
+    await node.program.killGroup();
+    if (process.env.UPDATE_FIXTURE === '1') {
+      await storeFolder(folder, { user: { name: user.name, key: user.key }, belongings: user.noted });
+    }
+
+    node = await startAlone(folder, user);
+    await user.work('upgraded');
+    await user.script.importWorkflow(WORKFLOW);
+    await node.program.stop();
+
+    await commandJson('galaxy-node', ['upgrade', '--undo', '--data', folder]);
+    node = await startAlone(folder, user, firstRelease());
+    await user.work('back');
+    await node.program.stop();
+
+    node = await startAlone(folder, user);
+    await user.expectUnchanged();
+    await user.expectSignIn();
+    expect(await user.script.api('/api/workflows')).toMatchObject([{ name: 'twice' }]);
+    await node.program.stop();
+  });
+});
+
+describe('a stored folder of version 0.1.0', () => {
+  const folder = join(scratch.path, 'stored');
+
+  it('opens whole after its upgrade was killed, and its copy is deleted on request', async () => {
+    const stored = await unpackFolder(folder);
+    // The process kills itself when it says that it has begun with the accounts.
+    const killer = `const write = process.stderr.write.bind(process.stderr);
+      process.stderr.write = (text) => /indexing the accounts/.test(text) ? process.kill(process.pid, 'SIGKILL') : write(text);`;
+    const nodeFlags = ['--import', `data:text/javascript,${encodeURIComponent(killer)}`];
+    const killed = await runProgram('galaxy-node', ['upgrade', '--data', folder], { nodeFlags }).exited;
+    expect(killed.signal).toBe('SIGKILL');
+    const clean = () => commandJson('galaxy-node', ['upgrade', '--clean', '--data', folder]);
+    await expect(clean()).rejects.toMatchObject({ code: 'upgrade/unfinished' });
+
+    const node = await startAlone(folder, undefined);
+    const user = new User(stored.user.name, stored.user.key, node.url);
+    user.noted = stored.belongings;
+    await user.work('upgraded');
+    await user.expectSignIn();
+    expect(await clean()).toMatchObject({ removed: [{ format: 1 }] });
+    expect(existsSync(join(folder, 'upgrade'))).toBe(false);
+  });
+
+  itWith('script')('--version is the number alone for a script, and says more on a terminal', async () => {
+    const environment = { GALAXY_NODE_DATA_FOLDER: folder };
+    expect(await runToEnd('galaxy-node', ['--version'], { environment })).toEqual({ code: 0, stdout: NOW, stderr: '' });
+    const launcher = ['sh', '-c', 'exec script -qec "$(printf "\'%s\' " "$@")" /dev/null', 'sh'];
+    const { code, stdout } = await runToEnd('galaxy-node', ['--version'], { environment, launcher });
+    expect([code, stdout.split('\n')[0]]).toEqual([0, NOW]);
+    expect(stdout).toContain(`The running node has version ${NOW}.`);
+  });
+});

@@ -1,0 +1,55 @@
+/**
+ * A built copy of version 0.1.0, taken from this clone's history and kept in .cache. It runs on today's node_modules, which
+ * is faithful as long as every package that it names is pinned as it was; building refuses otherwise.
+ */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+
+export const FIRST_RELEASE = '624fac05ef3ff76952fb182c3bcb2c1de784b0b8';
+const PARTS = ['bin', 'coordinator', 'node', 'protocol', 'package.json', 'tsconfig.json', 'tsconfig.build.json'];
+const BUILD = { timeout: 120_000, maxBuffer: 256 * 2 ** 20 };
+
+const root = packageRoot();
+const folder = join(root, '.cache', `release-${FIRST_RELEASE.slice(0, 7)}`);
+
+/** False in a shallow clone, in an unpacked archive, and without git. */
+export function hasFirstRelease(): boolean {
+  if (existsSync(folder)) return true;
+  return spawnSync('git', ['cat-file', '-e', `${FIRST_RELEASE}^{commit}`], { cwd: root, ...BUILD }).status === 0;
+}
+
+/** The folder of its package. */
+export function firstRelease(): string {
+  if (!hasFirstRelease()) throw new Error(`this clone lacks commit ${FIRST_RELEASE}: run git fetch --unshallow`);
+  if (!existsSync(folder)) build();
+  const [then, now] = [dependenciesOf(folder), dependenciesOf(root)];
+  const moved = Object.keys(then).filter((name) => then[name] !== now[name]);
+  if (moved.length > 0) throw new Error(`version 0.1.0 needs its own copy of ${moved.join(', ')}`);
+  return folder;
+}
+
+function dependenciesOf(path: string): Record<string, string> {
+  const text = readFileSync(join(path, 'package.json'), 'utf8');
+  return (JSON.parse(text) as { dependencies: Record<string, string> }).dependencies;
+}
+
+function build(): void {
+  mkdirSync(join(root, '.cache'), { recursive: true });
+  const aside = mkdtempSync(`${folder}-`);
+  try {
+    const input = execFileSync('git', ['archive', FIRST_RELEASE, ...PARTS], { cwd: root, ...BUILD });
+    execFileSync('tar', ['-x'], { cwd: aside, input, ...BUILD });
+    symlinkSync('../../node_modules', join(aside, 'node_modules'));
+    // It pins the same web client, and would fetch it again.
+    mkdirSync(join(aside, '.cache'));
+    symlinkSync('../../galaxy-client', join(aside, '.cache', 'galaxy-client'));
+    const node = (...args: string[]) => execFileSync(process.execPath, args, { cwd: aside, ...BUILD });
+    node('bin/build/protons.mjs');
+    node('node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.build.json', '--noCheck', '--sourceMap', 'false');
+    renameSync(aside, folder);
+  } finally {
+    rmSync(aside, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,105 @@
+/** A user who lives through upgrades: she works in ways that every version knows, and notes all that she has. */
+import { expect } from 'vitest';
+import { Visitor } from '../../../bin/demo/visitor.js';
+import { eventually, passwordOf } from '../stand-alone.js';
+
+type Thing = Record<string, unknown> & { id: string };
+
+/** By `kind id`: the fields that every version answers with. */
+export type Belongings = Record<string, Record<string, unknown>>;
+
+const FIELDS = {
+  user: ['email', 'username'],
+  history: ['name', 'annotation', 'tags', 'deleted', 'create_time'],
+  item: ['history_id', 'hid', 'name', 'tags', 'deleted', 'visible', 'create_time'],
+  dataset: ['state', 'extension', 'purged', 'file_size', 'uuid', 'creating_job', 'misc_blurb'],
+  collection: ['collection_type', 'element_count'],
+  job: ['tool_id', 'state', 'exit_code', 'history_id', 'create_time'],
+};
+
+function fieldsOf(thing: Thing, ...kinds: (keyof typeof FIELDS)[]): Record<string, unknown> {
+  return Object.fromEntries(kinds.flatMap((kind) => FIELDS[kind]).map((name) => [name, thing[name] ?? null]));
+}
+
+export class User {
+  readonly script: Visitor;
+  /** As it was after her last work. */
+  noted: Belongings = {};
+
+  constructor(
+    readonly name: string,
+    readonly key: string,
+    readonly url: string,
+  ) {
+    this.script = new Visitor(url);
+    this.script.apiKey = key;
+  }
+
+  /** She signs up at `home`, and her script talks to `url`. */
+  static async signUp(name: string, home: string, url = home): Promise<User> {
+    const visitor = new Visitor(home);
+    await visitor.signUp(`${name}@example.org`, name, passwordOf(name));
+    const { id } = await visitor.whoAmI();
+    return new User(name, await visitor.api<string>(`/api/users/${id}/api_key`, { method: 'POST' }), url);
+  }
+
+  /** A history with uploads, a tool's output, a list, a tag and a purged file. What she had before must be as it was. */
+  async work(name: string): Promise<void> {
+    const { script } = this;
+    await this.expectUnchanged();
+    const { id: history } = await script.api<Thing>('/api/histories', { method: 'POST', json: { name } });
+    const text = `${this.name}\t${name}\n`;
+    const kept = await script.paste(history, text, { name: 'kept', ext: 'tabular' });
+    const purged = await script.paste(history, `not ${text}`, { name: 'purged', ext: 'txt' });
+    const { outputs } = await script.runTool(history, 'cat1', {
+      input1: { src: 'hda', id: kept.id },
+      'queries_0|input2': { src: 'hda', id: purged.id },
+    });
+    for (const { id } of [kept, purged, ...outputs]) expect((await script.waitForDataset(id)).state).toBe('ok');
+    await script.makeList(history, [{ name: 'one', id: kept.id }]);
+    const contents = `/api/histories/${history}/contents`;
+    await script.api(`${contents}/${kept.id}`, { method: 'PUT', json: { tags: ['name:kept'] } });
+    await script.api(`${contents}/${purged.id}?purge=true`, { method: 'DELETE' });
+    await this.note();
+  }
+
+  /** After she has added something. */
+  async note(): Promise<void> {
+    const now = await this.belongings();
+    expect(now).toMatchObject(this.noted);
+    expect(Object.keys(now).length).toBeGreaterThan(Object.keys(this.noted).length);
+    this.noted = now;
+  }
+
+  /** She waits until she is served; the first answers must then be whole. */
+  async expectUnchanged(): Promise<void> {
+    const found = await eventually(`${this.name} is served`, () => this.belongings());
+    if (Object.keys(this.noted).length > 0) expect(found).toEqual(this.noted);
+  }
+
+  async expectSignIn(): Promise<void> {
+    const visitor = new Visitor(this.url);
+    await visitor.signIn(this.name, passwordOf(this.name));
+    expect((await visitor.whoAmI()).username).toBe(this.name);
+  }
+
+  private async belongings(): Promise<Belongings> {
+    const { script } = this;
+    const user = await script.api<Thing>('/api/users/current');
+    const found: Belongings = { [`user ${user.id}`]: fieldsOf(user, 'user') };
+    for (const { id } of await script.api<Thing[]>('/api/histories')) {
+      found[`history ${id}`] = fieldsOf(await script.api<Thing>(`/api/histories/${id}`), 'history');
+      for (const item of await script.api<Thing[]>(`/api/histories/${id}/contents?v=dev`)) {
+        if (item.history_content_type !== 'dataset') {
+          found[`collection ${item.id}`] = fieldsOf(item, 'item', 'collection');
+          continue;
+        }
+        const details = await script.api<Thing>(`/api/datasets/${item.id}`);
+        const bytes = details.purged ? {} : await script.download(item.id);
+        found[`dataset ${item.id}`] = { ...fieldsOf(details, 'item', 'dataset'), ...bytes };
+      }
+    }
+    for (const job of await script.api<Thing[]>('/api/jobs')) found[`job ${job.id}`] = fieldsOf(job, 'job');
+    return found;
+  }
+}

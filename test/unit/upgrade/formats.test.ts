@@ -1,0 +1,290 @@
+/** Changing the format of a real data folder of version 0.1.0, in both directions, with a crash at every step. */
+import fs, { cpSync, existsSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { coordinatorMigrations } from '../../../coordinator/migrations.js';
+import { NODE_MIGRATIONS } from '../../../node/migrations.js';
+import { DataFolder, FOLDER_FORMAT } from '../../../protocol/runtime/data-folder.js';
+import { keptCopies } from '../../../protocol/runtime/formats/kept-copy.js';
+import { type Migration, pendingOf } from '../../../protocol/runtime/formats/migration.js';
+import { formatsOf } from '../../../protocol/runtime/formats/store-format.js';
+import {
+  type UpgradeDeps,
+  undoFromCopy,
+  undoUpgrade,
+  upgradeFolder,
+} from '../../../protocol/runtime/formats/upgrade.js';
+import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { levelStores, openStore, type StoreOp, type Stores } from '../../../protocol/runtime/store.js';
+import { issueGuestLease } from '../../../protocol/trust/guest-lease.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
+import { folderHash } from '../../support/folder-hash.js';
+import { scratchFolder } from '../../support/processes.js';
+import { rowsOf, unpackFolder } from '../../support/upgrade/stored-folder.js';
+
+const scratch = scratchFolder('galaxy-formats-');
+const OLD = join(scratch.path, 'old');
+const NEW = join(scratch.path, 'new');
+const NEW_STORE_ID = 'f'.repeat(32);
+const LATER = { ns: 'admin', key: 'later', value: '' };
+const [TO_2] = NODE_MIGRATIONS as [Migration];
+let made = 0;
+
+const clock = { now: () => Date.UTC(2100, 0, 1), monotonic: () => 0 };
+
+function depsOf(path: string, more: Partial<UpgradeDeps> = {}): UpgradeDeps {
+  const folder = DataFolder.open(path, 'node');
+  return { folder, migrations: NODE_MIGRATIONS, stores: levelStores, clock, log: silentLogger, ...more };
+}
+
+function copyOf(path: string): string {
+  made += 1;
+  const copy = join(scratch.path, String(made));
+  cpSync(path, copy, { recursive: true });
+  return copy;
+}
+
+async function write(path: string, ...ops: StoreOp[]): Promise<void> {
+  const store = await openStore(join(path, 'store'));
+  await store.commit(ops);
+  await store.close();
+}
+
+/** Without what tells only when, how often or in which order a row was written. */
+async function contentsOf(path: string, only = /^/): Promise<Record<string, string>> {
+  const rows = Object.entries(await rowsOf(path))
+    .filter(([key]) => only.test(key) && !/^(store\.batch|ledger\.own|log\.outline|log\.changed)\0/.test(key))
+    .map(([key, value]) => [key, Buffer.from(value, 'base64').toString('latin1')] as const);
+  return Object.fromEntries(rows.map(([key, text]) => [key, text.replace(/"applied":\d+/, '')]));
+}
+
+/** What a kill would leave: the folder after each change of a name in it, and after each commit. */
+async function crashesOf(from: string, work: (deps: UpgradeDeps) => Promise<unknown>): Promise<string[]> {
+  const path = copyOf(from);
+  const left = new Map<string, string>();
+  const keep = () => {
+    const state = JSON.stringify(folderHash(path));
+    if (!left.has(state)) left.set(state, copyOf(path));
+  };
+  for (const name of ['renameSync', 'linkSync', 'rmSync'] as const) {
+    const real = fs[name] as (...args: unknown[]) => void;
+    vi.spyOn(fs, name).mockImplementation((...args: unknown[]) => {
+      real(...args);
+      keep();
+    });
+  }
+  syncBuiltinESMExports();
+  const open: Stores['open'] = async (folder) => {
+    const store = await levelStores.open(folder);
+    const commit = store.commit.bind(store);
+    return Object.assign(store, { commit: (ops: readonly StoreOp[]) => commit(ops).then(keep) });
+  };
+  await work(depsOf(path, { stores: { ...levelStores, open } }));
+  restoreDisk();
+  expect(left.size).toBeGreaterThan(10);
+  return [...left.values()];
+}
+
+function restoreDisk(): void {
+  vi.restoreAllMocks();
+  syncBuiltinESMExports();
+}
+
+let before: Record<string, string>;
+let after: Record<string, string>;
+const CONFIRMED = { storeId: 'a'.repeat(32), at: 7 };
+
+beforeAll(async () => {
+  const { rows } = await unpackFolder(OLD);
+  // As a member has them.
+  const blob = Object.keys(rows)
+    .find((key) => key.startsWith('blob\0'))
+    ?.slice('blob\0'.length) as string;
+  await write(
+    OLD,
+    { ns: 'ledger.blobs', key: blob, value: JSON.stringify({ size: 1, since: 5 }) },
+    { ns: 'ledger.confirmed', key: `${blob}/holder`, value: JSON.stringify(CONFIRMED) },
+  );
+  before = await contentsOf(copyOf(OLD));
+  cpSync(OLD, NEW, { recursive: true });
+  await upgradeFolder(depsOf(NEW));
+  after = await contentsOf(copyOf(NEW));
+  await write(NEW, LATER);
+});
+afterEach(restoreDisk);
+afterAll(() => scratch.remove());
+
+const matching = (rows: Record<string, string>, only: RegExp) =>
+  Object.fromEntries(Object.entries(rows).filter(([key]) => only.test(key)));
+const ENTRIES = /^log\.(entry|segment|position|journal)\0/;
+const LEDGER = /^ledger\.(blobs|confirmed|index|sets|holders)\0/;
+
+describe('the list of migrations', () => {
+  it('of each program leads from format 1 to that of the program without a gap', () => {
+    for (const list of [NODE_MIGRATIONS, coordinatorMigrations({ 'repository.s3.endpoint': null })]) {
+      expect(pendingOf(list, { folder: 1, store: 1 })?.at(-1)?.to).toBe(FOLDER_FORMAT);
+    }
+  });
+
+  it('runs in order from the format that the store is known to have, and not over a gap', () => {
+    const list = [4, 2, 3].map((to) => ({ ...TO_2, to }));
+    expect(pendingOf(list, { folder: 3, store: 2 })?.map(({ to }) => to)).toEqual([3, 4]);
+    expect(pendingOf(list, { folder: 4, store: 4 })).toEqual([]);
+    expect(pendingOf(list.slice(0, 1), { folder: 1, store: 1 })).toBeUndefined();
+  });
+});
+
+describe('an upgrade', () => {
+  it('keeps a copy, leaves every entry as it is, makes the indexes, and tells its progress', async () => {
+    const path = copyOf(OLD);
+    const ended = new Set<string>();
+    const deps = depsOf(path, { onProgress: ({ doing, done, total }) => done === total && ended.add(doing) });
+    expect(await upgradeFolder(deps)).toEqual({ from: 1, to: 2 });
+    expect([...ended]).toEqual(['copying the store', 'indexing the accounts', 'indexing who holds which copies']);
+    expect(formatsOf(deps.folder)).toEqual({ folder: 2, store: 2 });
+    expect(deps.folder.countStart().format).toBe(2);
+    expect(matching(after, ENTRIES)).toEqual(matching(before, ENTRIES));
+    for (const ns of ['log.blob', 'log.owner', 'ledger.index']) {
+      expect(Object.keys(after).some((key) => key.startsWith(`${ns}\0`))).toBe(true);
+    }
+    expect(await contentsOf(join(path, 'upgrade/format-1'))).toEqual(before);
+    const untouched = folderHash(path);
+    expect(await upgradeFolder(deps)).toEqual({ from: 2, to: 2 });
+    expect(folderHash(path)).toEqual(untouched);
+  });
+
+  it('killed anywhere leaves the old store or a folder that the old program refuses, and ends the same', async () => {
+    for (const path of await crashesOf(OLD, upgradeFolder)) {
+      const isRefused = DataFolder.open(path, 'node').info.format > 1;
+      expect(await contentsOf(copyOf(isRefused ? join(path, 'upgrade/format-1') : path))).toEqual(before);
+      await upgradeFolder(depsOf(path));
+      expect(await contentsOf(path)).toEqual(after);
+      expect(await contentsOf(join(path, 'upgrade/format-1'))).toEqual(before);
+    }
+  });
+
+  it('does nothing under a process that has the store open and that no lock file shows', async () => {
+    const path = copyOf(OLD);
+    const other = await openStore(join(path, 'store'));
+    await expect(upgradeFolder(depsOf(path))).rejects.toMatchObject({ code: 'store/locked' });
+    await other.close();
+    expect([DataFolder.open(path, 'node').info.format, existsSync(join(path, 'upgrade'))]).toEqual([1, false]);
+  });
+
+  it('does not begin without room for the copy, and leaves none of it behind', async () => {
+    const deps = depsOf(copyOf(OLD));
+    vi.spyOn(fs, 'copyFileSync').mockImplementation(() => {
+      throw new Error('ENOSPC: no space left on device');
+    });
+    syncBuiltinESMExports();
+    await expect(upgradeFolder(deps)).rejects.toThrow(/could not be copied.*no space left/);
+    expect(formatsOf(deps.folder)).toEqual({ folder: 1, store: 1 });
+    expect(fs.readdirSync(deps.folder.file('upgrade'))).toEqual([]);
+  });
+
+  it('is not needed by a new folder, whose store says its format from the first start on', async () => {
+    const { kind, peerId, storeId, createdAt } = DataFolder.open(OLD, 'node').info;
+    const { path } = DataFolder.create(join(scratch.path, 'fresh'), { kind, peerId, storeId, createdAt });
+    expect(await upgradeFolder(depsOf(path))).toEqual({ from: 2, to: 2 });
+    expect(readFileSync(join(path, 'store/FORMAT'), 'utf8')).toBe('2\n');
+  });
+
+  it('takes no room for the tables of its copy', async () => {
+    const path = copyOf(OLD);
+    await upgradeFolder(depsOf(path, { migrations: [{ ...TO_2, forward: [] }] }));
+    const store = join(path, 'upgrade/format-1/store');
+    const tables = fs.readdirSync(store).filter((name) => name.endsWith('.ldb'));
+    expect(tables.map((name) => statSync(join(store, name)).nlink)).toContain(2);
+  });
+
+  it('is not held up by one damaged account', async () => {
+    const path = copyOf(OLD);
+    const key = (Object.keys(before).find((name) => name.startsWith('log.entry\0')) as string).split('\0')[1] as string;
+    await write(path, { ns: 'log.entry', key, delete: true });
+    expect(await upgradeFolder(depsOf(path))).toEqual({ from: 1, to: 2 });
+  });
+
+  it('that fails says where, and the copy brings back exactly what was there', async () => {
+    const path = copyOf(OLD);
+    const failing = { doing: 'sorting', run: () => Promise.reject(new Error('the disk is gone')) };
+    const deps = depsOf(path, { migrations: [{ ...TO_2, forward: [...TO_2.forward, failing] }] });
+    await expect(upgradeFolder(deps)).rejects.toThrow(/to format 2 stopped while sorting: the disk is gone\./);
+    expect(await undoFromCopy(deps, NEW_STORE_ID)).toEqual({ from: 2, to: 1, isRestored: false });
+    expect(DataFolder.open(path, 'node').info).toEqual(DataFolder.open(OLD, 'node').info);
+    expect(await contentsOf(path)).toEqual(before);
+  });
+
+  it.each([
+    ['3\n', /store was written by a newer version \(format 3; this program reads up to 2\)/],
+    ['two', /FORMAT is damaged: it holds no number/],
+  ])('refuses a store that says %j of itself, and changes nothing', async (said, refusal) => {
+    const path = copyOf(NEW);
+    writeFileSync(join(path, 'store/FORMAT'), said);
+    const untouched = folderHash(path);
+    await expect(upgradeFolder(depsOf(path))).rejects.toThrow(refusal);
+    expect(folderHash(path)).toEqual(untouched);
+  });
+});
+
+describe('going back', () => {
+  async function expectBack(path: string): Promise<void> {
+    const rows = await contentsOf(path);
+    expect(DataFolder.open(path, 'node').info).toEqual(DataFolder.open(OLD, 'node').info);
+    for (const only of [ENTRIES, LEDGER]) expect(matching(rows, only)).toEqual(matching(before, only));
+    expect(matching(rows, /^log\.(owner|listed)\0/)).toEqual({});
+    expect(rows['admin\0later']).toBe('');
+  }
+
+  it('killed anywhere can be repeated or upgraded again, and keeps what was stored since', async () => {
+    for (const path of await crashesOf(NEW, undoUpgrade)) {
+      const again = copyOf(path);
+      await upgradeFolder(depsOf(again));
+      const indexed = /^log\.(blob|owner|account|record)\0|^ledger\.blobs\0/;
+      expect(Object.keys(await contentsOf(again, indexed))).toEqual(Object.keys(matching(after, indexed)));
+      if (DataFolder.open(path, 'node').info.format > 1) await undoUpgrade(depsOf(path));
+      await expectBack(path);
+    }
+  });
+
+  it('to the copy, killed anywhere, never leaves the old store under the old storeId, and loses neither store', async () => {
+    for (const path of await crashesOf(NEW, (deps) => undoFromCopy(deps, NEW_STORE_ID))) {
+      const started = copyOf(path);
+      await upgradeFolder(depsOf(started));
+      const isRewound = (await contentsOf(started))['admin\0later'] === undefined;
+      if (isRewound) expect(DataFolder.open(started, 'node').info.storeId).toBe(NEW_STORE_ID);
+      if (DataFolder.open(path, 'node').info.format > 1) await undoFromCopy(depsOf(path), NEW_STORE_ID);
+      expect(DataFolder.open(path, 'node').info).toMatchObject({ format: 1, storeId: NEW_STORE_ID });
+      expect(await contentsOf(path)).toEqual(before);
+      expect((await contentsOf(join(path, 'upgrade/format-2')))['admin\0later']).toBe('');
+    }
+  });
+
+  it('is refused with each thing that the older program would get wrong', async () => {
+    const path = copyOf(NEW);
+    const lease = issueGuestLease(await NodeKey.generate(), { lease: 'a', credential: 'b' });
+    await write(
+      path,
+      { ns: 'jobs.queue', key: 'job', value: '{}' },
+      { ns: 'log.segment', key: 'guest', value: JSON.stringify({ lease, node: 'guest', base: {} }) },
+    );
+    writeFileSync(join(path, 'shared-folder.json'), JSON.stringify({ folders: ['/share/node-1'] }));
+    const deps = depsOf(path);
+    await expect(undoUpgrade(deps)).rejects.toThrow(/\/share\/node-1.*1 unfinished job.*stood in.*what it wrote\./);
+    await expect(undoFromCopy(deps, NEW_STORE_ID)).rejects.toThrow(/its files are in \/share\/node-1/);
+    expect(formatsOf(deps.folder)).toEqual({ folder: 2, store: 2 });
+    const [withBucket] = coordinatorMigrations({ 'repository.s3.endpoint': 'https://s3.example.net' });
+    expect(await withBucket?.filesAway(deps.folder)).toEqual([expect.stringContaining('in a bucket')]);
+  });
+
+  it('is refused below the first format, without a copy, and to a damaged copy', async () => {
+    await expect(undoUpgrade(depsOf(OLD))).rejects.toMatchObject({ code: 'upgrade/no-way-back' });
+    const deps = depsOf(copyOf(NEW));
+    const current = deps.folder.file('upgrade/format-1/store/CURRENT');
+    writeFileSync(current, readFileSync(current).subarray(1));
+    await expect(undoFromCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'store/corrupt' });
+    rmSync(deps.folder.file('upgrade'), { recursive: true });
+    expect(keptCopies(deps.folder)).toEqual([]);
+    await expect(undoFromCopy(deps, NEW_STORE_ID)).rejects.toMatchObject({ code: 'upgrade/no-copy' });
+  });
+});
