@@ -6,6 +6,7 @@
 import '../protocol/runtime/polyfill.js';
 import { Command } from 'commander';
 import { packageVersion } from '../protocol/runtime/package.js';
+import { addCoordinatorBackupCommands } from './coordinator-commands/backup.js';
 import { addConfigCommands } from './coordinator-commands/config.js';
 import { addInviteCommands } from './coordinator-commands/invite.js';
 import { addMemberCommands } from './coordinator-commands/members.js';
@@ -47,6 +48,7 @@ addUpgradeCommand(program, 'coordinator', optionsOf, async (options) =>
 addVersionCommand(program, 'coordinator', optionsOf);
 await answerVersionOnTerminal('coordinator', optionsOf);
 addReceiptCommands(program);
+addCoordinatorBackupCommands(program);
 addConfigCommands(program);
 
 await program.parseAsync();

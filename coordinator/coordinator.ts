@@ -3,10 +3,12 @@
  * Read this first. Core parts know neither libp2p nor HTTP; the doors (peers/, http/, dashboard/) bring the world in.
  */
 
+import { backupCommands } from '../protocol/backup/service.js';
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
 import { Monitor } from '../protocol/monitor/monitor.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config.js';
+import type { ControlHandler } from '../protocol/runtime/control.js';
 import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/create-host.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import { upgradeFolder } from '../protocol/runtime/formats/upgrade.js';
@@ -90,6 +92,8 @@ export interface Coordinator {
    */
   rehome(who: { login: string } | { from: string }, to: string): Promise<{ moved: number; to: string }>;
   status(): CoordinatorStatus;
+  /** What `backup` asks through the control socket. */
+  readonly backupCommands: Record<string, ControlHandler>;
   readonly parts: CoordinatorParts;
 }
 
@@ -143,6 +147,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       revoke: (who, reason) => revoke(core, who, reason),
       rehome: (who, to) => rehome(core, who, to),
       status: () => statusOf(core, doors, 'operator'),
+      backupCommands: backupCommands({ folder, store: opened, blobs: () => repository.blobs, clock, log }),
       parts: { directory, homes, registry, repository, monitor },
     };
   }

@@ -2,6 +2,7 @@
  * The coordinator without its doors: each part is built once, in the order in which it starts. Part of the composition root
  * (coordinator.ts). The hosts are made here, because parts ask members through them; doors.ts starts them.
  */
+import { backupStatus } from '../protocol/backup/record.js';
 import type { openBlobStore } from '../protocol/blobs/blob-store.js';
 import { Scrub } from '../protocol/blobs/scrub.js';
 import { Deletion } from '../protocol/deletion/deletion.js';
@@ -202,7 +203,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     'terms',
     new Terms(
       { store, lineage, counters, invitations, networkKey, signer: key, clock, log },
-      { network, storeId: folder.info.storeId },
+      { network, storeId: folder.info.storeId, isRestored: backupStatus(folder.path).restoredFrom !== null },
     ),
   );
   // Hosts: one for members, one for strangers.

@@ -1,4 +1,5 @@
 /** What the coordinator says of itself and of its nodes, to its operator and to the public. */
+import { type BackupStatus, backupStatus } from '../protocol/backup/record.js';
 import type { ScrubStatus } from '../protocol/blobs/scrub.js';
 import type { DeletionStatus } from '../protocol/deletion/deletion.js';
 import { packageVersion } from '../protocol/runtime/package.js';
@@ -13,7 +14,8 @@ import { restoredText } from './terms.js';
 /** The status shows so many problems of nodes. */
 const PROBLEMS_MAX = 100;
 
-export interface CoordinatorStatus {
+/** Only the operator is told of backups. */
+export interface CoordinatorStatus extends Partial<BackupStatus> {
   network: string;
   version: string;
   /** Its PeerId. */
@@ -53,6 +55,7 @@ export function statusOf(core: CoordinatorCore, doors: DoorFacts, audience: Audi
     rebuild: rebuild.status(),
     scrub: scrub.status(),
     deletion: deletion.status(),
+    ...(audience === 'operator' ? backupStatus(core.folder.path) : {}),
     notice: noticeOf(core),
     problems: rows
       .map(({ peerId, name }) => ({ name, problem: doors.problemOf(peerId, audience) }))

@@ -8,6 +8,9 @@
  * What was forgotten comes from the members as well: the member list by its own signatures (registration.ts), accounts by their
  * leases (`restore` of the directory). Invitations do not: one that was used since would be good again, so all are withdrawn.
  *
+ * A folder that `restore` has made says so itself, and the term begins with its first start. Nobody has been heard then, so the term is
+ * taken from the clock, as below.
+ *
  * A coordinator that was made anew from its key alone has forgotten everything. It takes a term that is above all that there can have
  * been, so that it need not wait for every member, and the network's key from the first witness.
  */
@@ -29,6 +32,8 @@ import type { NetworkKey } from './network-key.js';
 
 const KEY = 'restored';
 const RENEWED = 'storeRenewed';
+/** The storeId of the restored folder for which a term was begun. Each restore draws another. */
+const BEGUN_FOR = 'termBegunFor';
 /** Terms of a coordinator that knows none: nobody restores one from a backup each hour. */
 const TERMS_BEGAN_MS = Date.UTC(2024, 0, 1);
 const HOUR_MS = 3600 * 1000;
@@ -65,13 +70,28 @@ export class Terms {
 
   constructor(
     private readonly deps: TermsDeps,
-    private readonly options: { network: string; storeId: string },
+    private readonly options: { network: string; storeId: string; isRestored?: boolean },
   ) {}
 
   async start(): Promise<void> {
     const { store } = this.deps;
     this.restored = stored.optional().parse(readJson(await store.get(NAMESPACES.meta, KEY)));
     this.renewed = z.number().parse(readJson(await store.get(NAMESPACES.meta, RENEWED)) ?? 0);
+    if (this.options.isRestored) await this.beginAfterRestore();
+  }
+
+  private async beginAfterRestore(): Promise<void> {
+    const { store, counters } = this.deps;
+    const { storeId } = this.options;
+    // One that was made from its key and has heard nobody begins its term with the first witness.
+    if (counters.isUnheard || readJson(await store.get(NAMESPACES.meta, BEGUN_FOR)) === storeId) return;
+    await this.begin(Math.max(this.term + 1, this.termByClock), counters.nodeNumber, 'its data folder');
+    // A crash before this write begins one more term, which is harmless.
+    await store.commit([{ ns: NAMESPACES.meta, key: BEGUN_FOR, value: JSON.stringify(storeId) }]);
+  }
+
+  private get termByClock(): number {
+    return Math.floor((this.deps.clock.now() - TERMS_BEGAN_MS) / HOUR_MS);
   }
 
   get term(): number {
@@ -139,7 +159,9 @@ export class Terms {
     }
     await this.turns.run(async () => {
       if (this.isHalfBegun) await this.write(from, () => counters.sameTerm());
-      if (!isForgotten(heard, { term: this.term, starts: lineage.starts })) return;
+      // A term that began before anybody was heard knows only the backup's node numbers.
+      const isBehind = this.options.isRestored === true && heard.nodeNumber > counters.nodeNumber;
+      if (!isBehind && !isForgotten(heard, { term: this.term, starts: lineage.starts })) return;
       this.deps.networkKey?.recall(heard.networkKey);
       await this.begin(Math.max(this.term, heard.term) + 1, Math.max(counters.nodeNumber, heard.nodeNumber), from);
     });
@@ -171,8 +193,8 @@ export class Terms {
   }
 
   private begin(term: number, nodeNumber: number, said: string): Promise<void> {
-    const { counters, clock } = this.deps;
-    const above = counters.isUnheard ? Math.floor((clock.now() - TERMS_BEGAN_MS) / HOUR_MS) : 0;
+    const { counters } = this.deps;
+    const above = counters.isUnheard ? this.termByClock : 0;
     return this.write(said, () => counters.beginTerm(Math.max(term, above), nodeNumber));
   }
 

@@ -7,6 +7,8 @@
  * Core never imports a door; where it needs one, it owns a small interface and this file hands the door in.
  */
 
+import { backupStatus, backupText } from '../protocol/backup/record.js';
+import { backupCommands } from '../protocol/backup/service.js';
 import type { BlobStore } from '../protocol/blobs/blob.js';
 import type { AccountLog } from '../protocol/log/account-log.js';
 import { Monitor } from '../protocol/monitor/monitor.js';
@@ -369,6 +371,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
   lifecycle.add(
     'control',
     entries.createControl(core, {
+      ...backupCommands({ folder, store, blobs: () => blobs, clock, log: logger }),
       ...userCommands(accounts),
       ...linkCommands(accounts, passwords),
       ...userAdminCommands({ accounts, histories: domain.histories }),
@@ -406,7 +409,9 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
       status: async () => {
         const report = status.report({ admin: true });
         const { fetched } = neighbours.now;
-        return { ...report, addresses: describe().addresses, fetched, text: statusText(report, toolbox.problems()) };
+        const backups = backupStatus(folder.path);
+        const text = [...statusText(report, toolbox.problems()), ...backupText(backups)];
+        return { ...report, ...backups, addresses: describe().addresses, fetched, text };
       },
     }),
   );

@@ -33,6 +33,7 @@ const withdrawArgs = z.object({ id: z.string().max(64) });
 export function handlers(coordinator: Coordinator, finish: () => void): Record<string, ControlHandler> {
   return {
     ...optionCommands(coordinator.live),
+    ...coordinator.backupCommands,
     invite: async (args) => {
       const { name, at, days } = parse(inviteArgs, args);
       return coordinator.invite({ name, ...(at === null ? {} : { at }), ...(days === null ? {} : { days }) });

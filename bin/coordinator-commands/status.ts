@@ -1,6 +1,7 @@
 /** `galaxy-coordinator peers`, `status` and `stop`: how the network is, and ending its coordinator. */
 import type { Command } from 'commander';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
+import { backupText } from '../../protocol/backup/record.js';
 import { deletionText } from '../../protocol/deletion/deletion-text.js';
 import { counted } from '../../protocol/runtime/amounts.js';
 import { printable } from '../../protocol/runtime/errors.js';
@@ -59,6 +60,7 @@ function statusText({ network, networkUrl, nodes, serving, problems, ...more }: 
     ...(more.rebuild === null ? [] : [rebuildText(more.rebuild, more.now)]),
     ...(more.scrub === undefined ? [] : damageText(more.scrub)),
     ...deletionText(more.deletion),
+    ...backupText({ lastBackupAt: more.lastBackupAt ?? null, restoredFrom: more.restoredFrom ?? null }),
     ...(more.notice === null ? [] : [more.notice]),
     ...problems.map(({ name, problem }) => `Problem at ${name}: ${problem}`),
   ].map(printable);

@@ -172,6 +172,11 @@ export class BlobIndex {
   }
 }
 
+/** The blob that a row of the store says should be here, be it whole or damaged; undefined for every other row. */
+export function recordedBlob({ ns, key }: { ns: string; key: string }, value: Uint8Array): BlobRef | undefined {
+  return ns === BLOB_NAMESPACE ? { blob: key, size: readRecord(key, value).size } : undefined;
+}
+
 function pieceKey(id: BlobId, piece: number): string {
   return `${id}/${String(piece).padStart(6, '0')}`;
 }

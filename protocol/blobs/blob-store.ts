@@ -184,6 +184,10 @@ class FileBlobStore implements BlobStore {
     return this.track(this.deps.keeping.remove(id, mayGo, () => this.deleteFile(id, size)));
   }
 
+  holdAll(): Promise<() => void> {
+    return this.deps.keeping.holdAll();
+  }
+
   usage(): { blobs: number; bytes: number; freeBytes: number } {
     const { blobs, bytes } = this.deps.index;
     return { blobs, bytes, freeBytes: this.space.roomForCopies() };

@@ -125,6 +125,8 @@ export interface BlobStore extends Part {
    * went. A crash leaves it whole, or gone.
    */
   remove(id: BlobId, mayGo: (kept: KeptBlob) => Promise<boolean>): Promise<boolean>;
+  /** For a backup: nothing is removed from when it resolves until what it gives is called, once. */
+  holdAll?(): Promise<() => void>;
   /** `freeBytes`: how much more it would take of other nodes' data. */
   usage(): { blobs: number; bytes: number; freeBytes: number };
   /** What may still be written for users of this node, bytes. */

@@ -24,6 +24,8 @@ export class Keeping {
   /** How many are promising it just now. */
   private readonly promising = new Map<BlobId, number>();
 
+  private holds = 0;
+
   constructor(private readonly deps: { index: BlobIndex; clock: Pick<Clock, 'now'> }) {}
 
   async keep(ids: readonly BlobId[]): Promise<Set<BlobId>> {
@@ -43,6 +45,15 @@ export class Keeping {
         else this.promising.delete(id);
       }
     }
+  }
+
+  /** From when it resolves no blob is being deleted, and none will be until what it gives is called, once. */
+  async holdAll(): Promise<() => void> {
+    this.holds += 1;
+    await Promise.all([...this.removals.keys()].map((id) => this.untilFree(id)));
+    return () => {
+      this.holds -= 1;
+    };
   }
 
   isRemoving(id: BlobId): boolean {
@@ -69,6 +80,7 @@ export class Keeping {
     deleteFile: () => Promise<void>,
   ): Promise<boolean> {
     const { index } = this.deps;
+    if (this.holds > 0) return false;
     const size = index.size(id);
     if (size === undefined || this.promising.has(id) || this.removals.has(id)) return false;
     let end: () => void = () => {};

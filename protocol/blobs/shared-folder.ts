@@ -61,6 +61,9 @@ export const shareErrors = defineErrors('shared-folder', {
 export const SUBFOLDER_PREFIX = 'node-';
 export const MANIFESTS = 'manifests';
 const NOTE = 'shared-folder.json';
+
+export { NOTE as SHARE_NOTE };
+
 const note = z.object({ folders: z.array(z.string().min(1)).max(100) });
 
 export interface BlobPlaces {
@@ -111,6 +114,18 @@ export async function settleBlobFolder(deps: Deps, { dataFolder, sharedFolder, p
 /** The places outside a data folder that hold its files. Error: `shared-folder/bad-note`. */
 export function sharedPlaces(dataFolder: string): Promise<string[]> {
   return readNote(join(dataFolder, NOTE));
+}
+
+/** Every folder that may hold files of this data folder's blobs. Changes nothing. Error: `shared-folder/files-away`. */
+export async function blobFoldersOf(dataFolder: string): Promise<string[]> {
+  const noted = await readNote(join(dataFolder, NOTE));
+  for (const folder of noted) if (!(await isFolder(folder))) throw shareErrors('files-away', { folder });
+  return [...noted, resolve(dataFolder, 'blobs')];
+}
+
+/** For a new data folder whose files are in `folder` already. */
+export function noteBlobFolder(dataFolder: string, folder: string): void {
+  writeDurably(dataFolder, NOTE, `${JSON.stringify({ folders: [folder] })}\n`);
 }
 
 async function readNote(file: string): Promise<string[]> {

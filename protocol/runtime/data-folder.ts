@@ -397,7 +397,7 @@ export function outsideSocketName(folder: string): string {
 }
 
 /** A pid may have been given to another program since: the start time tells them apart. */
-function isAlive(lock: LockInfo): boolean {
+export function isAlive(lock: LockInfo): boolean {
   const started = processStart(lock.pid);
   if (started !== undefined) return started === lock.started;
   try {
@@ -409,7 +409,7 @@ function isAlive(lock: LockInfo): boolean {
 }
 
 /** Start time in clock ticks since boot, from /proc/PID/stat (field 22, proc(5)); undefined where there is no /proc. */
-function processStart(pid: number): string | undefined {
+export function processStart(pid: number): string | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');

@@ -72,6 +72,7 @@ export class Lineage {
       iterate: (ns, range) => inner.iterate(ns, range),
       commit: (ops) => this.commit(ops),
       onFailure: (listener) => inner.onFailure(listener),
+      ...(inner.snapshot && { snapshot: inner.snapshot.bind(inner) }),
       close: () => inner.close(),
     };
   }

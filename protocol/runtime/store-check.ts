@@ -12,6 +12,7 @@
  */
 import { createHash } from 'node:crypto';
 import { closeSync, existsSync, fsyncSync, openSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from './data-folder.js';
@@ -142,6 +143,33 @@ export function* damagedTables(folder: string, bytesMax: number): Generator<stri
       yield at === undefined ? undefined : `the file ${name} is damaged at byte ${at}`;
     }
   }
+}
+
+/**
+ * A table in force that holds what was not written, however old it is. The store may be open in another process: a table that is
+ * merged away meanwhile is passed over.
+ */
+export async function damagedBlocks(
+  folder: string,
+  signal: AbortSignal,
+  onBytes: (bytes: number) => void,
+): Promise<string | undefined> {
+  const read = (name: string) =>
+    readFile(join(folder, name)).catch((error: NodeJS.ErrnoException) => {
+      if (error.code === 'ENOENT') return undefined;
+      throw error;
+    });
+  const current = (await read('CURRENT'))?.toString('latin1').trim() ?? '';
+  const manifest = MANIFEST.test(current) ? await read(current) : undefined;
+  for (const number of (manifest && tablesInForce(manifest))?.keys() ?? []) {
+    signal.throwIfAborted();
+    const name = `${String(number).padStart(6, '0')}.ldb`;
+    const table = await read(name);
+    const at = table && tableDamagedAt(table);
+    if (at !== undefined) return `the file ${name} is damaged at byte ${at}`;
+    onBytes(table?.length ?? 0);
+  }
+  return undefined;
 }
 
 function readIfThere(path: string): Buffer | undefined {

@@ -13,12 +13,13 @@
  * log is looked at instead: a batch that is not in it was not saved, of another nobody knows. Reads that meet the moment
  * of reopening wait for it and go on.
  */
-import { open, rm } from 'node:fs/promises';
+import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Level } from 'level';
 import { BatchMarks, isInLog, MARK } from './batch-mark.js';
 import { nextTurn } from './clock.js';
 import { DomainError, defineErrors, describeError, reasonText } from './errors.js';
+import { syncPath } from './folders.js';
 import { systemRandom } from './random.js';
 import { damagedTables, type FindOptions, findDamage, sealStore, unsealStore } from './store-check.js';
 import { Listeners } from './waiting/listeners.js';
@@ -90,6 +91,17 @@ export interface Store {
   onFailure(listener: () => void): () => void;
   /** For whoever watches the disk. A store that is on no disk has none. */
   onBatch?(listener: (event: BatchEvent) => void): () => void;
+  /** All that was committed when this is called, whatever is written later. A store that is not on a disk has none. */
+  snapshot?(): StoreSnapshot;
+  close(): Promise<void>;
+}
+
+/** A row as the database has it, with its namespace in the key. */
+export type StoreRow = readonly [key: Uint8Array, value: Uint8Array];
+
+export interface StoreSnapshot {
+  /** The next rows, in order of their keys; none when all were given. One call at a time. */
+  next(): Promise<StoreRow[]>;
   close(): Promise<void>;
 }
 
@@ -229,6 +241,13 @@ class LevelStore implements Store {
 
   onBatch(listener: (event: BatchEvent) => void): () => void {
     return this.batches.add(listener);
+  }
+
+  snapshot(): StoreSnapshot {
+    if (this.reopening !== undefined || this.db.status !== 'open') {
+      throw storeErrors('failed', { folder: this.folder, reason: 'it is not open just now' });
+    }
+    return snapshotOf(this.db, this.folder);
   }
 
   async close(): Promise<void> {
@@ -387,6 +406,53 @@ export async function openLevel(folder: string): Promise<Db> {
     if (cause?.code === 'LEVEL_LOCKED') throw storeErrors('locked', { folder }, { cause: error });
     throw storeErrors('corrupt', { folder, reason }, { cause: error });
   }
+}
+
+/** One page of a snapshot is made in one turn of the event loop, which users' requests wait for. */
+const SNAPSHOT_PAGE = { rows: 2000, highWaterMarkBytes: 512 * 1024 };
+
+/** An iterator of LevelDB sees the database as it was when the iterator was made. */
+function snapshotOf(db: Db, folder: string): StoreSnapshot {
+  const { rows, ...readAhead } = SNAPSHOT_PAGE;
+  const iterator = db.iterator<Uint8Array, Uint8Array>({ keyEncoding: 'view', ...readAhead });
+  return {
+    next: () =>
+      iterator.nextv(rows).catch((cause: unknown) => {
+        // Otherwise the database was closed under it: the process stops, or a write has failed.
+        const code = codeOf(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed';
+        throw storeErrors(code, { folder, reason: describeError(innermost(cause)) }, { cause });
+      }),
+    close: () => iterator.close(),
+  };
+}
+
+/** The rows of a store that no process has open, whatever they mean. */
+export async function snapshotOfFolder(folder: string): Promise<StoreSnapshot> {
+  const db = await openLevel(folder);
+  return { next: snapshotOf(db, folder).next, close: () => db.close() };
+}
+
+/** A new store with exactly these rows, on the disk and sealed when it resolves. */
+export async function createStoreFrom(folder: string, pages: AsyncIterable<readonly StoreRow[]>): Promise<void> {
+  const db = await openLevel(folder);
+  try {
+    for await (const rows of pages) {
+      const ops = rows.map(([key, value]) => ({ type: 'put' as const, key, value }));
+      await db.batch<Uint8Array, Uint8Array>(ops, { keyEncoding: 'view' }).catch((cause: unknown) => {
+        throw writeError(folder, cause);
+      });
+    }
+  } finally {
+    await db.close();
+  }
+  for (const name of await readdir(folder)) await syncPath(join(folder, name));
+  sealStore(folder);
+}
+
+export function placeOfRow([key]: StoreRow): { ns: string; key: string } {
+  const text = Buffer.from(key.buffer, key.byteOffset, key.length).toString('utf8');
+  const at = text.indexOf(SEPARATOR);
+  return { ns: text.slice(0, Math.max(0, at)), key: text.slice(at + 1) };
 }
 
 function toLevelOp(op: StoreOp) {

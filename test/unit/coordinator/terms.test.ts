@@ -21,7 +21,7 @@ beforeEach(async () => {
 });
 
 /** A start of the coordinator on what the disk holds. */
-async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string) {
+async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string, restoredAs?: string) {
   const lineage = await Lineage.open(disk, clock, randomHex(systemRandom, 16), givesNumber);
   const { store } = lineage;
   const counters = new Counters({ store }, { isFromKey });
@@ -35,13 +35,45 @@ async function startOn(disk: MemoryStore, isFromKey = false, knownKey?: string) 
   const networkKey = new NetworkKey({ signer: key, random: systemRandom }, knownKey);
   const terms = new Terms(
     { store, lineage, counters, invitations, networkKey, signer: key, clock, log: silentLogger },
-    { network: 'testnet', storeId: 'ab'.repeat(16) },
+    { network: 'testnet', storeId: restoredAs ?? 'ab'.repeat(16), isRestored: restoredAs !== undefined },
   );
   await terms.start();
   const invite = (name: string) => invitations.create({ name, location: null, lifeMs: 1e9, lobby: ['/ip4/127.0.0.1'] });
   const give = () => store.commit([counters.nextEpoch().op]);
   return { store, lineage, counters, invitations, networkKey, terms, invite, give };
 }
+
+describe('a folder that `restore` has made', () => {
+  const restoredOn = (disk: MemoryStore, storeId = 'cd') => startOn(disk, false, undefined, storeId.repeat(16));
+
+  it('begins a term at its first start and at no other, before anybody is heard', async () => {
+    const disk = new MemoryStore();
+    await (await startOn(disk)).invite('Oslo');
+    const restoredDisk = disk.restart();
+    const { terms, invitations, invite } = await restoredOn(restoredDisk);
+    expect(terms.term).toBeGreaterThan(1);
+    expect(terms.notice()).toMatchObject({ invitations: 1 });
+    expect(await invitations.list()).toEqual([]);
+    await invite('Bergen');
+
+    const again = await restoredOn(restoredDisk.restart());
+    expect([again.terms.term, (await again.invitations.list()).length]).toEqual([terms.term, 1]);
+    expect((await restoredOn(restoredDisk.restart(), 'ef')).terms.term).toBe(terms.term + 1);
+  });
+
+  it('gives no term twice when one backup is restored twice, and no node number that it had forgotten', async () => {
+    const backup = new MemoryStore();
+    const original = await startOn(backup.restart());
+    for (let joined = 0; joined < 1500; joined++) original.counters.nextNodeNumber();
+    const first = await restoredOn(backup.restart());
+    await first.terms.hear(original.terms.witness(), 'Uppsala');
+    expect(first.counters.nodeNumber).toBeGreaterThan(1500);
+
+    const second = await restoredOn(backup.restart(), 'ef');
+    await second.terms.hear(first.terms.witness(), 'Uppsala');
+    expect(second.terms.term).toBeGreaterThan(first.terms.term);
+  });
+});
 
 describe('a new term', () => {
   it('is one write: one that fails changes nothing, and the next member that is heard has it done', async () => {

@@ -44,6 +44,7 @@ const PROTOCOL: Record<string, string[]> = {
   blobs: ['runtime', 'wire'],
   deletion: ['runtime', 'wire', 'blobs', 'calls'],
   monitor: ['runtime', 'blobs', 'deletion'],
+  backup: ['runtime', 'wire', 'blobs'],
   calls: ['runtime', 'wire', 'trust', 'account'],
 };
 

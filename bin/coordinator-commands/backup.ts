@@ -1,0 +1,16 @@
+/** `galaxy-coordinator backup` and `restore`: what both programs have, and the repository's bucket. */
+import type { Command } from 'commander';
+import { systemClock } from '../../protocol/runtime/clock.js';
+import { addBackupCommands } from '../backup-commands.js';
+import { optionsOf } from './source.js';
+
+export function addCoordinatorBackupCommands(program: Command): void {
+  addBackupCommands(program, {
+    kind: 'coordinator',
+    optionsOf,
+    openBucket: async (options) => {
+      const { openBucket } = await import('../../coordinator/bucket.js');
+      return openBucket(options, { clock: systemClock, environment: process.env });
+    },
+  });
+}
