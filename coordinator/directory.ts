@@ -251,6 +251,8 @@ export class Directory {
       await this.write(after, [...ops, homeOp(after)], 'new lease');
       if (this.home.has(id)) this.moved(after);
       else this.settle(id, home);
+      // The home that a log names may have been restored as well, and then knows nothing of the account either.
+      if (before === undefined && told.isFromLog) this.listeners.tell({ account: id, from: home, to: home, epoch });
       return after;
     });
   }

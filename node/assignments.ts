@@ -11,7 +11,7 @@ import type { DirectoryAccount } from './accounts/directory.js';
 import type { AccountUploads } from './accounts/hand-over.js';
 import type { Homecoming } from './accounts/homecoming.js';
 import type { Homes } from './accounts/homes.js';
-import { type ReminderDeps, remindDirectory } from './accounts/reminder.js';
+import { type ReminderDeps, remindAfterArrival, remindDirectory } from './accounts/reminder.js';
 import type { NodeCore } from './core.js';
 
 /** Note of the coordinator's term in which it was told everything. */
@@ -86,6 +86,11 @@ export class Assignments {
     const known = Number(lineage.noted(TERM) ?? 1);
     const deps = { self: key.peerId, leases, log, directory, logger: runtime.logger };
     await remindDirectory(deps, held, term > known);
+    // This node may have been restored too. Then the newest passwords and keys are in the logs that it takes back from others.
+    for (const [account, lease] of term > known ? held : []) {
+      if (leases.knownEpoch(account) >= lease.epoch) continue;
+      void remindAfterArrival(deps, account, lease.token, homes.adopt(account, undefined, lease));
+    }
     for (const [account, { epoch }] of held) homes.confirm(account, epoch);
     await lineage.note(TERM, String(term));
   }

@@ -59,6 +59,21 @@ export async function remindDirectory(deps: ReminderDeps, listed: Listed, isNewT
   }
 }
 
+/** For an account whose log was still to be brought here when the directory was told of the others. */
+export async function remindAfterArrival(
+  deps: ReminderDeps,
+  account: string,
+  lease: string,
+  arrived: Promise<void>,
+): Promise<void> {
+  try {
+    await arrived;
+    await remind(deps, account, lease);
+  } catch (error) {
+    deps.logger.warn({ account, reason: describeError(error) }, 'the restored directory was not told of an account');
+  }
+}
+
 async function remind(
   { log, directory }: ReminderDeps,
   account: string,

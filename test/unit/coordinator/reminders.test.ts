@@ -13,6 +13,8 @@ async function world() {
   const store = new MemoryStore();
   const signer = await NodeKey.generate();
   const directory = new Directory({ store, clock: new ManualClock(), signer, counters: new Counters({ store }) });
+  const told: unknown[] = [];
+  directory.onRehomed((change) => told.push(change));
   /** The repository's log says so much by now. */
   const readLog = (passwordHash: string, keys: { hash: string; revoked: boolean }[] = []) => {
     const view = { get: () => ({ ...names, passwordHash }), list: (kind: string) => (kind === 'key' ? keys : []) };
@@ -21,8 +23,14 @@ async function world() {
     return new Reminders(deps as unknown as RemindersDeps).fromLog(account);
   };
   await readLog('old', [{ hash: 'first', revoked: false }]);
-  return { directory, readLog };
+  return { directory, readLog, told };
 }
+
+it('is given once to the home that its log names, which may have forgotten it too', async () => {
+  const { readLog, told } = await world();
+  await readLog('new');
+  expect(told).toEqual([{ account, from: 'lost', to: 'lost', epoch: 1 }]);
+});
 
 it('follows the log as more of it comes, and keeps a home that it was given meanwhile', async () => {
   const { directory, readLog } = await world();
