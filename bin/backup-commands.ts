@@ -165,6 +165,7 @@ function run(flags: Flags, interrupted: string, work: (deps: BackupDeps, say: Sa
       // Each phase has a bar of its own, because rate and estimate begin anew.
       let phase: { doing: string; bar: ReturnType<typeof progressBar> } | undefined;
       const progress: BackupDeps['progress'] = (doing, done, total) => {
+        if (done === 0 && total === 0) return;
         if (phase?.doing !== doing) {
           phase?.bar.end();
           phase = { doing, bar: progressBar(doing) };

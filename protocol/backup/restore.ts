@@ -37,6 +37,9 @@ import { refuseNested } from './take.js';
 import type { Target } from './target.js';
 import { damageIn } from './verify.js';
 
+/** A folder without one of these would not start, or would start as something else. */
+const KEYS_AND_OPTIONS = /^[^/]+\.(?:key|yml)$/;
+
 export interface RestoreOptions {
   folder: string;
   /** Undefined: the newest. */
@@ -174,8 +177,7 @@ class Restore {
       await chmod(file, entry.mode);
       await utimes(file, entry.mtimeMs / 1000, entry.mtimeMs / 1000);
     } catch (error) {
-      // The files at the top are keys and options.
-      if (!path.includes('/')) throw error;
+      if (KEYS_AND_OPTIONS.test(path)) throw error;
       this.passOver(error);
       await rm(file, { force: true });
     }
