@@ -4,7 +4,7 @@
  * Whether a piece ends after a row depends on that row alone: on the hash of its key, and on its size. So a row that comes, goes or
  * changes makes one piece new and leaves the others as they were. Pieces of a fixed length would all shift.
  */
-import { createHash } from 'node:crypto';
+import { crc32c } from '../runtime/crc32c.js';
 import type { StoreRow as Row } from '../runtime/store.js';
 
 export type { Row };
@@ -20,7 +20,8 @@ export function bytesOfRow([key, value]: Row): number {
 /** `pieceBytes` includes this row. */
 export function endsPiece(row: Row, pieceBytes: number): boolean {
   if (pieceBytes >= PIECE_BYTES_MAX) return true;
-  const chance = createHash('sha256').update(row[0]).digest().readUInt32BE() / 2 ** 32;
+  // The product spreads the checksums of keys that differ in one digit. A cryptographic hash would cost more than reading the row.
+  const chance = (Math.imul(crc32c(row[0]), 0x9e3779b1) >>> 0) / 2 ** 32;
   return chance < bytesOfRow(row) / PIECE_BYTES_USUAL;
 }
 

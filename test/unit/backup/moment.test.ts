@@ -203,7 +203,7 @@ describe('a second backup', () => {
     expect(first.copied.bytes).toBeGreaterThan(8_000_000);
 
     // A row near the beginning would shift every piece of a fixed length.
-    await process.set('row 0 and a half', 'new');
+    await process.set('row 0 and a half', bytesOf('new', 5000));
     await process.blobs.remove(goes, async () => true);
     const added = await process.put('added');
     const second = (await site.backup()).snapshot;
