@@ -268,7 +268,8 @@ describe('a network', () => {
           const answer = await fetch(`${network.networkUrl}/api/users/current?key=${keys[index]}`);
           return ((await answer.json()) as { username?: string }).username === user.name;
         });
-        await user.signIn(network.networkUrl);
+        // Her home serves her a moment before it has told the directory of her new password.
+        await eventually(`${user.name} signs in`, () => user.signIn(network.networkUrl).then(() => true));
         await user.work();
         await user.expectToHave(user.promised);
       }),
