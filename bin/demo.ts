@@ -37,10 +37,10 @@ const PEOPLES_PORT = 8080;
 const PAUSE_SECONDS = 3;
 const STOP_MS = 20_000;
 const COLUMNS_MAX = 100;
-/** Who was taken in elsewhere goes home after seconds and not minutes. */
-const SOON_HOME = {
-  nodeArguments: ['--set', 'network.quietMinutes=0.1'],
-  coordinatorArguments: ['--set', 'liveness.wellMs=3000'],
+/** Who was taken in elsewhere goes home after seconds and not minutes, and game days are allowed. */
+const TEST_NETWORK = {
+  nodeArguments: ['--set', 'network.quietMinutes=0.1', '--set', 'network.gameDay=true'],
+  coordinatorArguments: ['--set', 'liveness.wellMs=3000', '--set', 'dashboard.gameDay=true'],
 };
 const WELCOME =
   'You will see a whole network of Galaxy nodes on this machine: how institutions join, how a user works, and what happens to her and to her workflow when a node restarts, when one leaves, when one dies, when the coordinator is away, and when somebody comes who does not belong. Every process, byte and signature is real. Ctrl+C stops everything at any time.';
@@ -124,7 +124,7 @@ async function perform(
 ): Promise<number> {
   const folder = flags.data === undefined ? mkdtempSync(join(tmpdir(), 'galaxy-demo-')) : resolve(flags.data);
   const isToBeRemoved = flags.story === true && flags.data === undefined && !flags.keep;
-  const network = new DemoNetwork({ folder, logLevel: flags.logLevel, port, ...SOON_HOME });
+  const network = new DemoNetwork({ folder, logLevel: flags.logLevel, port, ...TEST_NETWORK });
   const scene = new Scene(network, new Report(narrator), narrator, folder);
   const stop = interrupted();
   try {

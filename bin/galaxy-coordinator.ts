@@ -8,6 +8,7 @@ import { Command } from 'commander';
 import { packageVersion } from '../protocol/runtime/package.js';
 import { addCoordinatorBackupCommands } from './coordinator-commands/backup.js';
 import { addConfigCommands } from './coordinator-commands/config.js';
+import { addDashboardCommands } from './coordinator-commands/dashboard.js';
 import { addInviteCommands } from './coordinator-commands/invite.js';
 import { addMemberCommands } from './coordinator-commands/members.js';
 import { addReceiptCommands } from './coordinator-commands/receipt.js';
@@ -41,6 +42,7 @@ addDoctorCommand(
   optionsOf,
   async () => (await import('./doctor/coordinator.js')).coordinatorChecks,
 );
+addDashboardCommands(program);
 addMemberCommands(program);
 addUpgradeCommand(program, 'coordinator', optionsOf, async (options) =>
   (await import('../coordinator/migrations.js')).coordinatorMigrations(options),

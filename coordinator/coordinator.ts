@@ -28,6 +28,7 @@ import { declareCoordinator } from './metrics.js';
 import { coordinatorMigrations } from './migrations.js';
 import { invite, rehome, revoke } from './operator.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions, type LiveCoordinatorOptions } from './options.js';
+import type { OperatorAccess } from './operator-page.js';
 import type { Registry } from './registry.js';
 import type { Repository } from './repository.js';
 import { type CoordinatorStatus, peerListing, statusOf } from './status.js';
@@ -82,6 +83,8 @@ export interface Coordinator {
   invite(invitation: { name: string; at?: string; days?: number }): Promise<{ line: string; expiresAt: number }>;
   invitations(): Promise<OpenInvitation[]>;
   withdraw(id: string): Promise<OpenInvitation>;
+  /** The way into the operator's page. */
+  readonly dashboard: OperatorAccess;
   /** Nodes that left long ago only when `all` is asked for. */
   peers(all?: boolean): PeerListing;
   /** By PeerId or name. Final. Errors: `coordinator/no-such-peer`, `coordinator/peer-ambiguous`. */
@@ -143,6 +146,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       invite: (invitation) => invite(core, invitation),
       invitations: () => invitations.list(),
       withdraw: (id) => invitations.withdraw(id),
+      dashboard: doors.page,
       peers: (all) => peerListing(core, doors, 'operator', all),
       revoke: (who, reason) => revoke(core, who, reason),
       rehome: (who, to) => rehome(core, who, to),

@@ -79,6 +79,8 @@ export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log'
   trustedProxies: Cidr[];
   /** Where a user's IP address is on the map. */
   locationOf: (address: string) => Located['location'];
+  /** The same with its reason. */
+  locate: (address: string) => Located;
   lineage: Lineage;
   networkKey: NetworkKey;
   counters: Counters;
@@ -367,5 +369,6 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     ...{ repository, rebuild, reports, judges, deletion, scrub },
     live,
     locationOf: (address) => locate(address).location,
+    locate: (address) => locate(address, rules, geo),
   };
 }

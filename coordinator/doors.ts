@@ -3,6 +3,7 @@
  * root (coordinator.ts). They start after every part of the core, and stop before it.
  */
 import type { Lifecycle, Part } from '../protocol/runtime/lifecycle.js';
+import type { Reports } from '../protocol/usage/report.js';
 import { Places, TunnelAgent } from '../protocol/wire/http-tunnel.js';
 import { OLDEST_PEER_VERSION } from '../protocol/wire/versions.js';
 import type { CoordinatorCore } from './core.js';
@@ -10,6 +11,7 @@ import { dashboardPages } from './dashboard/pages.js';
 import { Gateway } from './http/gateway.js';
 import { type HttpDeps, HttpDoor, type HttpOptions } from './http/server.js';
 import { waitingFor } from './log-gaps.js';
+import { createOperatorPage, type OperatorPage } from './operator-page.js';
 import { serveDeletion } from './peers/deletion.js';
 import { serveDirectory } from './peers/directory.js';
 import { relayChanges, relayHeartbeats } from './peers/gossip.js';
@@ -29,11 +31,14 @@ export interface DoorsDeps {
   lifecycle: Lifecycle;
   createDoor?: CreateDoor | undefined;
   monitor?: HttpDeps['monitor'];
+  /** What the operator's page lists and draws. */
+  reports?: Reports | undefined;
 }
 
 export interface CoordinatorDoors extends DoorFacts {
   http: ReturnType<CreateDoor>;
   registrations: Registrations;
+  page: OperatorPage;
 }
 
 export function createDoors(deps: DoorsDeps): CoordinatorDoors {
@@ -46,6 +51,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   const places = new Places({ placesMax: options['gateway.streamsPerNodeMax'], waitingMax: WAITING_PER_NODE_MAX });
   const networkUrl = (): string => options.publicUrl?.replace(/\/$/, '') ?? door.address ?? `http://${options.listen}`;
   const facts: DoorFacts = { networkUrl, problemOf: (peer, audience) => registrations.problemOf(peer, audience) };
+  const page = createOperatorPage({ core, facts, lifecycle, reports: deps.reports });
   const gateway = new Gateway(
     {
       agent,
@@ -57,6 +63,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
       homes,
       registry,
       locate: core.locationOf,
+      ways: page.ways,
     },
     core.live.follow(() => ({
       networkUrl,
@@ -73,7 +80,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
       random,
       clock,
       status: () => statusOf(core, facts, 'public'),
-      pages: dashboardPages({ listing: () => peerListing(core, facts, 'public') }),
+      pages: dashboardPages({ listing: () => peerListing(core, facts, 'public'), more: page.mount }),
     },
     { listen: options.listen, trustedProxies },
   );
@@ -109,7 +116,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
     },
   });
 
-  return { ...facts, http: door, registrations };
+  return { ...facts, http: door, registrations, page };
 }
 
 /** What members, and strangers in the lobby, may ask. */

@@ -201,6 +201,12 @@ export class Drains implements Part {
     return comparison.answer();
   }
 
+  /** How far the comparison is; undefined until the whole inventory has come. */
+  async progress(peer: string): Promise<CompareAnswer | undefined> {
+    const drain = this.drains.get(peer);
+    return drain?.record.complete ? drain.comparison.answer() : undefined;
+  }
+
   /** Errors: those of `compare`, and `handover/not-compared`. */
   receipt(peer: string, root: string): Promise<string> {
     return this.turns.take('receipt', () => this.issue(peer, root));

@@ -13,6 +13,7 @@ import type { Cancel, Clock } from '../protocol/runtime/clock.js';
 import type { Part } from '../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../protocol/runtime/random.js';
 import { readJson, type Store, type StoreOp } from '../protocol/runtime/store.js';
+import { Listeners } from '../protocol/runtime/waiting/listeners.js';
 import { Turns } from '../protocol/runtime/waiting/turns.js';
 import { CREDENTIAL_GRACE_MS, issueCredential, REPOSITORY_DOMAIN } from '../protocol/trust/credential.js';
 import type { Signer } from '../protocol/trust/identity.js';
@@ -56,6 +57,11 @@ export interface OpenInvitation {
   usedBy?: string;
 }
 
+export interface InvitationChange {
+  name: string;
+  what: 'made' | 'withdrawn';
+}
+
 export interface InvitationsDeps {
   store: Store;
   clock: Clock;
@@ -69,6 +75,7 @@ export interface InvitationsDeps {
 
 export class Invitations implements Part {
   private readonly turns = new Turns();
+  private readonly listeners = new Listeners<InvitationChange>();
   private cancel: Cancel | undefined;
 
   constructor(
@@ -117,6 +124,7 @@ export class Invitations implements Part {
       expiresAt,
     });
     await this.deps.store.commit([this.op(secretHash(secret), { name, location, createdAt: now, expiresAt })]);
+    this.listeners.tell({ name, what: 'made' });
     return { line, expiresAt };
   }
 
@@ -172,6 +180,7 @@ export class Invitations implements Part {
       if (found === undefined) throw coordinatorErrors('unknown-invitation', { id });
       if (found.used !== undefined) throw coordinatorErrors('invitation-used', { name: found.name });
       await this.deps.store.commit([{ ns: NAMESPACES.invitations, key: known.key, delete: true }]);
+      this.listeners.tell({ name: found.name, what: 'withdrawn' });
       return known.open;
     });
   }
@@ -190,6 +199,10 @@ export class Invitations implements Part {
       }
       await write(withdrawals);
     });
+  }
+
+  onChange(listener: (change: InvitationChange) => void): Cancel {
+    return this.listeners.add(listener);
   }
 
   /** Oldest first. */

@@ -24,6 +24,10 @@ export const NAMESPACES = {
   lost: 'lost',
   /** Ids of single-use tokens, until they would have expired. */
   spent: 'spent',
+  /** Number → what happened, for the operator's page; see watch/event-log.ts. */
+  events: 'events',
+  /** Hash of an operator's session → when it expires. */
+  operators: 'operators',
   /** Drains under way; see inventories.ts. */
   drains: 'drains',
   inventories: 'inventories',

@@ -90,6 +90,22 @@ export const COORDINATOR_OPTIONS = {
     30,
     "How long a browser is remembered at the network's address.",
   ),
+  'dashboard.enabled': option(z.boolean(), true, "Whether the operator's page is served and its event log is kept."),
+  'dashboard.listen': option(
+    hostPort.nullable(),
+    null,
+    "Address and port of the operator's page, apart from the pages of nodes and users. null: it is at the network's address, under /operator.",
+  ),
+  'dashboard.publicUrl': option(
+    z.url({ protocol: /^https?$/ }).nullable(),
+    null,
+    "With dashboard.listen: the address of the operator's page as a browser reaches it, without a path. null: http:// and the address listened on.",
+  ),
+  'dashboard.gameDay': option(
+    z.boolean(),
+    false,
+    "For test networks only: the operator's page may kill or cut off nodes that have network.gameDay set.",
+  ),
   'repository.capacityBytes': liveOption(
     bytes.nullable(),
     null,

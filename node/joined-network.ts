@@ -82,6 +82,7 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
       onAway: () => self().onAway(),
       onCommand: (command) => self().onCommand(command),
       onClone: deps.onClone,
+      die: options['network.gameDay'] ? () => process.kill(process.pid, 'SIGKILL') : undefined,
       saveRecord: async (next) => {
         await writeNetworkRecord(store, next);
         core.membership.join(next);

@@ -355,6 +355,11 @@ export const NODE_OPTIONS = {
     null,
     'What SIGTERM does in a network. "away": the node goes for a while, and is back soon (a reboot). "drain": it hands everything over first,\nhowever long that takes. null: "away"; in a data folder that was made before there was a choice, "drain".',
   ),
+  'network.gameDay': option(
+    z.boolean(),
+    false,
+    "For test networks only: the coordinator's operator may kill this node, or cut it off for a while.",
+  ),
   'network.awayMinutes': liveOption(
     z
       .number()

@@ -24,5 +24,6 @@ const run = (...args) => {
 run('bin/build/protons.mjs');
 run(tools[0], '-p', 'tsconfig.build.json');
 run('bin/build/bundle.mjs');
+run('bin/build/dashboard.mjs');
 // Never fails an installation: `start` tries again and the API works without it.
 spawnSync(process.execPath, ['dist/bin/build/fetch-client.js'], { cwd: root, stdio: 'inherit' });

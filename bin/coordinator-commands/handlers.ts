@@ -40,6 +40,8 @@ export function handlers(coordinator: Coordinator, finish: () => void): Record<s
     },
     invitations: async () => ({ invitations: await coordinator.invitations() }),
     withdraw: async (args) => ({ ...(await coordinator.withdraw(parse(withdrawArgs, args).id)) }),
+    'dashboard-link': async () => coordinator.dashboard.link(),
+    'dashboard-sign-out': async () => ({ sessions: await coordinator.dashboard.signOutAll() }),
     peers: async ({ all }) => coordinator.peers(all === true),
     status: async () => ({ ...coordinator.status() }),
     revoke: async (args) => {

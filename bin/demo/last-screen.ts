@@ -27,6 +27,8 @@ export function lastScreen(scene: Scene): string[] {
     `      ${command('galaxy-node', 'drain', home.folder)}`,
     '  · Or cut its power:',
     `      kill -9 -- -${home.ready.pid}`,
+    "  · Sign in to the operator's page, see the map, and cut a node off under Game day:",
+    `      ${command('galaxy-coordinator', 'dashboard', network.folderOf('coordinator'))}`,
     '  · Who is there, once a second:',
     `      ${command('galaxy-coordinator', 'peers --watch', network.folderOf('coordinator'))}`,
     '  · Invite one more node:',

@@ -1,5 +1,5 @@
 /**
- * The operators' page `/peers`: who is there, in which state, how loaded, when last heard. Plain HTML and one script that
+ * The public page `/peers`: who is there, in which state, how loaded, when last heard. Plain HTML and one script that
  * asks `/api/network/peers.json` each second: a reload-proof page needs no socket. It shows institutions, never users.
  */
 import { readFileSync } from 'node:fs';
@@ -39,7 +39,10 @@ const FILES = {
 /** Nothing but this page's own script, style and data; nobody may frame it. */
 const POLICY = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; frame-ancestors 'none'";
 
-export function dashboardPages(deps: { listing: () => PeerListing }): (app: FastifyInstance) => void {
+export function dashboardPages(deps: {
+  listing: () => PeerListing;
+  more?: (app: FastifyInstance) => void;
+}): (app: FastifyInstance) => void {
   const folder = join(packageRoot(), 'coordinator', 'dashboard', 'static');
   return (app) => {
     for (const [path, { file, type }] of Object.entries(FILES)) {
@@ -53,5 +56,6 @@ export function dashboardPages(deps: { listing: () => PeerListing }): (app: Fast
       reply.header('cache-control', 'no-store');
       return deps.listing();
     });
+    deps.more?.(app);
   };
 }

@@ -20,6 +20,7 @@ import type { LatLon } from '../location.js';
 import type { Peer } from '../peer.js';
 import type { Registry } from '../registry.js';
 import type { Sessions } from '../sessions.js';
+import type { Ways } from '../watch/ways.js';
 import { refusalOf, sendRefusal, writeRefusal } from './answers.js';
 import { Delivery, HOME_POLL_MS, HOME_WAIT_MS } from './delivery.js';
 import { MovesAsked } from './moves-asked.js';
@@ -37,6 +38,8 @@ export interface GatewayDeps extends ProxyDeps {
   registry: Registry;
   /** Where a visitor's address is. */
   locate: (address: string) => LatLon | undefined;
+  /** Counts who is sent where, for the operator's map. */
+  ways?: Pick<Ways, 'add'>;
   clock: Clock;
   log: Logger;
 }
@@ -222,6 +225,7 @@ export class Gateway {
         to !== visit.facts.url
       ) {
         this.deps.registry.assigned(resolved.home.record.peerId, resolved.account.account);
+        this.deps.ways?.add(visit.client, visit.location, resolved.home.record.peerId);
         return redirect(reply, enterUrl(resolved.home, to));
       }
       return this.program(request, reply, visit);
@@ -230,6 +234,7 @@ export class Gateway {
     if (node === undefined) throw gatewayErrors('no-node');
     if (node.url.verified) {
       this.deps.homes.visitorSent(node.record.peerId);
+      this.deps.ways?.add(visit.client, visit.location, node.record.peerId);
       return redirect(reply, `${node.record.publicUrl?.replace(/\/$/, '')}${to}`);
     }
     if (to !== visit.facts.url) return redirect(reply, to);
@@ -283,6 +288,7 @@ export class Gateway {
     });
     const passed = { request: request.id, method: facts.method, url: facts.url, status: reply.raw.statusCode };
     this.deps.log.debug({ ...passed, peer: node.record.peerId }, 'a request was passed on');
+    this.deps.ways?.add(client, visit.location, node.record.peerId);
     if (account !== undefined) this.deps.registry.arrived(node.record.peerId, account.account);
   }
 

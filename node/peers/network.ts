@@ -42,6 +42,7 @@ import { publicUrlMend } from '../public-url.js';
 import { likelyHolders } from '../replication/placement.js';
 import { dialOnDemand } from './contacts.js';
 import { Detection } from './detection.js';
+import { Faults } from './faults.js';
 import { Heartbeats } from './heartbeats.js';
 import { askStanding } from './join.js';
 import { NetworkLanes } from './lanes.js';
@@ -91,6 +92,8 @@ export interface NetworkDeps {
   onAway: () => void;
   onCommand: (command: Command) => Promise<void>;
   onClone: (refusal: DomainError) => void;
+  /** Ends the process at once. Only a node that takes part in game days has it. */
+  die?: (() => void) | undefined;
   /** A record that changed (renewed credential, moved addresses) is kept. */
   saveRecord: (record: NetworkRecord) => Promise<void>;
 }
@@ -135,11 +138,12 @@ export class Network implements Part {
       { network: record.network, coordinator: record.coordinator, namespace: NODE_NAMESPACE.members },
     );
     const admitting = memberGate({ members, clock });
+    const faults = new Faults({ die: deps.die, clock, log }, record);
     const host = await deps.createHost(
-      { key, gate: admitting, log, clock },
+      { key, gate: faults.around(admitting), log, clock },
       { listen: options.listen, announce: options.announce, gossip: true, dht: true, peersMax: PEERS_MAX },
     );
-    return new Network(deps, options, members, admitting, host);
+    return new Network(deps, options, members, admitting, host, faults);
   }
 
   private constructor(
@@ -148,6 +152,7 @@ export class Network implements Part {
     members: MemberList,
     private readonly admitting: Gate,
     connected: Host,
+    private readonly faults: Faults,
   ) {
     const { clock, random, log, record, info, lineage } = deps;
     this.members = members;
@@ -284,6 +289,7 @@ export class Network implements Part {
     this.lifecycle.add('comparing members', this.background);
     this.lifecycle.add('host', this.host);
     this.lifecycle.add('gate', this.cutOff());
+    this.lifecycle.add('faults', this.faults);
     this.lifecycle.add('detection', this.detection);
     this.lifecycle.add('peer book', this.peers);
     this.lifecycle.add('lanes', this.lanes);
@@ -345,6 +351,7 @@ export class Network implements Part {
       }),
       answer(reachCall, async ({ peer }, { signal }) => ({ reached: await this.reaches(peer, signal) })),
       this.detection.call(),
+      this.faults.call(host),
     ]);
     await serveLog({
       host,

@@ -186,6 +186,8 @@ function headersForClient(
   for (const [name, value] of Object.entries(answer.headers)) {
     if (!HOP_BY_HOP.has(name) && !named.has(name)) headers[name] = value;
   }
+  // With it a node's service worker could take over the whole origin, and so the operator's page.
+  delete headers['service-worker-allowed'];
   headers['x-galaxy-node'] ??= encodeURI(target.name);
   for (const [name, value] of Object.entries(extra)) {
     const before = headers[name];

@@ -5,6 +5,7 @@
 import '../../protocol/runtime/polyfill.js';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
+import { benchDashboard } from './bench-dashboard.js';
 import { benchDetect, DETECT_CASES } from './bench-detect.js';
 import { benchDispatch, probeDispatch } from './bench-dispatch.js';
 import { benchFailover } from './bench-failover.js';
@@ -192,6 +193,19 @@ program
   .action(async (options: CommonOptions & { entries: number; seed: number; stranger?: boolean }): Promise<void> => {
     const machine = thisMachine();
     show({ bench: 'open', machine, rows: await benchOpen({ ...options, say, signal: interrupted.signal }) }, options);
+  });
+
+program
+  .command('dashboard')
+  .description("One update of the operator's page, from the coordinator until Chromium has painted it.")
+  .option('--json', 'print one JSON object')
+  .option('--runs <count>', 'each figure is the median of so many runs', whole, 3)
+  .option('--nodes <count>', 'simulated nodes', wholeUpTo(4096), 1000)
+  .addHelpText('after', '\nExample:\n  npm run bench -- dashboard')
+  .action(async (options: CommonOptions & { nodes: number }): Promise<void> => {
+    const machine = thisMachine();
+    const rows = await benchDashboard({ ...options, signal: interrupted.signal });
+    show({ bench: 'dashboard', machine, rows }, options);
   });
 
 program

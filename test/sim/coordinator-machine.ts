@@ -51,6 +51,8 @@ export class CoordinatorMachine extends Machine {
       'network.listen': [`/ip4/${this.address}/tcp/4070`],
       'repository.minFreeBytes': 0,
       'repository.capacityBytes': 2 ** 40,
+      // Nobody looks at it here, and its writes would make every seed another world.
+      'dashboard.enabled': false,
       ...this.options,
     };
     const { logger: log, hasher: _hasher, ...surroundings } = this.surroundings(process);

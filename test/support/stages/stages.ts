@@ -48,6 +48,11 @@ export function phasesOf(scratch: string): Phase[] {
           deadlineMinutes: 0.5,
         },
         {
+          name: "types of the operator's page",
+          command: [node, 'node_modules/vue-tsc/bin/vue-tsc.js', '-p', 'coordinator/dashboard/app/tsconfig.json'],
+          deadlineMinutes: 1,
+        },
+        {
           name: 'bundled tools',
           command: [node, 'dist/test/support/stages/bundled-tools.js', `--count=${tools}`],
           deadlineMinutes: 2,

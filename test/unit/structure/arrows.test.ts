@@ -27,6 +27,7 @@ const ROOTS = [
   'coordinator/coordinator.ts',
   'coordinator/core.ts',
   'coordinator/doors.ts',
+  'coordinator/operator-page.ts',
   'coordinator/status.ts',
 ];
 /** What the programs take from a door past the root: the demo's false member joins as a node does, a table has its type. */
@@ -96,6 +97,7 @@ const BIN_TIMERS = ['bin/coordinator-commands/start.ts', 'bin/coordinator-comman
 const REAL_TIME = [
   'node/core.ts',
   'coordinator/coordinator.ts',
+  'coordinator/dashboard/app/clock.ts',
   'node/jobs/handler-main.ts',
   'node/toolbox/toolbox.ts',
   'node/toolbox/lint/lint.ts',

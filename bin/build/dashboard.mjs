@@ -1,0 +1,25 @@
+// Builds the operator's page (coordinator/dashboard/app) into dist/dashboard. The options are here and not in a file of Vite's,
+// because Vite would compile such a file into node_modules.
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import vue from '@vitejs/plugin-vue';
+import { build } from 'vite';
+
+const root = fileURLToPath(new URL('../../', import.meta.url));
+
+await build({
+  configFile: false,
+  root: join(root, 'coordinator/dashboard/app'),
+  base: '/operator/',
+  cacheDir: join(root, '.cache/vite'),
+  logLevel: 'warn',
+  plugins: [vue({ features: { optionsAPI: false } })],
+  build: {
+    outDir: join(root, 'dist/dashboard'),
+    emptyOutDir: true,
+    // The page's policy allows no data: URL.
+    assetsInlineLimit: 0,
+    modulePreload: false,
+    license: { fileName: 'LICENSES.md' },
+  },
+});

@@ -1,0 +1,161 @@
+/** The calls of the operator's page, below `/operator/api`. All but the sign-in need a session. */
+import type { FastifyInstance } from 'fastify';
+import { z } from 'zod';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Reports } from '../../protocol/usage/report.js';
+import { faultSchema } from '../../protocol/wire/calls/fault.js';
+import type { Invitations } from '../invitations.js';
+import type { Registry } from '../registry.js';
+import type { DrainWatch } from '../watch/drain-watch.js';
+import { dashboardErrors } from '../watch/errors.js';
+import type { EventLog } from '../watch/event-log.js';
+import type { GameDay } from '../watch/game-day.js';
+import type { LoadHistory } from '../watch/load-history.js';
+import { type OperatorSessions, SESSION_MS } from '../watch/operator-sessions.js';
+import type { ReceiptBook } from '../watch/receipt-book.js';
+import { EVENT_KINDS, type InvitationView, type NodeView, type RoutingView, type SignedIn } from '../watch/views.js';
+import type { Feed } from './feed.js';
+import { assertOwnPage, given, PAGE_HEADERS, sessionCookie, sessionOf } from './guard.js';
+
+export interface ApiDeps {
+  sessions: OperatorSessions;
+  feed: Feed;
+  events: EventLog;
+  loads: LoadHistory;
+  drains: DrainWatch;
+  receipts: ReceiptBook;
+  gameDay: GameDay;
+  reports: Reports | undefined;
+  registry: Pick<Registry, 'find'>;
+  invitations: Pick<Invitations, 'list' | 'withdraw'>;
+  invite: (invitation: { name: string; at?: string; days?: number }) => Promise<{ line: string; expiresAt: number }>;
+  revoke: (who: string, reason: string) => Promise<object>;
+  explain: (address: string) => RoutingView;
+  clock: Clock;
+  isSecure: () => boolean;
+  isOwnOrigin: boolean;
+}
+
+/** A receipt is the largest thing that the page sends. */
+const BODY_BYTES_MAX = 2 ** 20;
+
+const line = (max: number) =>
+  z
+    .string()
+    .trim()
+    .min(1)
+    .max(max)
+    .regex(/^\P{Cc}*$/u, 'must not hold control characters');
+const whole = (max: number) => z.coerce.number().int().min(1).max(max);
+const named = z.object({ id: line(200) });
+const invitation = z.object({
+  name: line(200),
+  at: line(100).optional(),
+  days: z.number().positive().max(365).optional(),
+});
+const eventQuestion = z.object({
+  limit: whole(1000).default(50),
+  before: whole(Number.MAX_SAFE_INTEGER).optional(),
+  node: line(200).optional(),
+  kind: z.enum(EVENT_KINDS).optional(),
+  text: line(200).optional(),
+});
+
+export function addApi(app: FastifyInstance, deps: ApiDeps): void {
+  const { sessions, events } = deps;
+  const tell = (text: string) => events.add({ kind: 'operator', tone: 'plain', text, nodes: [] });
+  app.removeAllContentTypeParsers();
+  const parsing = { parseAs: 'string', bodyLimit: BODY_BYTES_MAX } as const;
+  app.addContentTypeParser('application/json', parsing, app.getDefaultJsonParser('error', 'error'));
+  app.addHook('onRequest', async (request) => assertOwnPage(request));
+
+  app.post('/session', { bodyLimit: 1024 }, async (request, reply): Promise<SignedIn> => {
+    const { cookie, key } = await sessions.signIn(given(z.object({ secret: line(200) }), request.body).secret);
+    tell('An operator signed in');
+    reply.header('set-cookie', sessionCookie(cookie, SESSION_MS / 1000, deps.isSecure()));
+    return { key, isOwnOrigin: deps.isOwnOrigin };
+  });
+
+  app.register(async (signedIn) => {
+    signedIn.addHook('onRequest', async (request) => void sessionOf(request, sessions));
+    signedIn.delete('/session', async (request, reply) => {
+      await sessions.end([sessionOf(request, sessions)]);
+      tell('An operator signed out');
+      reply.header('set-cookie', sessionCookie('', 0, deps.isSecure()));
+      return {};
+    });
+    addWatching(signedIn, deps);
+    addMembership(signedIn, deps);
+    addReports(signedIn, deps);
+    addGameDay(signedIn, deps);
+  });
+}
+
+function addWatching(app: FastifyInstance, deps: ApiDeps): void {
+  const { sessions, feed, events, registry, loads, drains, clock } = deps;
+  app.get('/feed', { exposeHeadRoute: false }, (request, reply) => {
+    const session = sessionOf(request, sessions);
+    feed.assertRoom();
+    reply.hijack();
+    reply.raw.writeHead(200, {
+      ...PAGE_HEADERS,
+      'content-type': 'text/event-stream; charset=utf-8',
+      // Without these a proxy such as nginx would collect or compress the messages before it passes them on.
+      'cache-control': 'no-store, no-transform',
+      'x-accel-buffering': 'no',
+    });
+    feed.add(reply.raw, () => sessions.isValid(session));
+  });
+  app.get('/events', async (request) => events.find(given(eventQuestion, request.query)));
+  app.get('/nodes/:id', async (request): Promise<NodeView> => {
+    const { peerId } = registry.find(given(named, request.params).id).record;
+    const { span } = given(z.object({ span: z.enum(['hour', 'day']).default('hour') }), request.query);
+    return { load: loads.of(peerId, span, clock.now()), drain: drains.of(peerId) };
+  });
+  // It is a POST so that a visitor's address stands in no log of a proxy.
+  app.post('/routing', async (request) => deps.explain(given(z.object({ address: line(100) }), request.body).address));
+}
+
+function addMembership(app: FastifyInstance, deps: ApiDeps): void {
+  const { invitations, registry, receipts } = deps;
+  app.get('/invitations', (): Promise<InvitationView[]> => invitations.list());
+  app.post('/invitations', async (request) => deps.invite(given(invitation, request.body)));
+  app.delete('/invitations/:id', async (request) => invitations.withdraw(given(named, request.params).id));
+  app.post('/nodes/:id/revoke', async (request) => {
+    const { peerId, name } = registry.find(given(named, request.params).id).record;
+    const said = given(z.object({ name: line(200), reason: line(500) }), request.body);
+    if (said.name !== name.trim()) throw dashboardErrors('not-confirmed', { name });
+    return deps.revoke(peerId, said.reason);
+  });
+  app.get('/receipts', () => receipts.list());
+  app.get('/receipts/:number', async (request) => {
+    const { number } = given(z.object({ number: whole(Number.MAX_SAFE_INTEGER) }), request.params);
+    return { text: await receipts.text(number) };
+  });
+  app.post('/receipts/verify', async (request) =>
+    receipts.verify(given(z.object({ text: z.string() }), request.body).text),
+  );
+}
+
+function addReports(app: FastifyInstance, { reports }: ApiDeps): void {
+  app.get('/reports', async () => reports?.list() ?? []);
+  app.get('/reports/:id', async (request) => {
+    const { id: name } = given(named, request.params);
+    const { days } = given(z.object({ days: whole(36_500).optional() }), request.query);
+    if (!reports?.list().some((report) => report.name === name)) throw dashboardErrors('no-such-report', { name });
+    return reports.run(name, days ?? null);
+  });
+}
+
+function addGameDay(app: FastifyInstance, { gameDay }: ApiDeps): void {
+  app.get('/game-day', async () => ({ game: gameDay.view() }));
+  app.post('/game-day', async (request) => {
+    const { node, fault } = given(z.object({ node: line(200), fault: faultSchema }), request.body);
+    await gameDay.begin(node, fault);
+    return { game: gameDay.view() };
+  });
+  app.delete('/game-day', async () => {
+    gameDay.end();
+    return { game: gameDay.view() };
+  });
+}

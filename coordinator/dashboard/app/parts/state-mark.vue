@@ -1,0 +1,12 @@
+<script setup lang="ts">
+import type { Mark } from '../standing.js';
+
+defineProps<{ mark: Mark }>();
+</script>
+
+<template>
+  <span class="mark">
+    <svg :class="mark.tone" viewBox="-7 -7 14 14" aria-hidden="true"><path :d="mark.shape" /></svg>
+    {{ mark.label }}
+  </span>
+</template>

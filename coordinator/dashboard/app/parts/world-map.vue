@@ -1,0 +1,174 @@
+<script setup lang="ts">
+/**
+ * Nodes by state, and the ways of visitors to them. The land is a layer of its own, so an update paints only the markers. The
+ * table of nodes and the list of ways say the same for the keyboard and for screen readers.
+ */
+import { computed, shallowRef, useTemplateRef } from 'vue';
+import type { NodeRow, Way } from '../../../watch/views.js';
+import { useWidth } from '../size.js';
+import { STANDINGS, standingOf, WORST_FIRST } from '../standing.js';
+import { counted } from '../words.js';
+import {
+  BORDERS,
+  type Crowd,
+  crowdsOf,
+  LAND,
+  type Point,
+  project,
+  SCALE_MAX,
+  type View,
+  viewOver,
+  wholeView,
+} from '../world.js';
+import StateMark from './state-mark.vue';
+
+const props = defineProps<{ nodes: ReadonlyMap<string, NodeRow>; ways: readonly Way[] }>();
+/** A network in one town still shows the countries around it. */
+const FIRST_SCALE_MAX = 5;
+const DRAG_PX = 4;
+const ARROWS: Record<string, Point> = {
+  ArrowLeft: [60, 0],
+  ArrowRight: [-60, 0],
+  ArrowUp: [0, 60],
+  ArrowDown: [0, -60],
+};
+
+const width = useWidth(useTemplateRef('box'));
+const height = computed(() => Math.round(Math.min(440, Math.max(240, width.value * 0.52))));
+const chosen = shallowRef<View>();
+const fitting = computed<View>((before) => {
+  const points = [...props.nodes.values()].flatMap(({ location }) => (location ? [project(location)] : []));
+  const next = viewOver(points, width.value, height.value, FIRST_SCALE_MAX);
+  return before && JSON.stringify(before) === JSON.stringify(next) ? before : next;
+});
+const view = computed(() => chosen.value ?? fitting.value);
+
+function onScreen([x, y]: Point): Point {
+  const { scale, x: left, y: top } = view.value;
+  return [Math.round((x - left) * scale + width.value / 2), Math.round((y - top) * scale + height.value / 2)];
+}
+
+function titleOf({ members }: Crowd): string {
+  const lines = members.slice(0, 8).map(({ node }) => `${node.name}: ${STANDINGS[standingOf(node)].label}`);
+  return [...lines, ...(members.length > 8 ? [`and ${members.length - 8} more`] : [])].join('\n');
+}
+
+const markers = computed(() =>
+  crowdsOf(props.nodes.values(), view.value.scale)
+    .map((crowd) => ({ crowd, at: onScreen(crowd.at), mark: STANDINGS[crowd.standing] }))
+    .filter(({ at: [x, y] }) => x >= 0 && y >= 0 && x <= width.value && y <= height.value),
+);
+const arcs = computed(() =>
+  props.ways.flatMap(({ from, to, visitors }) => {
+    const place = props.nodes.get(to)?.location;
+    if (!place) return [];
+    const [[x, y], [toX, toY]] = [onScreen(project(from)), onScreen(project(place))];
+    const bend = `${(x + toX) / 2} ${(y + toY) / 2 - Math.abs(toX - x) / 5}`;
+    return [
+      {
+        key: `${from.lat} ${from.lon} ${to}`,
+        x,
+        y,
+        path: `M${x} ${y}Q${bend} ${toX} ${toY}`,
+        weight: 1 + Math.log10(visitors),
+      },
+    ];
+  }),
+);
+const legend = computed(() => {
+  const counts = new Map<string, number>();
+  for (const node of props.nodes.values()) counts.set(standingOf(node), (counts.get(standingOf(node)) ?? 0) + 1);
+  return WORST_FIRST.filter((one) => counts.has(one)).map((one) => ({
+    ...STANDINGS[one],
+    label: `${STANDINGS[one].label} ${counts.get(one)}`,
+  }));
+});
+const unplaced = computed(() => [...props.nodes.values()].filter(({ location }) => location === null).length);
+
+function zoom(factor: number): void {
+  const whole = wholeView(width.value, height.value);
+  const scale = Math.min(SCALE_MAX, view.value.scale * factor);
+  chosen.value = scale <= whole.scale ? whole : { ...view.value, scale };
+}
+
+function shift(from: View, [dx, dy]: Point): void {
+  const within = (value: number, limit: number) => Math.max(-limit, Math.min(limit, value));
+  chosen.value = { ...from, x: within(from.x - dx / from.scale, 490), y: within(from.y - dy / from.scale, 250) };
+}
+
+let drag: { x: number; y: number; from: View; isMoved: boolean } | undefined;
+function press({ clientX, clientY }: PointerEvent): void {
+  drag = { x: clientX, y: clientY, from: view.value, isMoved: false };
+}
+function move({ clientX, clientY, buttons }: PointerEvent): void {
+  if (drag === undefined || buttons === 0) return;
+  drag.isMoved ||= Math.hypot(clientX - drag.x, clientY - drag.y) > DRAG_PX;
+  if (drag.isMoved) shift(drag.from, [clientX - drag.x, clientY - drag.y]);
+}
+function steer(event: KeyboardEvent): void {
+  const step = ARROWS[event.key];
+  if (step === undefined) return;
+  event.preventDefault();
+  shift(view.value, step);
+}
+
+function enter({ members }: Crowd): void {
+  if (drag?.isMoved) return;
+  if (members.length === 1) location.hash = `#/nodes/${members[0]?.node.peerId}`;
+  else
+    chosen.value = viewOver(
+      members.map(({ point }) => point),
+      width.value,
+      height.value,
+      Math.min(SCALE_MAX, view.value.scale * 6),
+    );
+}
+</script>
+
+<template>
+  <div ref="box" class="map" :style="{ height: `${height}px` }">
+    <svg class="land" aria-hidden="true">
+      <g :transform="`translate(${width / 2} ${height / 2}) scale(${view.scale}) translate(${-view.x} ${-view.y})`">
+        <path :d="LAND" />
+        <path class="borders" :d="BORDERS" />
+      </g>
+    </svg>
+    <svg
+      class="markers"
+      role="img"
+      aria-label="Map of the nodes and of the ways of visitors"
+      @pointerdown="press"
+      @pointermove="move"
+    >
+      <g v-for="arc in arcs" :key="arc.key" class="way">
+        <path :d="arc.path" :stroke-width="arc.weight" />
+        <circle :cx="arc.x" :cy="arc.y" :r="arc.weight + 1" />
+      </g>
+      <g
+        v-for="one in markers"
+        :key="one.crowd.members[0]?.node.peerId"
+        class="marker"
+        :transform="`translate(${one.at})`"
+        @pointerup="enter(one.crowd)"
+      >
+        <title>{{ titleOf(one.crowd) }}</title>
+        <circle r="10" />
+        <path :class="one.mark.tone" :d="one.mark.shape" />
+        <text v-if="one.crowd.members.length > 1" x="8" y="-7">{{ one.crowd.members.length }}</text>
+      </g>
+    </svg>
+    <div class="map-tools" role="toolbar" aria-label="Map. The arrow keys move it." @keydown="steer">
+      <button type="button" aria-label="Zoom in" @click="zoom(2)">+</button>
+      <button type="button" aria-label="Zoom out" @click="zoom(0.5)">−</button>
+      <button type="button" aria-label="Fit all nodes" @click="chosen = undefined">Fit</button>
+    </div>
+  </div>
+  <div class="legend">
+    <StateMark v-for="mark in legend" :key="mark.shape" :mark="mark" />
+    <span v-if="arcs.length" class="mark"
+      ><svg class="way" viewBox="0 0 14 14" aria-hidden="true"><path d="M0 11Q7 0 14 7" stroke-width="2" /></svg>
+      Visitors</span
+    >
+    <span v-if="unplaced" class="quiet">{{ counted(unplaced, 'node') }} without a place</span>
+  </div>
+</template>

@@ -1,0 +1,60 @@
+/** State and presence of a node as one word. Each has a shape of its own, so that nothing depends on colour alone. */
+import type { NetworkEvent, NodeRow } from '../../watch/views.js';
+
+export interface Mark {
+  label: string;
+  tone: NetworkEvent['tone'];
+  /** An SVG path around 0,0 that fits 14 by 14. */
+  shape: string;
+}
+
+export const SHAPES = {
+  dot: 'M-5 0a5 5 0 1 0 10 0a5 5 0 1 0-10 0z',
+  ring: 'M-5.5 0a5.5 5.5 0 1 0 11 0a5.5 5.5 0 1 0-11 0zM-3 0a3 3 0 1 1 6 0a3 3 0 1 1-6 0z',
+  up: 'M0-6 6.5 5.5h-13z',
+  down: 'M0 6 6.5-5h-13z',
+  pause: 'M-5-5h4v10h-4zM1-5h4v10h-4z',
+  cross: 'M-6-3.5-3.5-6 0-2.5 3.5-6 6-3.5 2.5 0 6 3.5 3.5 6 0 2.5-3.5 6-6 3.5-2.5 0z',
+  diamond: 'M0-6.5 6.5 0 0 6.5-6.5 0z',
+  dash: 'M-5.5-1.75h11v3.5h-11z',
+  square: 'M-4.5-4.5h9v9h-9z',
+  tick: 'M-6.5 0.5-4.5-1.5-2 1 4.5-5.5 6.5-3.5-2 5z',
+};
+
+/** The worst comes first. */
+export const STANDINGS = {
+  dead: { label: 'Dead', tone: 'bad', shape: SHAPES.cross },
+  silent: { label: 'No answer', tone: 'warn', shape: SHAPES.up },
+  troubled: { label: 'Has a problem', tone: 'warn', shape: SHAPES.diamond },
+  draining: { label: 'Draining', tone: 'warn', shape: SHAPES.down },
+  away: { label: 'Away', tone: 'plain', shape: SHAPES.pause },
+  starting: { label: 'Starting', tone: 'plain', shape: SHAPES.ring },
+  serving: { label: 'Serving', tone: 'good', shape: SHAPES.dot },
+  drained: { label: 'Drained', tone: 'plain', shape: SHAPES.dash },
+  revoked: { label: 'Revoked', tone: 'plain', shape: SHAPES.square },
+} satisfies Record<string, Mark>;
+export type Standing = keyof typeof STANDINGS;
+export const WORST_FIRST = Object.keys(STANDINGS) as Standing[];
+
+export function standingOf({ state, presence, awayUntilMs, problem }: NodeRow): Standing {
+  if (state === 'revoked' || state === 'drained') return state;
+  if (awayUntilMs !== null) return 'away';
+  if (state === 'joined') return 'starting';
+  if (presence === 'dead') return 'dead';
+  if (presence !== 'alive') return 'silent';
+  if (problem !== null) return 'troubled';
+  return state === 'joining' ? 'starting' : state;
+}
+
+/** Why it is not simply serving. It is empty when there is nothing to add. */
+export function reasonOf(node: NodeRow): string {
+  if (node.state === 'revoked') return '';
+  return node.problem ?? (node.presence === 'alive' ? '' : node.reason);
+}
+
+export const TONE_SHAPES: Record<Mark['tone'], string> = {
+  good: SHAPES.dot,
+  plain: SHAPES.ring,
+  warn: SHAPES.up,
+  bad: SHAPES.cross,
+};

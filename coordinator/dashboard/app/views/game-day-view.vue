@@ -1,0 +1,122 @@
+<script setup lang="ts">
+import { computed, ref, useTemplateRef } from 'vue';
+import type { GameView, Grade } from '../../../watch/views.js';
+import { useAction, useAnswer } from '../asking.js';
+import { nodes, now, summary } from '../live.js';
+import ConfirmDialog from '../parts/confirm-dialog.vue';
+import ProblemNote from '../parts/problem-note.vue';
+import StateMark from '../parts/state-mark.vue';
+import { ask } from '../session.js';
+import { type Mark, SHAPES } from '../standing.js';
+import { atMoment, inTime } from '../words.js';
+
+const VERDICTS: Record<Grade['verdict'], Mark> = {
+  kept: { label: 'Kept', tone: 'good', shape: SHAPES.tick },
+  broken: { label: 'Broken', tone: 'bad', shape: SHAPES.cross },
+  waiting: { label: 'Watching', tone: 'plain', shape: SHAPES.ring },
+  'not tested': { label: 'Not tested', tone: 'plain', shape: SHAPES.dash },
+};
+
+const {
+  answer,
+  problem: lookProblem,
+  refresh,
+} = useAnswer<{ game: GameView | null }>(() => (summary.value?.isGameDay ? 'game-day' : undefined), { everyMs: 1000 });
+const { problem, act } = useAction();
+const game = computed(() => answer.value?.game);
+const serving = computed(() =>
+  [...nodes.value.values()].filter(({ state, presence }) => state === 'serving' && presence === 'alive'),
+);
+const form = ref({ node: '', kind: 'cut', seconds: 30 });
+const name = computed(() => nodes.value.get(form.value.node)?.name);
+const dialog = useTemplateRef('dialog');
+
+async function begin(): Promise<void> {
+  const { node, kind, seconds } = form.value;
+  await ask('POST', 'game-day', { node, fault: kind === 'cut' ? { kind, seconds } : { kind } });
+  await refresh();
+}
+
+async function end(): Promise<void> {
+  await ask('DELETE', 'game-day');
+  await refresh();
+}
+</script>
+
+<template>
+  <h1>Game day</h1>
+  <section v-if="!summary?.isGameDay" class="card">
+    <h2>Game days are switched off</h2>
+    <p>
+      On a game day you kill a node or cut it off, and this page grades whether the network keeps its promises. The
+      fault is real, so it is for test networks only.
+    </p>
+    <p>
+      To allow it, set <code>dashboard.gameDay</code> on the coordinator, and <code>network.gameDay</code> on each node
+      that takes part.
+    </p>
+  </section>
+  <form v-else-if="game?.isOver !== false" class="card" @submit.prevent="dialog?.open()">
+    <p>Make one node fail for real, and see whether the network keeps its promises.</p>
+    <div class="row fields">
+      <label>
+        Node
+        <select v-model="form.node" required>
+          <option value="" disabled>Choose a node</option>
+          <option v-for="node in serving" :key="node.peerId" :value="node.peerId">{{ node.name }}</option>
+        </select>
+      </label>
+      <label>
+        Fault
+        <select v-model="form.kind">
+          <option value="cut">Cut it off</option>
+          <option value="kill">Kill it</option>
+        </select>
+      </label>
+      <label v-if="form.kind === 'cut'"
+        >Seconds <input v-model.number="form.seconds" type="number" min="5" max="3600" required></label
+      >
+      <button type="submit" class="primary">Begin…</button>
+    </div>
+  </form>
+  <ProblemNote :text="problem || lookProblem" />
+  <section v-if="game" class="card">
+    <div class="row spread">
+      <div>
+        <h2>{{ game.name }} was {{ game.fault === 'kill' ? 'killed' : `cut off for ${game.seconds} s` }}</h2>
+        <p class="quiet">
+          {{
+            game.isOver
+              ? `This game day is over. It began on ${atMoment(game.startedAt)}.`
+              : `It began ${inTime(now - game.startedAt)} ago.`
+          }}
+        </p>
+      </div>
+      <button v-if="!game.isOver" type="button" @click="act(end)">Stop watching</button>
+    </div>
+    <ul class="grades" aria-live="polite">
+      <li v-for="grade in game.grades" :key="grade.promise">
+        <StateMark :mark="VERDICTS[grade.verdict]" />
+        <div>
+          <strong>{{ grade.promise }}</strong>
+          <p class="quiet">{{ grade.seen }}</p>
+        </div>
+      </li>
+    </ul>
+  </section>
+  <ConfirmDialog
+    ref="dialog"
+    :title="form.kind === 'kill' ? `Kill ${name}?` : `Cut ${name} off?`"
+    :verb="form.kind === 'kill' ? 'Kill it' : 'Cut it off'"
+    :work="begin"
+  >
+    <p v-if="form.kind === 'kill'">
+      Its process ends at once. It stays down until its service manager or its administrator starts it again.
+    </p>
+    <p v-else>
+      It loses every connection to the coordinator and to other nodes. After {{ form.seconds }} s it comes back by
+      itself.
+    </p>
+    <p>Its users are moved to other nodes.</p>
+  </ConfirmDialog>
+</template>

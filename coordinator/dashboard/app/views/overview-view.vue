@@ -1,0 +1,96 @@
+<script setup lang="ts">
+/** Whether all is well comes first, in one sentence. */
+import { computed } from 'vue';
+import { nodes, summary, ways } from '../live.js';
+import EventList from '../parts/event-list.vue';
+import NodeTable from '../parts/node-table.vue';
+import WorldMap from '../parts/world-map.vue';
+import { standingOf } from '../standing.js';
+import { atPlace, counted, inBytes, inNumber } from '../words.js';
+
+const WAYS_LISTED = 20;
+
+const totals = computed(() => {
+  const sums = {
+    members: 0,
+    serving: 0,
+    lost: 0,
+    troubled: 0,
+    running: 0,
+    slots: 0,
+    queued: 0,
+    accounts: 0,
+    atRisk: 0,
+  };
+  for (const node of nodes.value.values()) {
+    const standing = standingOf(node);
+    sums.accounts += node.accounts;
+    if (standing === 'revoked' || standing === 'drained') continue;
+    sums.members += 1;
+    sums.atRisk += node.atRiskBytes;
+    if (standing === 'dead' || standing === 'silent') sums.lost += 1;
+    if (standing === 'troubled') sums.troubled += 1;
+    if (node.presence !== 'alive') continue;
+    if (node.state === 'serving') sums.serving += 1;
+    sums.running += node.running;
+    sums.slots += node.slots;
+    sums.queued += node.queued;
+  }
+  return sums;
+});
+
+const headline = computed(() => {
+  const { members, serving, lost, troubled } = totals.value;
+  if (members === 0) return 'The network has no node yet';
+  if (serving === 0) return 'No node serves users';
+  if (lost > 0) return `${counted(lost, 'node does', 'nodes do')} not answer`;
+  if (troubled > 0) return `${counted(troubled, 'node has', 'nodes have')} a problem`;
+  return summary.value?.notices.length ? 'The coordinator needs a look' : 'All is well';
+});
+
+const figures = computed(() => {
+  const { members, serving, running, slots, queued, accounts, atRisk } = totals.value;
+  const { bytes = 0, freeBytes = 0 } = summary.value?.repository ?? {};
+  return [
+    { name: 'Nodes serving', value: inNumber(serving), more: `of ${inNumber(members)}` },
+    { name: 'Jobs running', value: inNumber(running), more: `in ${inNumber(slots)} slots` },
+    { name: 'Jobs waiting', value: inNumber(queued), more: 'for a slot' },
+    { name: 'Accounts', value: inNumber(accounts), more: 'in the network' },
+    { name: 'At risk', value: inBytes(atRisk), more: 'lack a copy' },
+    { name: 'Repository', value: inBytes(bytes), more: `${inBytes(freeBytes)} free` },
+  ];
+});
+</script>
+
+<template>
+  <h1 aria-live="polite">{{ headline }}</h1>
+  <p v-for="notice in summary?.notices" :key="notice" class="note warn">{{ notice }}</p>
+  <dl class="figures card">
+    <div v-for="figure in figures" :key="figure.name" :data-figure="figure.name">
+      <dt>{{ figure.name }}</dt>
+      <dd><strong>{{ figure.value }}</strong> <span class="quiet">{{ figure.more }}</span></dd>
+    </div>
+  </dl>
+  <div class="columns">
+    <section class="card" aria-label="Map">
+      <WorldMap :nodes="nodes" :ways="ways" />
+      <details v-if="ways.length">
+        <summary>Where visitors came from in the last 30 to 60 minutes</summary>
+        <ul class="ways">
+          <li v-for="(way, index) in ways.slice(0, WAYS_LISTED)" :key="index">
+            About {{ counted(way.visitors, 'visitor') }} from around {{ atPlace(way.from) }} went to
+            {{ nodes.get(way.to)?.name }}.
+          </li>
+        </ul>
+      </details>
+    </section>
+    <section class="card glance">
+      <div class="row spread">
+        <h2>Lately</h2>
+        <a href="#/events">All events</a>
+      </div>
+      <EventList :limit="7" is-glance />
+    </section>
+  </div>
+  <NodeTable />
+</template>

@@ -1,0 +1,88 @@
+/** What stands between the operator's page and everybody else, pages of the same origin included (docs/TRUST.md). */
+import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
+import type { z } from 'zod';
+import { type ErrorKind, isDomainError } from '../../protocol/runtime/errors.js';
+import type { Logger } from '../../protocol/runtime/logger.js';
+import { check, sentenceOf } from '../../protocol/runtime/schema-words.js';
+import { dashboardErrors } from '../watch/errors.js';
+import type { OperatorSessions } from '../watch/operator-sessions.js';
+
+export const PAGE_PATH = '/operator';
+/** The gateway passes no cookie on whose name begins with `galaxy_network`. */
+export const OPERATOR_COOKIE = 'galaxy_network_operator';
+export const KEY_HEADER = 'x-operator-key';
+
+export const PAGE_HEADERS = {
+  'content-security-policy': [
+    "default-src 'none'",
+    ...['script', 'style', 'img', 'connect'].map((kind) => `${kind}-src 'self'`),
+    ...['base-uri', 'form-action', 'frame-ancestors'].map((directive) => `${directive} 'none'`),
+    "require-trusted-types-for 'script'",
+    'trusted-types vue',
+  ].join('; '),
+  // A window that opens this page gets no handle on it, even when it has the same origin.
+  'cross-origin-opener-policy': 'noopener-allow-popups',
+  'cross-origin-resource-policy': 'same-origin',
+  'referrer-policy': 'no-referrer',
+  'x-content-type-options': 'nosniff',
+  'cache-control': 'no-store',
+};
+
+const STATUS: Partial<Record<ErrorKind, number>> = {
+  unauthenticated: 401,
+  forbidden: 403,
+  'not-found': 404,
+  conflict: 409,
+  'too-many': 429,
+  unavailable: 503,
+  timeout: 503,
+  internal: 500,
+};
+
+export function sessionCookie(value: string, maxAgeSeconds: number, isSecure: boolean): string {
+  const secure = isSecure ? '; Secure' : '';
+  return `${OPERATOR_COOKIE}=${value}; Path=${PAGE_PATH}/api; HttpOnly; SameSite=Strict; Max-Age=${maxAgeSeconds}${secure}`;
+}
+
+/** Another site cannot set a header of ours without asking first, and nobody is told yes. Error: `dashboard/other-site`. */
+export function assertOwnPage({ headers }: FastifyRequest): void {
+  const site = headers['sec-fetch-site'] ?? 'same-origin';
+  if (site !== 'same-origin') throw dashboardErrors('other-site');
+  if (headers[KEY_HEADER] === undefined) throw dashboardErrors('signed-out');
+}
+
+/** Another page may have set a cookie of the same name, so each one is tried. Error: `dashboard/signed-out`. */
+export function sessionOf({ headers }: FastifyRequest, sessions: Pick<OperatorSessions, 'find'>): string {
+  for (const pair of (headers.cookie ?? '').split(';')) {
+    const [name, value = ''] = pair.trim().split('=');
+    const session = name === OPERATOR_COOKIE ? sessions.find(value, String(headers[KEY_HEADER])) : undefined;
+    if (session !== undefined) return session;
+  }
+  throw dashboardErrors('signed-out');
+}
+
+/** A worker whose script is at the root would see every request of the page. The proxy keeps the others in their folders. */
+export function refuseRootWorkers(app: FastifyInstance): void {
+  app.addHook('onRequest', async ({ headers, url }) => {
+    if (headers['service-worker'] !== undefined && /^\/[^/?]*(\?|$)/.test(url)) throw dashboardErrors('service-worker');
+  });
+}
+
+/** Error: `dashboard/bad-request`. */
+export function given<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
+  const { data, problem } = check(schema, value);
+  if (problem === undefined) return data;
+  throw dashboardErrors('bad-request', { reason: sentenceOf(problem) });
+}
+
+export function sendError(reply: FastifyReply, thrown: unknown, log: Logger): void {
+  const { statusCode = 500 } = thrown as { statusCode?: number };
+  // The parser's own message would quote the body, which may hold a secret.
+  const error = statusCode < 500 ? dashboardErrors('bad-request', { reason: 'it is not JSON, or too large' }) : thrown;
+  if (isDomainError(error)) {
+    reply.code(STATUS[error.kind] ?? 400).send({ code: error.code, message: `${error.message} ${error.mend}`.trim() });
+    return;
+  }
+  log.error({ err: error }, "a request of the operator's page failed");
+  reply.code(500).send({ code: 'internal', message: 'The coordinator failed. Its log says why.' });
+}

@@ -1,0 +1,90 @@
+/** Everything below `/operator`: the built page and its calls, at the network's address or on a listener of their own. */
+import { readFile } from 'node:fs/promises';
+import { extname, join } from 'node:path';
+import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
+import { type DomainError, describeError } from '../../protocol/runtime/errors.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { KEEP_ALIVE_MS, splitHostPort } from '../../protocol/runtime/listen.js';
+import type { Logger } from '../../protocol/runtime/logger.js';
+import { packageRoot } from '../../protocol/runtime/package.js';
+import { dashboardErrors } from '../watch/errors.js';
+import { type ApiDeps, addApi } from './api.js';
+import { PAGE_HEADERS, PAGE_PATH, sendError } from './guard.js';
+
+const TYPES: Record<string, string> = {
+  '.html': 'text/html; charset=utf-8',
+  '.js': 'text/javascript; charset=utf-8',
+  '.css': 'text/css; charset=utf-8',
+  '.svg': 'image/svg+xml',
+};
+const ASSET = /^[\w-]{1,100}\.(js|css|svg)$/;
+const CONNECTIONS_MAX = 512;
+const REQUEST_MS = 30_000;
+
+export function addSite(app: FastifyInstance, deps: ApiDeps & { log: Logger }): void {
+  app.register(async (site) => {
+    site.addHook('onRequest', async (_request, reply) => void reply.headers(PAGE_HEADERS));
+    site.setErrorHandler((error, _request, reply) => sendError(reply, error, deps.log));
+    site.get(PAGE_PATH, (_request, reply) => reply.redirect(`${PAGE_PATH}/`));
+    site.get(`${PAGE_PATH}/`, (_request, reply) => sendFile(reply, 'index.html', dashboardErrors('not-built')));
+    site.get<{ Params: { name: string } }>(`${PAGE_PATH}/assets/:name`, async ({ params: { name } }, reply) => {
+      if (!ASSET.test(name)) throw dashboardErrors('no-such-page');
+      return sendFile(reply, join('assets', name), dashboardErrors('no-such-page'));
+    });
+    site.register(async (api) => addApi(api, deps), { prefix: `${PAGE_PATH}/api` });
+    // No node ever answers below this path.
+    site.all(`${PAGE_PATH}/*`, async () => {
+      throw dashboardErrors('no-such-page');
+    });
+  });
+}
+
+/** For the network's address when the page is not there. */
+export function addRefusal(app: FastifyInstance, why: 'off' | 'elsewhere'): void {
+  for (const path of [PAGE_PATH, `${PAGE_PATH}/*`]) {
+    app.all(path, async () => {
+      throw dashboardErrors(why);
+    });
+  }
+}
+
+async function sendFile(reply: FastifyReply, name: string, missing: DomainError): Promise<FastifyReply> {
+  const bytes = await readFile(join(packageRoot(), 'dist', 'dashboard', name)).catch(() => {
+    throw missing;
+  });
+  // The name of an asset holds the hash of its content.
+  if (name !== 'index.html') reply.header('cache-control', 'public, max-age=31536000, immutable');
+  return reply.type(TYPES[extname(name)] ?? 'application/octet-stream').send(bytes);
+}
+
+/** An origin that no node and no user shares. */
+export class OwnListener implements Part {
+  private readonly app = fastify({
+    forceCloseConnections: true,
+    keepAliveTimeout: KEEP_ALIVE_MS,
+    requestTimeout: REQUEST_MS,
+  });
+  /** http://HOST:PORT, after `start`. */
+  address: string | undefined;
+
+  constructor(
+    deps: ApiDeps & { log: Logger },
+    private readonly options: { listen: string },
+  ) {
+    this.app.server.maxConnections = CONNECTIONS_MAX;
+    this.app.get('/', (_request, reply) => reply.redirect(`${PAGE_PATH}/`));
+    addSite(this.app, deps);
+  }
+
+  /** Error: `dashboard/cannot-listen`. */
+  async start(): Promise<void> {
+    const { listen } = this.options;
+    this.address = await this.app.listen(splitHostPort(listen)).catch((cause: unknown) => {
+      throw dashboardErrors('cannot-listen', { address: listen, reason: describeError(cause) }, { cause });
+    });
+  }
+
+  async stop(): Promise<void> {
+    await this.app.close();
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * How far each drain is and how long it will take, from what the coordinator sees itself: accounts that are still at home there,
+ * the node's digests, and its own comparison. The estimate is what is left, divided by the pace of the last minute.
+ */
+import { inTime } from '../../protocol/runtime/amounts.js';
+import { type Clock, sleep } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Directory } from '../directory.js';
+import type { Drains } from '../drains.js';
+import type { Registry } from '../registry.js';
+import type { DrainStep, DrainView } from './views.js';
+
+const LOOK_MS = 2000;
+const LOOKS_KEPT = 30;
+
+const STEPS = [
+  { figure: 'accounts', what: 'Hand accounts over', unit: 'count' },
+  { figure: 'jobs', what: 'Finish running jobs', unit: 'count' },
+  { figure: 'bytes', what: 'Copy data to other nodes', unit: 'bytes' },
+  { figure: 'unchecked', what: 'Check every copy', unit: 'count' },
+] as const;
+type Figure = (typeof STEPS)[number]['figure'];
+
+/** What is left. `unchecked` is missing until the node has sent its inventory. */
+export type DrainLook = Partial<Record<Figure, number>> & { atMs: number };
+
+export interface Watched {
+  since: number;
+  most: Partial<Record<Figure, number>>;
+  looks: DrainLook[];
+}
+
+/** Pure. The steps overlap, so the slowest one decides. */
+export function drainViewOf({ since, most, looks }: Watched): DrainView {
+  const last = looks.at(-1);
+  let leftMs = 0;
+  const stuck: string[] = [];
+  const steps = STEPS.map(({ figure, what, unit }): DrainStep => {
+    const left = last?.[figure];
+    const total = most[figure] ?? 0;
+    if (last === undefined || left === undefined) return { what, unit, left: 0, total, state: 'waiting' };
+    if (left === 0) return { what, unit, left, total, state: 'done' };
+    // What is left may grow at first, so the pace is measured from its peak.
+    const peak = looks.reduce((a, b) => ((b[figure] ?? 0) > (a[figure] ?? 0) ? b : a));
+    const done = (peak[figure] ?? 0) - left;
+    if (done > 0) leftMs = Math.max(leftMs, (left * (last.atMs - peak.atMs)) / done);
+    else stuck.push(what.toLowerCase());
+    return { what, unit, left, total, state: 'going' };
+  });
+  if (stuck.length > 0) {
+    return { since, steps, leftMs: null, say: `There is no estimate yet: nothing has moved in "${stuck[0]}".` };
+  }
+  const check = last?.unchecked === undefined ? ', and then the check' : '';
+  const say = leftMs === 0 ? 'It is almost done.' : `About ${inTime(leftMs)} are left at the present pace${check}.`;
+  return { since, steps, leftMs: Math.round(leftMs), say };
+}
+
+export interface DrainWatchDeps {
+  registry: Pick<Registry, 'list'>;
+  directory: Pick<Directory, 'homes'>;
+  drains: Pick<Drains, 'progress'>;
+  clock: Clock;
+  log: Logger;
+}
+
+export class DrainWatch implements Part {
+  private watched = new Map<string, Watched>();
+  private readonly background: Background;
+
+  constructor(private readonly deps: DrainWatchDeps) {
+    this.background = new Background(deps);
+  }
+
+  async start(): Promise<void> {
+    const { clock, log } = this.deps;
+    this.background.run('watch drains', async (signal) => {
+      for (;;) {
+        await sleep(clock, LOOK_MS, signal);
+        await this.look().catch((error) => log.debug({ reason: describeError(error) }, 'a look at the drains failed'));
+      }
+    });
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  of(peer: string): DrainView | null {
+    const watched = this.watched.get(peer);
+    return watched === undefined ? null : drainViewOf(watched);
+  }
+
+  private async look(): Promise<void> {
+    const { registry, directory, drains, clock } = this.deps;
+    const next = new Map<string, Watched>();
+    for (const { record, load } of registry.list()) {
+      if (record.state !== 'draining') continue;
+      const { since, most, looks } = this.watched.get(record.peerId) ?? { since: clock.now(), most: {}, looks: [] };
+      const compared = await drains.progress(record.peerId);
+      const look: DrainLook = {
+        atMs: clock.monotonic(),
+        accounts: directory.homes(record.peerId),
+        jobs: load?.running,
+        bytes: load && Math.max(load.atRiskBytes, compared?.missing.bytes ?? 0),
+        unchecked: compared && compared.total.objects - compared.checked.objects + compared.missing.objects,
+      };
+      for (const { figure } of STEPS) most[figure] = Math.max(most[figure] ?? 0, look[figure] ?? 0);
+      next.set(record.peerId, { since, most, looks: [...looks, look].slice(-LOOKS_KEPT) });
+    }
+    this.watched = next;
+  }
+}

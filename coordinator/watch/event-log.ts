@@ -1,0 +1,97 @@
+/**
+ * What happened in the network, for the operator: the newest events, in memory and in the store. Nobody waits for an event to
+ * be written, so a crash may lose the last moment. Rejected: reading the process's log, which may go anywhere at any level.
+ */
+import { z } from 'zod';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logger.js';
+import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store.js';
+import { NAMESPACES } from '../namespaces.js';
+import { EVENT_KINDS, type EventPage, type NetworkEvent } from './views.js';
+
+export const EVENTS_MAX = 20_000;
+const TEXT_CHARS_MAX = 600;
+
+const stored = z.object({
+  id: z.number(),
+  at: z.number(),
+  kind: z.enum(EVENT_KINDS),
+  tone: z.enum(['good', 'plain', 'warn', 'bad']),
+  text: z.string(),
+  reason: z.string().optional(),
+  nodes: z.array(z.string()),
+});
+
+export type Happening = Omit<NetworkEvent, 'id' | 'at'>;
+
+export interface EventQuestion {
+  limit: number;
+  before?: number | undefined;
+  node?: string | undefined;
+  kind?: NetworkEvent['kind'] | undefined;
+  text?: string | undefined;
+}
+
+export class EventLog implements Part {
+  /** By id, oldest first. */
+  private readonly events = new Map<number, NetworkEvent>();
+  private readonly background: Background;
+  lastId = 0;
+
+  constructor(
+    private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; clock: Pick<Clock, 'now'>; log: Logger },
+    private readonly options = { eventsMax: EVENTS_MAX },
+  ) {
+    this.background = new Background(deps);
+  }
+
+  async start(): Promise<void> {
+    for await (const [key, value] of this.deps.store.iterate(NAMESPACES.events)) {
+      this.lastId = Number(key);
+      // A newer version may have written a kind that this one does not know.
+      const { data } = stored.safeParse(readJson(value));
+      if (data !== undefined) this.events.set(data.id, data);
+    }
+  }
+
+  stop(): Promise<void> {
+    return this.background.stop();
+  }
+
+  add({ text, reason, ...rest }: Happening): void {
+    this.lastId += 1;
+    const event: NetworkEvent = {
+      ...rest,
+      id: this.lastId,
+      at: this.deps.clock.now(),
+      text: text.slice(0, TEXT_CHARS_MAX),
+      reason: reason?.slice(0, TEXT_CHARS_MAX),
+    };
+    this.events.set(event.id, event);
+    const ops: StoreOp[] = [{ ns: NAMESPACES.events, key: keyOf(event.id), value: JSON.stringify(event) }];
+    for (const id of this.events.keys()) {
+      if (this.events.size <= this.options.eventsMax) break;
+      this.events.delete(id);
+      ops.push({ ns: NAMESPACES.events, key: keyOf(id), delete: true });
+    }
+    this.background.run('save an event', () => this.deps.store.commit(ops));
+  }
+
+  /** Newest first. */
+  find({ limit, before = Number.POSITIVE_INFINITY, node, kind, text }: EventQuestion): EventPage {
+    const words = text?.toLowerCase();
+    const found = [...this.events.values()].filter(
+      (event) =>
+        event.id < before &&
+        (node === undefined || event.nodes.includes(node)) &&
+        (kind === undefined || event.kind === kind) &&
+        (words === undefined || `${event.text} ${event.reason ?? ''}`.toLowerCase().includes(words)),
+    );
+    return { events: found.slice(-limit).reverse(), hasMore: found.length > limit };
+  }
+}
+
+function keyOf(id: number): string {
+  return String(id).padStart(12, '0');
+}

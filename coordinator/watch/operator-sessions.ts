@@ -1,0 +1,87 @@
+/**
+ * Who is signed in as the operator. Whoever can use the control socket gets a link that works once; the link is exchanged for a
+ * session of two secrets, a cookie and a key that the page sends in a header. The cookie alone is not enough, because a page of a
+ * node can make the browser send it (docs/decisions/044-operator-page.md). The store holds a hash of the two together.
+ */
+import { createHash } from 'node:crypto';
+import { z } from 'zod';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { type Random, randomHex } from '../../protocol/runtime/random.js';
+import { readJson, type Store } from '../../protocol/runtime/store.js';
+import { NAMESPACES } from '../namespaces.js';
+import { dashboardErrors } from './errors.js';
+
+export const LINK_MS = 5 * 60_000;
+export const SESSION_MS = 7 * 24 * 3_600_000;
+export const SESSIONS_MAX = 32;
+const LINKS_MAX = 16;
+
+export class OperatorSessions implements Part {
+  /** Hash → when it expires, oldest first. A restart forgets the links. */
+  private readonly links = new Map<string, number>();
+  private readonly sessions = new Map<string, number>();
+
+  constructor(private readonly deps: { store: Pick<Store, 'iterate' | 'commit'>; clock: Clock; random: Random }) {}
+
+  async start(): Promise<void> {
+    const found: [string, number][] = [];
+    for await (const [id, value] of this.deps.store.iterate(NAMESPACES.operators)) {
+      found.push([id, z.number().parse(readJson(value))]);
+    }
+    for (const [id, expiresAt] of found.sort((a, b) => a[1] - b[1])) this.sessions.set(id, expiresAt);
+  }
+
+  newLink(): { secret: string; expiresAt: number } {
+    const secret = randomHex(this.deps.random, 32);
+    const expiresAt = this.deps.clock.now() + LINK_MS;
+    this.links.set(hashOf(secret), expiresAt);
+    for (const id of [...this.links.keys()].slice(0, -LINKS_MAX)) this.links.delete(id);
+    return { secret, expiresAt };
+  }
+
+  /** When there are too many sessions, the oldest ends. Error: `dashboard/bad-link`. */
+  async signIn(secret: string): Promise<{ cookie: string; key: string }> {
+    const { clock, random, store } = this.deps;
+    const linkExpiresAt = this.links.get(hashOf(secret)) ?? 0;
+    this.links.delete(hashOf(secret));
+    if (clock.now() >= linkExpiresAt) throw dashboardErrors('bad-link');
+    const [cookie, key] = [randomHex(random, 32), randomHex(random, 32)];
+    const id = hashOf(`${cookie} ${key}`);
+    const expiresAt = clock.now() + SESSION_MS;
+    await store.commit([{ ns: NAMESPACES.operators, key: id, value: String(expiresAt) }]);
+    this.sessions.set(id, expiresAt);
+    await this.end(
+      [...this.sessions.keys()].filter((one, at, all) => at < all.length - SESSIONS_MAX || !this.isValid(one)),
+    );
+    return { cookie, key };
+  }
+
+  /** The id of the session that has both secrets. */
+  find(cookie: string, key: string): string | undefined {
+    const id = hashOf(`${cookie} ${key}`);
+    return this.isValid(id) ? id : undefined;
+  }
+
+  isValid(id: string): boolean {
+    return this.deps.clock.now() < (this.sessions.get(id) ?? 0);
+  }
+
+  async end(ids: readonly string[]): Promise<void> {
+    await this.deps.store.commit(ids.map((key) => ({ ns: NAMESPACES.operators, key, delete: true })));
+    for (const id of ids) this.sessions.delete(id);
+  }
+
+  /** Ends every session and every link, and says how many sessions there were. */
+  async endAll(): Promise<number> {
+    const ids = [...this.sessions.keys()];
+    const valid = ids.filter((id) => this.isValid(id)).length;
+    this.links.clear();
+    await this.end(ids);
+    return valid;
+  }
+}
+
+function hashOf(secret: string): string {
+  return createHash('sha256').update(secret).digest('hex');
+}

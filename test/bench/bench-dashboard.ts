@@ -1,0 +1,104 @@
+/**
+ * What one update of the operator's page takes in a large network: the coordinator's part, and from there until Chromium has
+ * painted it. Every node changes its load in every update, which is the worst that a real network does.
+ */
+import type { Page } from 'playwright-core';
+import { TestBrowser } from '../support/chromium.js';
+import { SimulatedNetwork } from '../support/simulated-network.js';
+import { Figures, percentile, type Row } from './rows.js';
+
+const UPDATES = 20;
+const WARM_UP = 3;
+/** In each update this share of the nodes is lost, and those of the update before come back. */
+const CASES = { 'all loads change': 0, 'and a tenth fail': 0.1 };
+
+/** Sets `painted`. A message that is posted in an animation frame arrives when that frame has been painted. */
+function awaitPaint(page: Page, running: number): Promise<unknown> {
+  return page.evaluate(`void (window.painted = new Promise((resolve) => {
+    const figure = document.querySelector('[data-figure="Jobs running"] strong');
+    new MutationObserver((_, observer) => {
+      if (figure.textContent.replaceAll(',', '') !== '${running}') return;
+      observer.disconnect();
+      requestAnimationFrame(() => {
+        const { port1, port2 } = new MessageChannel();
+        port1.onmessage = () => resolve(Date.now());
+        port2.postMessage(0);
+      });
+    }).observe(figure, { childList: true, characterData: true, subtree: true });
+    setTimeout(() => resolve(NaN), 30000);
+  }))`);
+}
+
+export async function benchDashboard(given: { runs: number; nodes: number; signal: AbortSignal }): Promise<Row[]> {
+  const figures = new Figures();
+  const network = await SimulatedNetwork.start();
+  let browser: TestBrowser | undefined;
+  try {
+    // They are spread evenly, so that few of them share a marker.
+    const placeOf = (index: number) => ({
+      lat: ((index * 61.8034) % 115) - 50,
+      lon: (index * 360) / given.nodes - 180,
+    });
+    const peers = await network.add(
+      Array.from({ length: given.nodes }, (_, index) => ({ name: `Node ${index}`, ...placeOf(index) })),
+    );
+    for (const [index, peer] of peers.entries())
+      network.doors.page.ways.add('192.0.2.1', placeOf((index + 34) % given.nodes), peer);
+    browser = await TestBrowser.open('bench');
+    await browser.page.goto(network.doors.page.link().url);
+    await browser.page.locator('.nodes tbody tr').first().waitFor();
+    let round = 0;
+    for (let run = 0; run < given.runs; run++) {
+      for (const [name, share] of Object.entries(CASES)) {
+        const times: { server: number; whole: number }[] = [];
+        for (let update = 0; update < WARM_UP + UPDATES; update++) {
+          given.signal.throwIfAborted();
+          const running = ++round;
+          const isLost = (index: number) => share > 0 && index > 0 && (index + running) % (1 / share) === 0;
+          await awaitPaint(browser.page, running * peers.filter((_, index) => !isLost(index)).length);
+          for (const [index, peer] of peers.entries()) {
+            network.digest(peer, {
+              running,
+              queued: index + running,
+              atRiskBytes: running * 1e6,
+              freeBytes: 4e12 - running * 1e9,
+            });
+            if (isLost(index)) network.lose(peer);
+          }
+          const [begunAt, begunMs] = [Date.now(), performance.now()];
+          network.doors.page.feed.update();
+          const server = performance.now() - begunMs;
+          const whole = Number(await browser.page.evaluate('window.painted')) - begunAt;
+          if (Number.isNaN(whole)) throw new Error('The page did not show an update within 30 s.');
+          if (update >= WARM_UP) times.push({ server, whole });
+        }
+        const add = (metric: string, values: number[], at: number) =>
+          figures.add({ case: `${given.nodes} nodes, ${name}`, metric, value: percentile(values, at), unit: 'ms' });
+        add(
+          'coordinator',
+          times.map(({ server }) => server),
+          0.5,
+        );
+        add(
+          'browser',
+          times.map(({ server, whole }) => whole - server),
+          0.5,
+        );
+        add(
+          'whole',
+          times.map(({ whole }) => whole),
+          0.5,
+        );
+        add(
+          'whole, slowest',
+          times.map(({ whole }) => whole),
+          1,
+        );
+      }
+    }
+    return figures.medians();
+  } finally {
+    await browser?.close();
+    await network.stop();
+  }
+}

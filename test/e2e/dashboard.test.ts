@@ -1,0 +1,355 @@
+/**
+ * The operator's page in Chromium. First with a coordinator and three nodes as processes. Then with many simulated nodes and a
+ * double of the reports, on a listener of its own behind nginx. A violation of the page's policy is a console error, and fails.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { join } from 'node:path';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
+import { commandJson, DemoNetwork, PLACES, STOCKHOLM } from '../../bin/demo/network.js';
+import { Visitor } from '../../bin/demo/visitor.js';
+import type { Reports } from '../../protocol/usage/report.js';
+import { TestBrowser } from '../support/chromium.js';
+import { faultsOfView, goTo } from '../support/operator-page.js';
+import { endAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
+import { itWith, programPath } from '../support/programs.js';
+import { SimulatedNetwork } from '../support/simulated-network.js';
+import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
+
+const MARKUP = '<img src=x onerror=alert(1)> & Co';
+const set = (...options: string[]) => options.flatMap((option) => ['--set', option]);
+
+let browser: TestBrowser;
+let page: Page;
+const requested: string[] = [];
+const shows = (text: string | RegExp) => page.getByText(text).first().waitFor();
+const press = (name: string) => page.getByRole('button', { name }).press('Enter');
+const row = (name: string) => page.locator('tbody tr', { hasText: name });
+const origins = () => [...new Set(requested.splice(0).map((url) => new URL(url).origin))];
+
+beforeAll(async () => {
+  if (programPath('chromium') === undefined) return;
+  browser = await TestBrowser.open('dashboard');
+  page = browser.page;
+  browser.context.on('request', (request) => requested.push(request.url()));
+});
+afterAll(() => browser?.close());
+
+describe('the operator of a real network', () => {
+  const it = itWith('chromium');
+  const scratch = scratchFolder('galaxy-dashboard-');
+  const network = new DemoNetwork({
+    ...{ folder: scratch.path, logLevel: 'debug', port: 0, publicUrls: false },
+    nodeArguments: set(CHEAP_PASSWORDS, 'replication.graceMinutes=0'),
+    coordinatorArguments: set('dashboard.gameDay=true', 'liveness.deadMs=1000', 'liveness.startGraceMs=10'),
+  });
+  const command = (...more: string[]) =>
+    commandJson('galaxy-coordinator', [...more, '--data', network.folderOf('coordinator')]);
+  const grades = () => page.locator('.grades .mark').allInnerTexts();
+  const { uppsala, freiburg, melbourne } = PLACES;
+  let link = '';
+
+  async function beginGame(name: string, fault: 'Cut it off' | 'Kill it'): Promise<void> {
+    await page.getByLabel('Node').selectOption({ label: name });
+    await page.getByLabel('Fault').selectOption({ label: fault });
+    if (fault === 'Cut it off') await page.getByLabel('Seconds').fill('6');
+    await press('Begin');
+    await press(fault);
+  }
+
+  beforeAll(async () => {
+    if (browser === undefined) return;
+    await Promise.all([
+      network.startCoordinator(),
+      network.startNode('uppsala', uppsala, set('network.gameDay=true')),
+      network.startNode('freiburg', freiburg, set('network.gameDay=true')),
+      network.startNode('melbourne', melbourne),
+    ]);
+    await Promise.all([...network.nodes.keys()].map((id) => network.join(id)));
+    await eventually('all serve', async () => (await network.peers()).every(({ state }) => state === 'serving'));
+    const ada = new Visitor(network.networkUrl, { from: STOCKHOLM.address });
+    await ada.signUp('ada@example.org', 'ada', 'difference engine');
+    await ada.waitForDataset((await ada.paste((await ada.currentHistory()).id, 'a line\n')).id);
+  });
+  afterAll(async () => {
+    await endAllPrograms();
+    scratch.remove();
+  });
+
+  it('comes from /peers, signs in by the link of the command, and sees nodes and ways', async () => {
+    await page.goto(`${network.networkUrl}/peers`);
+    await page.getByRole('link', { name: "The operator's page" }).click();
+    await shows('Sign in as the operator');
+    expect(await faultsOfView(browser, 'sign-in')).toEqual([]);
+    link = String((await command('dashboard')).url);
+    await page.goto(link);
+    await shows('All is well');
+    expect(page.url()).toBe(`${network.networkUrl}/operator/#/`);
+    expect(await page.locator('.nodes tbody tr').count()).toBe(3);
+    await page.getByText('Where visitors came from').press('Enter');
+    await shows(`About 1 visitor from around 57.5° N, 17.5° E went to ${uppsala.name}`);
+  });
+
+  it('is not acted for by another page of the same origin', async () => {
+    const other = await browser.context.newPage();
+    await other.goto(`${network.networkUrl}/api/network/status`);
+    const tried = await other.evaluate(`(async () => [
+      (await fetch('/operator/api/invitations', { headers: { 'x-operator-key': 'guess' } })).status,
+      JSON.stringify([{ ...sessionStorage }, { ...localStorage }, document.cookie]).includes('operator-key'),
+    ])()`);
+    expect(tried).toEqual([401, false]);
+    const [opened] = await Promise.all([
+      browser.context.waitForEvent('page'),
+      other.evaluate("void (window.child = open('/operator/'))"),
+    ]);
+    await opened.getByText('Sign in as the operator').waitFor();
+    expect(await other.evaluate('child.closed')).toBe(true);
+    await Promise.all([opened.close(), other.close()]);
+  });
+
+  it('has routing explained', async () => {
+    await goTo(page, 'Routing');
+    await page.getByLabel('IP address').fill('nowhere');
+    await press('Explain');
+    await shows('"nowhere" is neither an IP address nor a place');
+    await page.getByLabel('IP address').fill('-33.9,151.2');
+    await press('Explain');
+    await shows(`The visitor goes to ${melbourne.name}`);
+    await page.getByLabel('IP address').fill(STOCKHOLM.address);
+    await press('Explain');
+    await shows(`the table has ${STOCKHOLM.network}`);
+    expect(await faultsOfView(browser, 'routing')).toEqual([]);
+  });
+
+  it('invites and withdraws, and text stays text', async () => {
+    await goTo(page, 'Invitations');
+    await page.getByLabel('Institution').fill(MARKUP);
+    await page.keyboard.press('Enter');
+    await shows(/galaxy-node join '\S{100,}'/);
+    await row(MARKUP).waitFor();
+    expect(await faultsOfView(browser, 'invitations')).toEqual([]);
+    await press(`Withdraw the invitation for ${MARKUP}`);
+    await row(MARKUP).waitFor({ state: 'detached' });
+    await goTo(page, 'Events');
+    await shows(`An invitation for ${MARKUP} was withdrawn`);
+    expect(await page.locator('main img').count()).toBe(0);
+  });
+
+  it('cuts a node off and sees every promise kept; a node that has not allowed it refuses', async () => {
+    await eventually('her data is safe', async () => {
+      const { accepted, atRisk, logEntriesAtRisk } = (await network.node('uppsala').status()).copies;
+      return accepted.objects > 0 && atRisk.objects + logEntriesAtRisk === 0;
+    });
+    await goTo(page, 'Game day');
+    await beginGame(melbourne.name, 'Kill it');
+    await shows(`${melbourne.name} does not take part in game days`);
+    await page.keyboard.press('Escape');
+    await beginGame(uppsala.name, 'Cut it off');
+    await shows('This game day is over');
+    expect(await grades(), await page.locator('.grades').innerText()).toEqual(Array(5).fill('Kept'));
+    expect(await faultsOfView(browser, 'game-day')).toEqual([]);
+  });
+
+  it('reads on the timeline what happened and why', async () => {
+    await goTo(page, 'Overview');
+    await row(uppsala.name).getByRole('link').press('Enter');
+    await page.locator('.events li', { hasText: 'is taken for dead' }).getByText('Its connection closed').waitFor();
+    await shows(`1 account moved from ${uppsala.name} to`);
+    await shows(`${uppsala.name} answers again`);
+  });
+
+  it('downloads and verifies the receipt of a drained node', async () => {
+    await runProgram('galaxy-node', ['drain', '--data', network.folderOf('uppsala'), '--json']).exited;
+    await goTo(page, 'Receipts');
+    const [download] = await Promise.all([page.waitForEvent('download'), press('Download receipt 1')]);
+    const file = await download.path();
+    await page.getByLabel('Choose its file').setInputFiles(file);
+    await shows(/Valid\. .* Uppsala University was drained/);
+    expect(await faultsOfView(browser, 'receipts')).toEqual([]);
+    await page.getByLabel('Or paste its text').fill(readFileSync(file, 'utf8').slice(0, -20));
+    await press('Verify');
+    await page.getByRole('alert').waitFor();
+    expect(await page.getByText('Valid.').count()).toBe(0);
+  });
+
+  it('kills a node, and revokes it after typing its name', async () => {
+    await goTo(page, 'Game day');
+    await beginGame(freiburg.name, 'Kill it');
+    expect((await network.node('freiburg').program.exited).signal).toBe('SIGKILL');
+    await shows('The node is down. Start it again.');
+    await press('Stop watching');
+    await goTo(page, 'Overview');
+    await shows('1 node does not answer');
+    await row(freiburg.name).getByRole('link').click();
+    await press('Revoke…');
+    await page.getByLabel('Reason').fill(MARKUP);
+    await page.getByLabel("Type the node's name").fill('another');
+    await press('Revoke for ever');
+    await shows('is not the name of this node');
+    await page.getByLabel("Type the node's name").fill(freiburg.name);
+    await press('Revoke for ever');
+    await page.locator('.events li', { hasText: 'was revoked' }).getByText(MARKUP).waitFor();
+  });
+
+  it('stays signed in over a restart of the coordinator, finds the events again, and signs out', async () => {
+    const { errors } = network.coordinator ?? { errors: [] };
+    await network.coordinator?.stop();
+    await shows('Not live');
+    await network.startCoordinator();
+    await goTo(page, 'Events');
+    await shows('The coordinator stopped');
+    await shows(`${freiburg.name} was revoked`);
+    expect(await faultsOfView(browser, 'events')).toEqual([]);
+    await page.getByLabel('Search events').fill('drained');
+    await page.getByText('The coordinator stopped').waitFor({ state: 'detached' });
+    await press('Sign out');
+    await shows('Sign in as the operator');
+    await page.goto(link);
+    await shows('This sign-in link was used already');
+    expect(errors.join('\n')).not.toContain(link.split('=')[1]);
+  });
+
+  it('met no other fault, and asked nobody else', () => {
+    expect(origins()).toEqual([network.networkUrl]);
+    const refused =
+      /response: (400 POST \S+(routing|verify|revoke)|401 \w+ \S+(session|invitations|feed)|409 POST \S+game-day)$/;
+    expect(
+      browser.unexpected([
+        { matches: refused, because: 'the tests asked for these refusals' },
+        { matches: /failed request: net::ERR_\w+ GET \S+\/operator\/api\//, because: 'the coordinator was stopped' },
+        { matches: /favicon\.ico/, because: 'the pages beside it have none' },
+      ]),
+    ).toEqual([]);
+  });
+});
+
+const CITIES =
+  `Uppsala 59.9 17.6, Freiburg 48 7.9, Melbourne -37.8 145, Oslo 59.9 10.8, Barcelona 41.4 2.2, Ghent 51.1 3.7, Bari 41.1 16.9,
+  Brno 49.2 16.6, Baltimore 39.3 -76.6, Austin 30.3 -97.7, Portland 45.5 -122.7, Montréal 45.5 -73.6, São Paulo -23.6 -46.6, Santiago -33.4 -70.7,
+  Cape Town -33.9 18.4, Nairobi -1.3 36.8, Accra 5.6 -0.2, Pune 18.5 73.9, Singapore 1.3 103.8, Kyoto 35 135.8, Brisbane -27.5 153,
+  Auckland -36.8 174.8, Tartu 58.4 26.7, Rennes 48.1 -1.7, Athens 38 23.7, Bogotá 4.7 -74.1, Seoul 37.6 127`
+    .split(',')
+    .map((city) => city.trim().split(/ (?=[-\d])/))
+    .map(([name, lat, lon]) => ({ name: `University of ${name}`, lat: Number(lat), lon: Number(lon) }));
+
+const REPORTS: Reports = {
+  list: () => [
+    {
+      name: 'tools',
+      title: 'Tools',
+      about: 'Which tools are run most?',
+      plot: { kind: 'bars', x: 'tool', y: ['jobs', 'failed'], unit: 'count' },
+    },
+    {
+      name: 'wait',
+      title: 'Wait',
+      about: 'How long do jobs wait?',
+      plot: { kind: 'lines', x: 'day', y: ['median', 'longest'], unit: 'seconds' },
+    },
+  ],
+  run: async (name, days) => {
+    const tools = ['bowtie2', 'fastqc', 'toolshed.example.org/repos/iuc/samtools_sort/samtools_sort/2.0.5', MARKUP];
+    if (name === 'tools')
+      return {
+        columns: ['tool', 'jobs', 'failed'],
+        rows: tools.map((tool, at) => [tool, 4800 / (at + 1), at * 90]),
+        isCut: true,
+      };
+    const rows = Array.from({ length: days ?? 0 }, (_, at) => [
+      `2026-03-${String(at + 1).padStart(2, '0')}`,
+      4 + (at % 5),
+      20 + ((at * 7) % 23),
+    ]);
+    return { columns: ['day', 'median', 'longest'], rows, isCut: false };
+  },
+};
+
+describe('the operator of a large network, on a listener of its own behind nginx', () => {
+  itWith('chromium', 'nginx')('sees changes live, searches, sorts, follows a drain and reads reports', async () => {
+    browser.problems.length = 0;
+    const network = await SimulatedNetwork.start({ options: { 'dashboard.listen': '127.0.0.1:0' }, reports: REPORTS });
+    onTestFinished(network.stop);
+    const peers = await network.add(CITIES);
+    const [, , , , , , , , , , portland = '', , , , capeTown = ''] = peers;
+    for (const [at, peer] of peers.entries()) {
+      network.digest(peer, { running: (at * 23) % 65, queued: at % 4 === 0 ? at : 0, freeBytes: 1e12 + at * 3e11 });
+      const { lat = 0, lon = 0 } = CITIES[at] ?? {};
+      for (let visitor = 0; visitor < at; visitor++)
+        network.doors.page.ways.add(`192.0.2.${visitor}`, { lat: lat + 9, lon: lon - Math.sign(lon) * 9 }, peer);
+    }
+    const link = new URL(network.doors.page.link().url);
+    const proxy = await startNginx(link.origin);
+    await page.goto(`${proxy}${link.pathname}${link.hash}`);
+    await shows('All is well');
+    network.lose(portland);
+    network.digest(capeTown, { state: 'draining', atRiskBytes: 9e9 });
+    await row('Portland').getByText('Dead').waitFor();
+    await shows('is taken for dead');
+    expect(await page.title()).toBe('(1) Overview · galaxy-test');
+    expect(await faultsOfView(browser, 'overview')).toEqual([]);
+    await page.getByLabel('Colours').selectOption('dark');
+    await browser.screenshot('overview-dark');
+    await page.getByLabel('Colours').selectOption('system');
+
+    const names = () => page.locator('.nodes tbody th a').allInnerTexts();
+    expect((await names()).slice(0, 2)).toEqual(['University of Portland', 'University of Cape Town']);
+    await press('Name');
+    expect((await names())[0]).toBe('University of Accra');
+    await press('Next');
+    expect(await names()).toEqual(['University of Tartu', 'University of Uppsala']);
+    await page.getByLabel('Search nodes').fill('draining');
+    expect(await names()).toEqual(['University of Cape Town']);
+    await page.locator('.marker', { hasText: 'Cape Town: Draining' }).click();
+    await shows('9.0 GB left');
+    network.digest(capeTown, { state: 'draining', atRiskBytes: 8e9 });
+    await shows(/About \d+ (s|min) are left/);
+    expect(await faultsOfView(browser, 'node')).toEqual([]);
+
+    await goTo(page, 'Reports');
+    await row(MARKUP).waitFor();
+    expect(await page.locator('[role=img] rect').count()).toBe(8);
+    expect(await faultsOfView(browser, 'bars')).toEqual([]);
+    await press('Wait');
+    await page.getByLabel('Period').selectOption('7');
+    await eventually('a week is shown', async () => (await row('2026-03').count()) === 7);
+    expect((await page.locator('[role=img] .line').first().getAttribute('d'))?.match(/[ML]/g)).toHaveLength(7);
+    expect(await faultsOfView(browser, 'lines')).toEqual([]);
+    await goTo(page, 'Game day');
+    await shows('Game days are switched off');
+
+    const tab = await browser.context.newPage();
+    await tab.goto(`${proxy}/operator/`);
+    await tab.getByText('1 node does not answer').waitFor();
+    expect(origins()).toEqual([proxy]);
+    expect(browser.unexpected()).toEqual([]);
+  });
+});
+
+/** With nothing but `proxy_pass`, so it buffers unless the coordinator tells it not to. */
+async function startNginx(upstream: string): Promise<string> {
+  const scratch = scratchFolder('galaxy-nginx-');
+  const probe = createServer().listen(0, '127.0.0.1');
+  await once(probe, 'listening');
+  const { port } = probe.address() as AddressInfo;
+  await once(probe.close(), 'close');
+  const paths = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
+    .map((kind) => `${kind}_temp_path ${kind};`)
+    .join(' ');
+  const server = `server { listen 127.0.0.1:${port}; location / { proxy_pass ${upstream}; } }`;
+  const config = join(scratch.path, 'nginx.conf');
+  writeFileSync(
+    config,
+    `daemon off; master_process off; pid pid; events {} http { access_log off; ${paths} ${server} }`,
+  );
+  const nginx = spawn('nginx', ['-p', scratch.path, '-c', config, '-e', 'stderr'], { stdio: 'ignore' });
+  onTestFinished(() => {
+    nginx.kill('SIGKILL');
+    scratch.remove();
+  });
+  const url = `http://127.0.0.1:${port}`;
+  await eventually('nginx answers', async () => (await fetch(`${url}/operator/`)).ok);
+  return url;
+}

@@ -1,0 +1,101 @@
+/**
+ * A real coordinator with its doors, in this process, whose nodes exist only as members and digests. The operator's page cannot
+ * tell them from real ones, and a thousand of them cost next to nothing.
+ */
+import { join } from 'node:path';
+import { type CoordinatorCore, createCore } from '../../coordinator/core.js';
+import { type CoordinatorDoors, createDoors } from '../../coordinator/doors.js';
+import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../coordinator/options.js';
+import type { PeerLoad } from '../../coordinator/peer.js';
+import { openBlobStore } from '../../protocol/blobs/blob-store.js';
+import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
+import { loadConfig } from '../../protocol/runtime/config.js';
+import { hostOnLibp2p } from '../../protocol/runtime/create-host.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import { silentLogger as log } from '../../protocol/runtime/logger.js';
+import { systemRandom as random } from '../../protocol/runtime/random.js';
+import { levelStores } from '../../protocol/runtime/store.js';
+import { issueCredential } from '../../protocol/trust/credential.js';
+import { NodeKey } from '../../protocol/trust/identity.js';
+import type { Reports } from '../../protocol/usage/report.js';
+import { scratchFolder } from './processes.js';
+
+const LOOPBACK = ['/ip4/127.0.0.1/tcp/0'];
+const STORE_ID = 'cd'.repeat(16);
+
+export class SimulatedNetwork {
+  private sequence = 0;
+  private members = 0;
+
+  private constructor(
+    readonly core: CoordinatorCore,
+    readonly doors: CoordinatorDoors,
+    readonly stop: () => Promise<void>,
+  ) {}
+
+  static async start(given: { options?: Partial<CoordinatorOptions>; reports?: Reports; clock?: Clock } = {}) {
+    const scratch = scratchFolder('galaxy-simulated-');
+    const options: CoordinatorOptions = {
+      ...loadConfig(COORDINATOR_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} }),
+      ...{ networkName: 'galaxy-test', listen: '127.0.0.1:0', 'lobby.listen': LOOPBACK, 'network.listen': LOOPBACK },
+      // A simulated node is lost only when it is told to be.
+      ...{ 'liveness.silentMs': 86_400_000, 'liveness.deadMs': 10, 'repository.minFreeBytes': 0 },
+      ...given.options,
+    };
+    const key = await NodeKey.generate();
+    const about = {
+      kind: 'coordinator',
+      peerId: key.peerId,
+      storeId: STORE_ID,
+      createdAt: '2026-01-01T00:00:00Z',
+    } as const;
+    const folder = DataFolder.create(join(scratch.path, 'coordinator'), about);
+    const storeFolder = folder.file('store');
+    const opened = await levelStores.open(storeFolder);
+    const lifecycle = new Lifecycle({ log });
+    lifecycle.add('store', { stop: () => opened.close() });
+    const core = await createCore(options, {
+      ...{ folder, key, log, clock: given.clock ?? systemClock, random, fetch, opened, storeFolder, lifecycle },
+      ...{ createHost: hostOnLibp2p, openBlobs: openBlobStore, onRenewed: () => {} },
+    });
+    const doors = createDoors({ core, lifecycle, reports: given.reports });
+    await lifecycle.start();
+    return new SimulatedNetwork(core, doors, () => lifecycle.stop().then(scratch.remove));
+  }
+
+  /** They join, register and serve. Resolves with their PeerIds. */
+  async add(nodes: readonly { name: string; lat: number; lon: number }[]): Promise<string[]> {
+    const { key, clock, members, registry, options } = this.core;
+    const peers: string[] = [];
+    const tokens: string[] = [];
+    for (const { name, ...location } of nodes) {
+      const { peerId } = await NodeKey.generate();
+      const member = { network: options.networkName, peerId, name, nodeNumber: ++this.members, location };
+      tokens.push(issueCredential(key, member, clock.now()).token);
+      peers.push(peerId);
+    }
+    await members.merge(tokens);
+    const hello = { boot: 1, bootNonce: 'ab'.repeat(8), storeId: STORE_ID, version: '0.1.0', capacityBytes: 1e13 };
+    await Promise.all(
+      peers.map((peer) => registry.admitted(peer, { ...hello, publicUrl: null, addresses: [] }, false)),
+    );
+    for (const peer of peers) this.digest(peer);
+    return peers;
+  }
+
+  digest(peer: string, load: Partial<PeerLoad> = {}): void {
+    const idle = { state: 'serving', slots: 64, queued: 0, running: 0, freeBytes: 4e12, atRiskBytes: 0 } as const;
+    this.core.registry.heard(
+      peer,
+      { ...idle, ...load, sequence: ++this.sequence },
+      { publicUrl: null, logPartners: [] },
+    );
+  }
+
+  /** Its next digest brings it back. */
+  lose(peer: string): void {
+    this.core.registry.closed(peer);
+    this.core.registry.redialed(peer, 'refused');
+  }
+}
