@@ -15,7 +15,7 @@ import { type OperatorSessions, SESSION_MS } from '../watch/operator-sessions.js
 import type { ReceiptBook } from '../watch/receipt-book.js';
 import { EVENT_KINDS, type InvitationView, type NodeView, type RoutingView, type SignedIn } from '../watch/views.js';
 import type { Feed } from './feed.js';
-import { assertOwnPage, given, PAGE_HEADERS, sessionCookie, sessionOf } from './guard.js';
+import { assertOwnPage, cookiesOf, given, PAGE_HEADERS, sessionCookie, sessionOf } from './guard.js';
 
 export interface ApiDeps {
   sessions: OperatorSessions;
@@ -70,7 +70,8 @@ export function addApi(app: FastifyInstance, deps: ApiDeps): void {
   app.addHook('onRequest', async (request) => assertOwnPage(request));
 
   app.post('/session', { bodyLimit: 1024 }, async (request, reply): Promise<SignedIn> => {
-    const { cookie, key } = await sessions.signIn(given(z.object({ secret: line(200) }), request.body).secret);
+    const { secret } = given(z.object({ secret: line(200) }), request.body);
+    const { cookie, key } = await sessions.signIn(secret, cookiesOf(request));
     tell('An operator signed in');
     reply.header('set-cookie', sessionCookie(cookie, SESSION_MS / 1000, deps.isSecure()));
     return { key, isOwnOrigin: deps.isOwnOrigin };
@@ -79,7 +80,7 @@ export function addApi(app: FastifyInstance, deps: ApiDeps): void {
   app.register(async (signedIn) => {
     signedIn.addHook('onRequest', async (request) => void sessionOf(request, sessions));
     signedIn.delete('/session', async (request, reply) => {
-      await sessions.end([sessionOf(request, sessions)]);
+      await sessions.end(cookiesOf(request).flatMap((cookie) => sessions.withCookie(cookie)));
       tell('An operator signed out');
       reply.header('set-cookie', sessionCookie('', 0, deps.isSecure()));
       return {};

@@ -51,11 +51,16 @@ export function assertOwnPage({ headers }: FastifyRequest): void {
   if (headers[KEY_HEADER] === undefined) throw dashboardErrors('signed-out');
 }
 
-/** Another page may have set a cookie of the same name, so each one is tried. Error: `dashboard/signed-out`. */
-export function sessionOf({ headers }: FastifyRequest, sessions: Pick<OperatorSessions, 'find'>): string {
-  for (const pair of (headers.cookie ?? '').split(';')) {
-    const [name, value = ''] = pair.trim().split('=');
-    const session = name === OPERATOR_COOKIE ? sessions.find(value, String(headers[KEY_HEADER])) : undefined;
+/** Another page may have set a cookie of the same name, so there can be several. */
+export function cookiesOf({ headers }: FastifyRequest): string[] {
+  const pairs = (headers.cookie ?? '').split(';').map((pair) => pair.trim().split('='));
+  return pairs.flatMap(([name, value = '']) => (name === OPERATOR_COOKIE ? [value] : []));
+}
+
+/** Error: `dashboard/signed-out`. */
+export function sessionOf(request: FastifyRequest, sessions: Pick<OperatorSessions, 'find'>): string {
+  for (const cookie of cookiesOf(request)) {
+    const session = sessions.find(cookie, String(request.headers[KEY_HEADER]));
     if (session !== undefined) return session;
   }
   throw dashboardErrors('signed-out');

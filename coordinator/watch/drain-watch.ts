@@ -52,8 +52,8 @@ export function drainViewOf({ since, most, looks }: Watched): DrainView {
   if (stuck.length > 0) {
     return { since, steps, leftMs: null, say: `There is no estimate yet: nothing has moved in "${stuck[0]}".` };
   }
-  const check = last?.unchecked === undefined ? ', and then the check' : '';
-  const say = leftMs === 0 ? 'It is almost done.' : `About ${inTime(leftMs)} are left at the present pace${check}.`;
+  const check = last?.unchecked === undefined ? ' The check of the copies follows.' : '';
+  const say = leftMs === 0 ? 'It is almost done.' : `About ${inTime(leftMs)} are left at the present pace.${check}`;
   return { since, steps, leftMs: Math.round(leftMs), say };
 }
 

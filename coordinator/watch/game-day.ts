@@ -126,6 +126,7 @@ export class GameDay implements Part {
   end(): void {
     const { game } = this;
     if (game === undefined || game.seen.isOver) return;
+    this.notice(game);
     game.seen.isOver = true;
     for (const { promise, verdict, seen } of gradesOf(game.seen, this.options.limits)) {
       const tone = verdict === 'kept' ? 'good' : verdict === 'broken' ? 'bad' : 'plain';
@@ -158,20 +159,26 @@ export class GameDay implements Part {
 
   /** What the coordinator knows without asking anybody. */
   private async look(game: Game): Promise<void> {
-    const { seen, about } = game;
+    const { seen } = game;
     const { limits } = this.options;
-    const peer = this.deps.registry.get(about.node);
-    const isServing = peer?.routable === true && peer.record.state === 'serving';
-    seen.nowMs = this.elapsedMs(game);
-    if (!isServing) seen.noticedMs ??= seen.nowMs;
-    else if (seen.noticedMs !== undefined) seen.backMs ??= seen.nowMs;
-    if (!isServing && seen.backMs === undefined && seen.rehomedMs === undefined) await this.askForHomes(game, peer);
+    this.notice(game);
+    const isOut = seen.noticedMs !== undefined && seen.backMs === undefined;
+    if (isOut && seen.rehomedMs === undefined) await this.askForHomes(game);
     const isGraded = gradesOf(seen, limits).every(({ verdict }) => verdict !== 'waiting');
     if (!seen.isOver && (isGraded || seen.nowMs > limits.repairMs + OVERTIME_MS)) this.end();
   }
 
-  private async askForHomes(game: Game, peer: Peer | undefined): Promise<void> {
-    const { directory, homes } = this.deps;
+  private notice(game: Game): void {
+    const { seen, about } = game;
+    const peer = this.deps.registry.get(about.node);
+    seen.nowMs = this.elapsedMs(game);
+    if (!peer?.routable || peer.record.state !== 'serving') seen.noticedMs ??= seen.nowMs;
+    else if (seen.noticedMs !== undefined) seen.backMs ??= seen.nowMs;
+  }
+
+  private async askForHomes(game: Game): Promise<void> {
+    const { directory, homes, registry } = this.deps;
+    const peer = registry.get(game.about.node);
     const answers = await Promise.all(
       [...game.audit.accounts.keys()].map(async (id) => {
         const account = await directory.byId(id);
@@ -188,10 +195,12 @@ export class GameDay implements Part {
     const { seen, audit } = game;
     if (seen.noticedMs === undefined) return;
     const isOut = seen.backMs === undefined;
+    // A holder that becomes the home is no copy any more, so copies count only once the homes have moved.
+    const isSettled = !isOut || seen.rehomedMs !== undefined;
     if (seen.repairedMs === undefined || (isOut && seen.intactMs === undefined)) {
       const { lost, short } = await audit.lookAtFiles(signal);
       seen.short = short;
-      if (short === 0) seen.repairedMs ??= this.elapsedMs(game);
+      if (short === 0 && isSettled) seen.repairedMs ??= this.elapsedMs(game);
       if (isOut) {
         seen.lacking = { accounts: await audit.lackingLogs(signal), files: lost };
         if (seen.lacking.accounts + lost === 0) seen.intactMs ??= this.elapsedMs(game);

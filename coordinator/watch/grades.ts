@@ -81,6 +81,9 @@ function intact(seen: Seen, { rehomeMs, catchUpMs }: Limits): Verdict {
 
 function repaired(seen: Seen, { repairMs }: Limits): Verdict {
   if (seen.files === 0) return untested('The node held no file that was safe.');
+  if (seen.short === 0 && seen.repairedMs === undefined) {
+    return inTimeOrNot(seen, undefined, repairMs, '', 'The copies are counted when the users have their new homes.');
+  }
   const isByReturn = seen.backMs !== undefined && seen.backMs <= (seen.repairedMs ?? 0);
   const done = `Every file had its copies ${isByReturn ? 'with the node back' : 'without the node'}`;
   const open =

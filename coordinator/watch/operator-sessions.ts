@@ -1,7 +1,7 @@
 /**
  * Who is signed in as the operator. Whoever can use the control socket gets a link that works once; the link is exchanged for a
  * session of two secrets, a cookie and a key that the page sends in a header. The cookie alone is not enough, because a page of a
- * node can make the browser send it (docs/decisions/044-operator-page.md). The store holds a hash of the two together.
+ * node can make the browser send it (docs/decisions/044-operator-page.md). The store holds a hash of each.
  */
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
@@ -40,14 +40,18 @@ export class OperatorSessions implements Part {
     return { secret, expiresAt };
   }
 
-  /** When there are too many sessions, the oldest ends. Error: `dashboard/bad-link`. */
-  async signIn(secret: string): Promise<{ cookie: string; key: string }> {
+  /**
+   * A browser keeps a cookie of a valid session among `cookies`, or its other tabs would be signed out. When there are too many
+   * sessions, the oldest ends. Error: `dashboard/bad-link`.
+   */
+  async signIn(secret: string, cookies: readonly string[] = []): Promise<{ cookie: string; key: string }> {
     const { clock, random, store } = this.deps;
     const linkExpiresAt = this.links.get(hashOf(secret)) ?? 0;
     this.links.delete(hashOf(secret));
     if (clock.now() >= linkExpiresAt) throw dashboardErrors('bad-link');
-    const [cookie, key] = [randomHex(random, 32), randomHex(random, 32)];
-    const id = hashOf(`${cookie} ${key}`);
+    const cookie = cookies.find((one) => this.withCookie(one).length > 0) ?? randomHex(random, 32);
+    const key = randomHex(random, 32);
+    const id = idOf(cookie, key);
     const expiresAt = clock.now() + SESSION_MS;
     await store.commit([{ ns: NAMESPACES.operators, key: id, value: String(expiresAt) }]);
     this.sessions.set(id, expiresAt);
@@ -59,8 +63,14 @@ export class OperatorSessions implements Part {
 
   /** The id of the session that has both secrets. */
   find(cookie: string, key: string): string | undefined {
-    const id = hashOf(`${cookie} ${key}`);
+    const id = idOf(cookie, key);
     return this.isValid(id) ? id : undefined;
+  }
+
+  /** The valid sessions of one browser. */
+  withCookie(cookie: string): string[] {
+    const hash = hashOf(cookie);
+    return [...this.sessions.keys()].filter((id) => id.startsWith(hash) && this.isValid(id));
   }
 
   isValid(id: string): boolean {
@@ -80,6 +90,10 @@ export class OperatorSessions implements Part {
     await this.end(ids);
     return valid;
   }
+}
+
+function idOf(cookie: string, key: string): string {
+  return `${hashOf(cookie)}/${hashOf(key)}`;
 }
 
 function hashOf(secret: string): string {

@@ -3,12 +3,15 @@
  * painted it. Every node changes its load in every update, which is the worst that a real network does.
  */
 import type { Page } from 'playwright-core';
+import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { TestBrowser } from '../support/chromium.js';
 import { SimulatedNetwork } from '../support/simulated-network.js';
 import { Figures, percentile, type Row } from './rows.js';
 
 const UPDATES = 20;
 const WARM_UP = 3;
+/** Real updates are a second apart. Without a pause one would be measured together with the rest of the one before. */
+const PAUSE_MS = 300;
 /** In each update this share of the nodes is lost, and those of the update before come back. */
 const CASES = { 'all loads change': 0, 'and a tenth fail': 0.1 };
 
@@ -52,7 +55,7 @@ export async function benchDashboard(given: { runs: number; nodes: number; signa
       for (const [name, share] of Object.entries(CASES)) {
         const times: { server: number; whole: number }[] = [];
         for (let update = 0; update < WARM_UP + UPDATES; update++) {
-          given.signal.throwIfAborted();
+          await sleep(systemClock, PAUSE_MS, given.signal);
           const running = ++round;
           const isLost = (index: number) => share > 0 && index > 0 && (index + running) % (1 / share) === 0;
           await awaitPaint(browser.page, running * peers.filter((_, index) => !isLost(index)).length);

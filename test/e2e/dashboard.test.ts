@@ -44,7 +44,13 @@ describe('the operator of a real network', () => {
   const network = new DemoNetwork({
     ...{ folder: scratch.path, logLevel: 'debug', port: 0, publicUrls: false },
     nodeArguments: set(CHEAP_PASSWORDS, 'replication.graceMinutes=0'),
-    coordinatorArguments: set('dashboard.gameDay=true', 'liveness.deadMs=1000', 'liveness.startGraceMs=10'),
+    // The long silence gives a busy machine time to notice the fault.
+    coordinatorArguments: set(
+      'dashboard.gameDay=true',
+      'liveness.silentMs=60000',
+      'liveness.deadMs=1000',
+      'liveness.startGraceMs=10',
+    ),
   });
   const command = (...more: string[]) =>
     commandJson('galaxy-coordinator', [...more, '--data', network.folderOf('coordinator')]);
@@ -149,7 +155,7 @@ describe('the operator of a real network', () => {
     await page.keyboard.press('Escape');
     await beginGame(uppsala.name, 'Cut it off');
     await shows('This game day is over');
-    expect(await grades(), await page.locator('.grades').innerText()).toEqual(Array(5).fill('Kept'));
+    expect(await grades(), String(await page.locator('.grades').textContent())).toEqual(Array(5).fill('Kept'));
     expect(await faultsOfView(browser, 'game-day')).toEqual([]);
   });
 
@@ -196,8 +202,9 @@ describe('the operator of a real network', () => {
 
   it('stays signed in over a restart of the coordinator, finds the events again, and signs out', async () => {
     const { errors } = network.coordinator ?? { errors: [] };
+    await goTo(page, 'Overview');
     await network.coordinator?.stop();
-    await shows('Not live');
+    await shows('The state of the network is not known');
     await network.startCoordinator();
     await goTo(page, 'Events');
     await shows('The coordinator stopped');

@@ -3,8 +3,9 @@
  * in this tab's own storage, which they cannot read from another tab.
  */
 import { ref } from 'vue';
-import { deadline } from '../../../protocol/runtime/clock.js';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import type { SignedIn } from '../../watch/views.js';
+import { clock } from './clock.js';
 
 const STORED = 'galaxy-operator-key';
 /** A report may take this long. */
@@ -40,8 +41,8 @@ export async function send(
   throw new Error(said.message ?? `The coordinator's address answered with status ${response.status}.`);
 }
 
-export async function ask<T>(method: string, path: string, body?: object): Promise<T> {
-  return (await send(method, path, body, deadline(ANSWER_MS))).json();
+export function ask<T>(method: string, path: string, body?: object): Promise<T> {
+  return within(clock, ANSWER_MS, undefined, async (signal) => (await send(method, path, body, signal)).json());
 }
 
 export async function signIn(secret: string): Promise<void> {

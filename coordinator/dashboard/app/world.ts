@@ -25,11 +25,16 @@ export const LAND = draw(feature(atlas, atlas.objects.land as Shape)) ?? '';
 export const BORDERS = draw(mesh(atlas, countries, (a, b) => a !== b)) ?? '';
 export const SCALE_MAX = 40;
 /** Markers that would be closer than this become one. */
-const CROWD_PX = 30;
-const MARGIN_PX = 44;
+const CROWD_PX = 34;
+const MARGIN_SHARE = 0.07;
 
-export function project({ lat, lon }: Place): Point {
-  return projection([lon, lat]) ?? [0, 0];
+/** The place of a node stays the same object over updates. */
+const projected = new WeakMap<Place, Point>();
+
+export function project(place: Place): Point {
+  const point = projected.get(place) ?? projection([place.lon, place.lat]) ?? [0, 0];
+  projected.set(place, point);
+  return point;
 }
 
 /** The inhabited world. */
@@ -41,7 +46,8 @@ export function viewOver(points: readonly Point[], width: number, height: number
   if (points.length === 0) return wholeView(width, height);
   const [xs, ys] = [points.map(([x]) => x), points.map(([, y]) => y)];
   const [left, right, top, bottom] = [Math.min(...xs), Math.max(...xs), Math.min(...ys), Math.max(...ys)];
-  const scale = Math.min(scaleMax, (width - 2 * MARGIN_PX) / (right - left), (height - 2 * MARGIN_PX) / (bottom - top));
+  const margin = 2 * MARGIN_SHARE * width;
+  const scale = Math.min(scaleMax, (width - margin) / (right - left), (height - margin) / (bottom - top));
   return { x: (left + right) / 2, y: (top + bottom) / 2, scale };
 }
 

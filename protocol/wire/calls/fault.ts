@@ -1,4 +1,4 @@
-/** `fault` of `/galaxy/members/1`: on a game day the coordinator asks a node to fail. See docs/protocol/membership.md. */
+/** `fault` of `/galaxy/members/1`: on a game day the coordinator asks a node to fail. See docs/protocol/register.md. */
 import { z } from 'zod';
 import { defineCall } from '../rpc.js';
 

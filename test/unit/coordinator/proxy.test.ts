@@ -151,6 +151,7 @@ describe('headers', () => {
         'keep-alive': 'timeout=5',
         'proxy-authenticate': 'Basic',
         'x-hop': '1',
+        'service-worker-allowed': '/',
         'x-kept': '1',
         'set-cookie': ['a=1', 'b=2'],
       });
@@ -186,6 +187,7 @@ describe('headers', () => {
     });
     expect(answer.headers).toMatchObject({ 'x-kept': '1', 'set-cookie': ['a=1', 'b=2'] });
     expect(answer.headers).not.toHaveProperty('x-hop');
+    expect(answer.headers).not.toHaveProperty('service-worker-allowed');
     expect(answer.headers).not.toHaveProperty('proxy-authenticate');
     expect(answer.headers['x-galaxy-node']).toBe('Uppsala%20%C3%9C');
   });

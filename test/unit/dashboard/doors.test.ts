@@ -24,9 +24,9 @@ describe("the operator's page at the network's address", () => {
     });
   }
 
-  async function signIn() {
+  async function signIn(cookie = '') {
     const secret = network.doors.page.link().url.split('#sign-in=')[1];
-    const answer = await send('POST session', { 'x-operator-key': 'none' }, { secret });
+    const answer = await send('POST session', { 'x-operator-key': 'none', cookie }, { secret });
     const setCookie = answer.headers.get('set-cookie') ?? '';
     const { key } = (await answer.json()) as { key: string };
     return { secret, setCookie, headers: { cookie: setCookie.split(';')[0] ?? '', 'x-operator-key': key } };
@@ -70,6 +70,14 @@ describe("the operator's page at the network's address", () => {
   ])('answers %s with %j in one line', async (call, body, status, words) => {
     const answer = await send(call, (await signIn()).headers, body);
     expect([answer.status, await answer.json()]).toMatchObject([status, { message: expect.stringContaining(words) }]);
+  });
+
+  it('keeps the first tab signed in when a second one signs in, takes no planted cookie, and signs both out', async () => {
+    const first = (await signIn(`${OPERATOR_COOKIE}=planted`)).headers;
+    const second = (await signIn(first.cookie)).headers;
+    expect([second.cookie, first.cookie.includes('planted')]).toEqual([first.cookie, false]);
+    expect((await send('DELETE session', first)).status).toBe(200);
+    expect((await send('GET events', second)).status).toBe(401);
   });
 
   it('ends the feed of a session that is signed out', async () => {

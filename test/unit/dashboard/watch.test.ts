@@ -90,7 +90,7 @@ it('links and sessions expire, the oldest session makes room, and the store hold
   const late = sessions.newLink();
   clock.advance(LINK_MS);
   await expect(sessions.signIn(late.secret)).rejects.toMatchObject({ code: 'dashboard/bad-link' });
-  const made = [];
+  const made: { cookie: string; key: string }[] = [];
   for (let count = 0; count <= SESSIONS_MAX; count++) made.push(await sessions.signIn(sessions.newLink().secret));
   const again = new OperatorSessions({ store: store.restart(), clock, random });
   await again.start();

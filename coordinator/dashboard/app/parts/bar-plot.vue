@@ -42,6 +42,7 @@ function fitted(name: string): string {
       <span v-if="names.length > BARS_MAX" class="quiet">The first {{ BARS_MAX }} of {{ names.length }} rows</span>
     </div>
     <svg width="100%" :height="shown.length * groupPx" role="img" :aria-label="title">
+      <title>{{ title }}</title>
       <g v-for="(name, row) in shown" :key="row" :transform="`translate(0 ${row * groupPx})`">
         <text class="name" y="14">{{ fitted(name) }}</text>
         <g v-for="(one, index) in series" :key="one.name" :transform="`translate(0 ${PX.name + index * PX.bar})`">

@@ -34,7 +34,7 @@ const today = computed(() => onDay(now.value));
     <li v-for="event in answer.events" :key="event.id">
       <svg :class="event.tone" viewBox="-7 -7 14 14" aria-hidden="true"><path :d="TONE_SHAPES[event.tone]" /></svg>
       <div>
-        <a v-if="!node && event.nodes[0]" :href="`#/nodes/${event.nodes[0]}`">{{ event.text }}</a>
+        <a v-if="!node && event.nodes[0]" class="plain-link" :href="`#/nodes/${event.nodes[0]}`">{{ event.text }}</a>
         <span v-else>{{ event.text }}</span>
         <p v-if="event.reason && !isGlance" class="quiet">{{ sentence(event.reason) }}</p>
       </div>

@@ -77,6 +77,7 @@ const valueAt = (value: number | null | undefined) => (typeof value === 'number'
       @pointermove="point"
       @pointerleave="pointed = undefined"
     >
+      <title>{{ title }}</title>
       <g v-for="tick in ticks" :key="tick">
         <path class="rule" :d="`M${EDGE.left} ${yOf(tick)}H${width - EDGE.right}`" />
         <text :x="EDGE.left - 8" :y="yOf(tick) + 4" text-anchor="end">{{ inUnit(tick, unit) }}</text>

@@ -13,7 +13,7 @@ const isHeard = computed(() => props.node.presence === 'alive');
 <template>
   <tr>
     <th scope="row">
-      <a :href="`#/nodes/${node.peerId}`">{{ node.name }}</a>
+      <a class="plain-link" :href="`#/nodes/${node.peerId}`">{{ node.name }}</a>
       <p v-if="reasonOf(node)" class="quiet">{{ sentence(reasonOf(node)) }}</p>
     </th>
     <td><StateMark :mark="STANDINGS[standingOf(node)]" /></td>
@@ -22,6 +22,6 @@ const isHeard = computed(() => props.node.presence === 'alive');
     <td class="number wide">{{ inNumber(node.accounts) }}</td>
     <td class="number wide">{{ node.atRiskBytes > 0 ? inBytes(node.atRiskBytes) : '–' }}</td>
     <td class="number wide">{{ isHeard ? inBytes(node.freeBytes) : '–' }}</td>
-    <td class="wide unbroken">{{ node.version || '–' }} <span v-if="node.isBehind" class="tag">behind</span></td>
+    <td class="wide version-column">{{ node.version || '–' }} <span v-if="node.isBehind" class="tag">behind</span></td>
   </tr>
 </template>

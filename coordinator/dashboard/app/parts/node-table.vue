@@ -14,16 +14,16 @@ interface Column {
   value: (node: NodeRow) => string | number;
   look?: string;
 }
-const STATE: Column = { title: 'State', value: (node) => WORST_FIRST.indexOf(standingOf(node)) };
+const STATE: Column = { title: 'State', value: (node) => WORST_FIRST.indexOf(standingOf(node)), look: 'state-column' };
 const COLUMNS: Column[] = [
-  { title: 'Name', value: (node) => node.name },
+  { title: 'Name', value: (node) => node.name, look: 'name-column' },
   STATE,
   { title: 'Running', value: (node) => node.running, look: 'number' },
   { title: 'Waiting', value: (node) => node.queued, look: 'number wide' },
   { title: 'Accounts', value: (node) => node.accounts, look: 'number wide' },
   { title: 'At risk', value: (node) => node.atRiskBytes, look: 'number wide' },
   { title: 'Free', value: (node) => node.freeBytes, look: 'number wide' },
-  { title: 'Version', value: (node) => node.version, look: 'wide' },
+  { title: 'Version', value: (node) => node.version, look: 'wide version-column' },
 ];
 
 const search = ref('');

@@ -1,6 +1,6 @@
 <script setup lang="ts">
 /**
- * Nodes by state, and the ways of visitors to them. The land is a layer of its own, so an update paints only the markers. The
+ * Nodes by state, and the ways of visitors to them. Land and ways are layers of their own, so an update paints only markers. The
  * table of nodes and the list of ways say the same for the keyboard and for screen readers.
  */
 import { computed, shallowRef, useTemplateRef } from 'vue';
@@ -34,7 +34,7 @@ const ARROWS: Record<string, Point> = {
 };
 
 const width = useWidth(useTemplateRef('box'));
-const height = computed(() => Math.round(Math.min(440, Math.max(240, width.value * 0.52))));
+const height = computed(() => Math.round(Math.min(440, Math.max(210, width.value * 0.52))));
 const chosen = shallowRef<View>();
 const fitting = computed<View>((before) => {
   const points = [...props.nodes.values()].flatMap(({ location }) => (location ? [project(location)] : []));
@@ -53,16 +53,26 @@ function titleOf({ members }: Crowd): string {
   return [...lines, ...(members.length > 8 ? [`and ${members.length - 8} more`] : [])].join('\n');
 }
 
+/** "1/9" says that one of nine nodes is in the state that the marker shows. */
+function countOf({ members, standing }: Crowd): string {
+  const alike = members.filter(({ node }) => standingOf(node) === standing).length;
+  return alike === members.length ? String(alike) : `${alike}/${members.length}`;
+}
+
+const crowds = computed(() => crowdsOf(props.nodes.values(), view.value.scale));
 const markers = computed(() =>
-  crowdsOf(props.nodes.values(), view.value.scale)
+  crowds.value
     .map((crowd) => ({ crowd, at: onScreen(crowd.at), mark: STANDINGS[crowd.standing] }))
     .filter(({ at: [x, y] }) => x >= 0 && y >= 0 && x <= width.value && y <= height.value),
 );
+const markerOf = computed(
+  () => new Map(crowds.value.flatMap(({ at, members }) => members.map(({ node }) => [node.peerId, at]))),
+);
 const arcs = computed(() =>
   props.ways.flatMap(({ from, to, visitors }) => {
-    const place = props.nodes.get(to)?.location;
-    if (!place) return [];
-    const [[x, y], [toX, toY]] = [onScreen(project(from)), onScreen(project(place))];
+    const end = markerOf.value.get(to);
+    if (end === undefined) return [];
+    const [[x, y], [toX, toY]] = [onScreen(project(from)), onScreen(end)];
     const bend = `${(x + toX) / 2} ${(y + toY) / 2 - Math.abs(toX - x) / 5}`;
     return [
       {
@@ -133,6 +143,12 @@ function enter({ members }: Crowd): void {
         <path class="borders" :d="BORDERS" />
       </g>
     </svg>
+    <svg aria-hidden="true">
+      <g v-for="arc in arcs" :key="arc.key" class="way">
+        <path :d="arc.path" :stroke-width="arc.weight" />
+        <circle :cx="arc.x" :cy="arc.y" :r="arc.weight" />
+      </g>
+    </svg>
     <svg
       class="markers"
       role="img"
@@ -140,10 +156,6 @@ function enter({ members }: Crowd): void {
       @pointerdown="press"
       @pointermove="move"
     >
-      <g v-for="arc in arcs" :key="arc.key" class="way">
-        <path :d="arc.path" :stroke-width="arc.weight" />
-        <circle :cx="arc.x" :cy="arc.y" :r="arc.weight + 1" />
-      </g>
       <g
         v-for="one in markers"
         :key="one.crowd.members[0]?.node.peerId"
@@ -154,7 +166,7 @@ function enter({ members }: Crowd): void {
         <title>{{ titleOf(one.crowd) }}</title>
         <circle r="10" />
         <path :class="one.mark.tone" :d="one.mark.shape" />
-        <text v-if="one.crowd.members.length > 1" x="8" y="-7">{{ one.crowd.members.length }}</text>
+        <text v-if="one.crowd.members.length > 1" x="8" y="-7">{{ countOf(one.crowd) }}</text>
       </g>
     </svg>
     <div class="map-tools" role="toolbar" aria-label="Map. The arrow keys move it." @keydown="steer">

@@ -83,7 +83,7 @@ async function end(): Promise<void> {
   <section v-if="game" class="card">
     <div class="row spread">
       <div>
-        <h2>{{ game.name }} was {{ game.fault === 'kill' ? 'killed' : `cut off for ${game.seconds} s` }}</h2>
+        <h2>{{ game.name }} was {{ game.fault === 'kill' ? 'killed' : `cut off for ${game.seconds} seconds` }}</h2>
         <p class="quiet">
           {{
             game.isOver

@@ -18,9 +18,25 @@ const span = ref('hour');
 const { answer, problem } = useAnswer<NodeView>(() => node.value && `nodes/${props.peer}?span=${span.value}`, {
   everyMs: 2000,
 });
-const times = computed(() => {
-  const { from = 0, stepMs = 0, running = [] } = answer.value?.load ?? {};
-  return running.map((_, step) => from + step * stepMs);
+const STEPS_MIN = 30;
+// The plots begin where the figures do, so that the first minutes after a start can be read.
+const load = computed(() => {
+  const { from = 0, stepMs = 0, running = [], queued = [], atRiskBytes = [] } = answer.value?.load ?? {};
+  const first = Math.max(
+    0,
+    Math.min(
+      running.findIndex((value) => value !== null),
+      running.length - STEPS_MIN,
+    ),
+  );
+  return {
+    times: running.map((_, step) => from + step * stepMs).slice(first),
+    jobs: [
+      { name: 'Running', values: running.slice(first) },
+      { name: 'Waiting', values: queued.slice(first) },
+    ],
+    atRisk: [{ name: 'At risk', values: atRiskBytes.slice(first) }],
+  };
 });
 const when = (ms: number) => (span.value === 'hour' ? atTime(ms).slice(0, 5) : atMoment(ms));
 
@@ -87,21 +103,18 @@ const revoke = () => ask('POST', `nodes/${props.peer}/revoke`, said.value);
           <LinePlot
             title="Jobs over time"
             unit="count"
-            :times="times"
+            :times="load.times"
             :when="when"
             :height="170"
-            :series="[
-              { name: 'Running', values: answer.load.running },
-              { name: 'Waiting', values: answer.load.queued },
-            ]"
+            :series="load.jobs"
           />
           <LinePlot
             title="Data at risk over time"
             unit="bytes"
-            :times="times"
+            :times="load.times"
             :when="when"
             :height="120"
-            :series="[{ name: 'At risk', values: answer.load.atRiskBytes }]"
+            :series="load.atRisk"
           />
         </template>
       </section>

@@ -1,7 +1,7 @@
 <script setup lang="ts">
 /** Whether all is well comes first, in one sentence. */
 import { computed } from 'vue';
-import { nodes, summary, ways } from '../live.js';
+import { lineProblem, nodes, summary, ways } from '../live.js';
 import EventList from '../parts/event-list.vue';
 import NodeTable from '../parts/node-table.vue';
 import WorldMap from '../parts/world-map.vue';
@@ -41,6 +41,7 @@ const totals = computed(() => {
 
 const headline = computed(() => {
   const { members, serving, lost, troubled } = totals.value;
+  if (lineProblem.value) return 'The state of the network is not known';
   if (members === 0) return 'The network has no node yet';
   if (serving === 0) return 'No node serves users';
   if (lost > 0) return `${counted(lost, 'node does', 'nodes do')} not answer`;
@@ -56,7 +57,7 @@ const figures = computed(() => {
     { name: 'Jobs running', value: inNumber(running), more: `in ${inNumber(slots)} slots` },
     { name: 'Jobs waiting', value: inNumber(queued), more: 'for a slot' },
     { name: 'Accounts', value: inNumber(accounts), more: 'in the network' },
-    { name: 'At risk', value: inBytes(atRisk), more: 'lack a copy' },
+    { name: 'At risk', value: inBytes(atRisk), more: 'without all copies' },
     { name: 'Repository', value: inBytes(bytes), more: `${inBytes(freeBytes)} free` },
   ];
 });
@@ -89,7 +90,7 @@ const figures = computed(() => {
         <h2>Lately</h2>
         <a href="#/events">All events</a>
       </div>
-      <EventList :limit="7" is-glance />
+      <EventList :limit="8" is-glance />
     </section>
   </div>
   <NodeTable />

@@ -58,6 +58,7 @@ function shown(cell: Cell, column: number): string {
     <button
       v-for="one in reports"
       :key="one.name"
+      class="chip"
       type="button"
       :aria-pressed="one === report"
       @click="chosen = one.name"

@@ -45,7 +45,7 @@ async function explain(): Promise<void> {
       </thead>
       <tbody>
         <tr v-for="one in route.ranked" :key="one.peerId">
-          <th scope="row"><a :href="`#/nodes/${one.peerId}`">{{ one.name }}</a></th>
+          <th scope="row"><a class="plain-link" :href="`#/nodes/${one.peerId}`">{{ one.name }}</a></th>
           <td class="number">{{ one.costMs.toFixed(0) }} ms</td>
           <td>{{ sentence(one.why) }}</td>
         </tr>
