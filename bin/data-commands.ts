@@ -51,10 +51,10 @@ Example:
     )
     .action((table: string, flags: CommonFlags & { column: string[] }) =>
       runCommand(async () => {
-        const folder = tablesFolder(optionsOf(flags).folder);
+        const { folder, adopted } = tablesPlace(optionsOf(flags));
         const row = columnsOf(flags.column);
         const { addDataTableRow } = await import('../node/toolbox/data-tables/data-table-row.js');
-        const added = await addDataTableRow(folder, table, row);
+        const added = await addDataTableRow(folder, table, row, adopted);
         const path = row.path;
         const isMissing = path?.startsWith('/') === true && !isThere(path);
         printResult(flags, { table, ...added, pathMissing: isMissing }, () => [
@@ -71,14 +71,14 @@ Example:
     .addHelpText('after', '\nExample:\n  $ galaxy-node data list\n  $ galaxy-node data list bwa_mem_indexes --json\n')
     .action((table: string | undefined, flags: CommonFlags) =>
       runCommand(async () => {
-        const folder = tablesFolder(optionsOf(flags).folder);
+        const { folder, adopted } = tablesPlace(optionsOf(flags));
         const { listTable, listTables } = await import('../node/toolbox/data-tables/data-table-list.js');
         if (table !== undefined) {
-          const listed = listTable(folder, table);
+          const listed = listTable(folder, table, adopted);
           printResult(flags, listed, () => [...rowsText(listed), ...problemsText(listed.problems)]);
           return 0;
         }
-        const listed = listTables(folder);
+        const listed = listTables(folder, adopted);
         printResult(flags, listed, () => [
           ...listed.tables.map(
             ({ name, rows, columns }) => `${name}: ${counted(rows, 'line')} (${columns.join(', ')})`,
@@ -98,9 +98,9 @@ function isThere(path: string): boolean {
 }
 
 /** The folder must be a node's: else a mistyped one would be a new place for tables that nobody reads. */
-function tablesFolder(folder: string): string {
+function tablesPlace({ folder, options }: { folder: string; options: NodeOptions }) {
   DataFolder.open(folder, 'node');
-  return join(folder, TOOL_FOLDERS.tables);
+  return { folder: join(folder, TOOL_FOLDERS.tables), adopted: options['tools.dataTables'] };
 }
 
 function columnsOf(given: readonly string[]): Record<string, string> {

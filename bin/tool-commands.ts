@@ -1,4 +1,5 @@
 /** `galaxy-node tool …`: what is in the toolbox, installing, testing and linting wrappers. Works without a running node. */
+
 import { existsSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -12,6 +13,7 @@ import { silentLogger } from '../protocol/runtime/logger.js';
 import { collected, wholeNumber } from './arguments.js';
 import { type CommonFlags, dataFlags, type OptionsOf, printResult } from './options.js';
 import { runCommand, runInterruptible } from './run.js';
+import { addShedCommands, type InstallFlags, installFromShed, isFromShed } from './shed-commands.js';
 
 const toolCommandErrors = defineErrors('tool-command', {
   'no-tool': {
@@ -25,7 +27,7 @@ const toolCommandErrors = defineErrors('tool-command', {
 export function addToolCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
   const tool = program
     .command('tool')
-    .description('The tools of this node: list, show, install, test and lint wrappers.')
+    .description('The tools of this node: list, show, install, update, remove, test and lint them.')
     .addHelpText('after', '\nExample:\n  $ galaxy-node tool test tools/seqtk\n');
 
   dataFlags(tool.command('list'))
@@ -62,12 +64,24 @@ export function addToolCommands(program: Command, optionsOf: OptionsOf<NodeOptio
     );
 
   dataFlags(tool.command('install'))
-    .description('Copy a wrapper, or a folder of them, into the node, with macros, scripts and test data.')
-    .argument('<path>', 'a wrapper (XML), or a folder of wrappers')
+    .description('Install tools from a Tool Shed, or copy a wrapper or a folder of them into the node.')
+    .argument('<what>', 'OWNER/NAME[@REVISION], the full id of a tool, a wrapper (XML), or a folder of wrappers')
+    .option('--shed <url>', 'the Tool Shed; by default the first of tools.sheds, or else the main one')
+    .option('--list', '<what> is a YAML file that lists tools, as for Ephemeris')
+    .option('--no-dependencies', 'leave out the repositories that it needs')
     .option('--section <name>', 'the section of the tool panel in which it stands')
-    .addHelpText('after', '\nExample:\n  $ galaxy-node tool install tools/seqtk --section "FASTA/FASTQ"\n')
-    .action((path: string, flags: CommonFlags & { section?: string }) =>
-      runCommand(async () => {
+    .addHelpText(
+      'after',
+      `
+Example:
+  $ galaxy-node tool install devteam/fastqc --section "Quality Control"
+  $ galaxy-node tool install --list tool_list.yaml.lock
+  $ galaxy-node tool install tools/seqtk --section "FASTA/FASTQ"
+`,
+    )
+    .action((path: string, flags: InstallFlags) => {
+      if (isFromShed(path, flags)) return installFromShed(path, flags, optionsOf);
+      return runCommand(async () => {
         const { options, folder } = optionsOf(flags);
         DataFolder.open(folder, 'node');
         const { installOffline } = await import('../node/tool-admin/toolbox-offline.js');
@@ -94,8 +108,10 @@ export function addToolCommands(program: Command, optionsOf: OptionsOf<NodeOptio
           ...installed.lacking.map(({ message, tools: ids }) => `Still missing for ${ids.join(', ')}: ${message}`),
         ]);
         return 0;
-      }, flags),
-    );
+      }, flags);
+    });
+
+  addShedCommands(tool, optionsOf);
 
   tool
     .command('test')

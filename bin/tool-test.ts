@@ -83,6 +83,8 @@ async function testOn(
     username: 'tests',
     password: 'only for this one run',
   });
+  // Only an administrator may run a data manager.
+  await accounts.grantAdmin(account);
   const history = await histories.create(account, { name: 'Tool tests' });
   const rootOf = (file: string) => paths.find((path) => !outside(path, file));
   const candidates = toolbox.tools().flatMap((one): Candidate[] => {

@@ -1,7 +1,9 @@
 /** `galaxy-node workflow …`: a file of a workflow, run on the running node or only looked at. */
+
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
 import type { NodeOptions } from '../node/options.js';
+import { installHint } from '../node/shed/names.js';
 import type { ToolsFound } from '../node/workflow-commands.js';
 import type { WorkflowDefinition } from '../node/workflows/definition.js';
 import { counted, inBytes } from '../protocol/runtime/amounts.js';
@@ -58,7 +60,8 @@ Example:
           const inputs = planInputs(definition, flags.input, disk);
           const say = (line: string) => process.stderr.write(`${printable(line)}\n`);
           const { missing, changes } = await toolsThere(folder, definition);
-          if (missing.length > 0) throw workflowCommandErrors('tools-missing', { tools: missing.join(', ') });
+          if (missing.length > 0)
+            throw workflowCommandErrors('tools-missing', { tools: missing.join(', '), install: installHint(missing) });
           for (const change of changes) say(change);
           const { runWorkflow } = await import('./workflow/run.js');
           const { output, user, history } = flags;

@@ -12,6 +12,7 @@ import { Impersonations } from './accounts/impersonations.js';
 import { PasswordLinks } from './accounts/password-links.js';
 import { Tickets } from './accounts/tickets.js';
 import type { NodeCore } from './core.js';
+import { DataManagers } from './data-managers/data-managers.js';
 import { LocalJobActivity } from './datasets/activity.js';
 import { Checksums } from './datasets/checksums.js';
 import { Collections } from './datasets/collections.js';
@@ -46,6 +47,7 @@ import { OpenId } from './openid/openid.js';
 import { Pages } from './pages/pages.js';
 import { LinkedFiles } from './remote/linked-files.js';
 import type { Ledger } from './replication/ledger.js';
+import { ShedService } from './shed/shed-service.js';
 import { TOOL_FOLDERS } from './tool-folders.js';
 import { createDataTables } from './toolbox/data-tables/data-tables.js';
 import { createPrograms } from './toolbox/requirements/programs.js';
@@ -96,7 +98,22 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     live.follow(() => ({ who: options['tools.userTools'] })),
   );
   const dynamicTools = lifecycle.add('added tools', new DynamicTools({ store, ids, clock, toolbox }));
-  const tables = createDataTables({ folder: folder.file(TOOL_FOLDERS.tables) });
+  const tablesPlace = { folder: folder.file(TOOL_FOLDERS.tables), adopted: options['tools.dataTables'] };
+  const tables = createDataTables(tablesPlace);
+  const sheds = lifecycle.add(
+    'tool sheds',
+    new ShedService(
+      { clock, path: machine.path, datatypes, toolbox, log: logger },
+      { tools: folder.file(TOOL_FOLDERS.installed), tables: tablesPlace, sheds: options['tools.sheds'] },
+    ),
+  );
+  const dataManagers = new DataManagers(
+    { tables, isAdmin: (account) => accounts.isAdmin(account), log: logger },
+    {
+      ...{ peerId: key.peerId, dataFolder: folder.path, toolData: tablesPlace.folder },
+      folder: options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed),
+    },
+  );
   const pool = lifecycle.add(
     'job handlers',
     core.runtime.createExecutor(
@@ -125,6 +142,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
         toolbox,
         tables,
         programs,
+        dataManagers,
         executor: pool,
         ...rules,
         belongsTo: (account) => accounts.roles.namesOf(account),
@@ -285,7 +303,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   await tours.load();
   keepDomainLive(core, { jobs, mail, openId, toolbox, tours });
   return {
-    ...{ datatypes, toolbox, userTools, dynamicTools, tables, tours },
+    ...{ datatypes, toolbox, userTools, dynamicTools, tables, sheds, tours },
     ...{ jobs, interactive, scheduler, notices, toolRequests: new ToolRequests({ log, ids, clock }) },
     invocations: new Invocations({ log, ids, clock, definition: definitionOf }),
     ...{ mail, passwords, notifications, broadcasts, landings, identities, entrance, tickets, homes: neighbours.homes },

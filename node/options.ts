@@ -13,6 +13,7 @@ import { openIdProviders } from './openid/options.js';
 import { fileSources } from './remote/file-sources.js';
 import { privateHost } from './remote/reach.js';
 import { HOURS } from './replication/hours.js';
+import { shedAddress } from './shed/names.js';
 import { ENGINES, PULLING } from './toolbox/requirements/requirement-engine.js';
 import { REGISTRIES, registries } from './workflows/registries.js';
 
@@ -205,6 +206,21 @@ export const NODE_OPTIONS = {
     z.array(z.string()),
     [],
     'Folders with Galaxy tool wrappers (XML) besides the bundled ones.',
+  ),
+  'tools.sheds': option(
+    z.array(shedAddress).max(100),
+    [],
+    'Tool Sheds from which administrators may install by the API, as Ephemeris does; their tools run unconfined. Empty: none.\nThe first is also the one that `galaxy-node tool install` asks, instead of the main Tool Shed.',
+  ),
+  'tools.dataTables': option(
+    z.array(absolutePath).max(100),
+    [],
+    'Paths of the tool_data_table_conf.xml files of another Galaxy or a shared folder. They are read where they are.',
+  ),
+  'tools.dataManagerFolder': option(
+    absolutePath.nullable(),
+    null,
+    'Where data managers put genomes and indexes. null: tool-data/managed in the data folder.',
   ),
   'tools.environment': option(
     z.string().max(10_000).nullable(),

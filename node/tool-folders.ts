@@ -4,6 +4,8 @@ export const TOOL_FOLDERS = {
   installed: 'tools',
   /** Data tables: their configuration and their lines. */
   tables: 'tool-data',
+  /** Genomes and indexes that data managers made. */
+  managed: 'tool-data/managed',
   /** A file: what earlier starts found out about wrappers. */
   cache: 'cache/tools',
 } as const;

@@ -27,7 +27,7 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
   'tools-missing': {
     kind: 'bad-request',
     say: 'Tools of this workflow are not installed on the node: {tools}.',
-    mend: 'Install them (`galaxy-node tool install`), or replace them in the workflow.',
+    mend: 'Install them (`galaxy-node tool install`), or replace them in the workflow.{install}',
   },
   'folder-in-use': {
     kind: 'conflict',

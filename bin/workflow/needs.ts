@@ -1,5 +1,7 @@
 /** What a workflow asks for and gives, for whoever is about to run it. Pure. */
+
 import { inputRules } from '../../node/invocations/input-rules.js';
+import { installCommands } from '../../node/shed/names.js';
 import type { ToolsFound } from '../../node/workflow-commands.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../node/workflows/definition.js';
 import { counted } from '../../protocol/runtime/amounts.js';
@@ -33,6 +35,7 @@ export function needsText({ name, steps, inputs, outputs, missing, changes }: Ne
     ...(outputs.length > 0 ? [`It gives: ${outputs.join(', ')}.`] : []),
     ...changes,
     missing.length > 0 ? `Not installed on this node: ${missing.join(', ')}.` : 'The node has all of its tools.',
+    ...installCommands(missing).map((command) => `  ${command}`),
   ];
 }
 

@@ -14,7 +14,6 @@ export const EMPTY_LISTS: readonly string[] = [
   '/api/display_applications',
   '/api/cloud/authz',
   '/api/sanitize_allow',
-  '/api/tool_shed_repositories',
 ];
 
 /** First parts of the paths of Galaxy's API, 25.1 (its OpenAPI document). */

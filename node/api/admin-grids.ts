@@ -98,7 +98,13 @@ export const adminGridRoutes: Routes<Uses> = (app, deps) => {
   }
   app.get('/data_manager/data_managers_list', async (request) => {
     requireAdmin(request);
-    return { dataManagers: [], dataTables: [], viewOnly: false, message: '', status: '' };
+    const managers = toolbox.tools().filter((tool) => tool.dataManager !== undefined);
+    const managed = new Set(managers.flatMap((tool) => tool.dataManager?.tables.map(({ name }) => name) ?? []));
+    const dataManagers = managers.map(({ id, name, description }) => {
+      return { id, name, description, toolUrl: `/?tool_id=${encodeURIComponent(id)}` };
+    });
+    const dataTables = [...managed].sort().map((name) => ({ name, managed: true }));
+    return { dataManagers, dataTables, viewOnly: false, message: '', status: '' };
   });
 
   app.get('/admin/data_types_list', async (request) => {

@@ -2,8 +2,10 @@
  * /api/configuration: what the client shows and hides. Galaxy calls this object a bag of optional things, and so do the
  * generated types; each line here was seen to be read by the client, or by BioBlend.
  */
+
 import type { FastifyInstance } from 'fastify';
 import { escapeHtml } from '../../protocol/runtime/text.js';
+import { lineageKey } from '../toolbox/shed-tools.js';
 import type { Tool } from '../toolbox/tool.js';
 import { compareVersions } from '../toolbox/toolbox.js';
 import { GALAXY_VERSION } from '../version.js';
@@ -59,7 +61,7 @@ export function configurationRoutes(
 /** Each tool with all its versions, the oldest first. */
 function lineages(tools: readonly Tool[]) {
   const versions = new Map<string, string[]>();
-  for (const { id, version } of tools) versions.set(id, [...(versions.get(id) ?? []), version]);
+  for (const tool of tools) versions.set(lineageKey(tool), [...(versions.get(lineageKey(tool)) ?? []), tool.version]);
   return [...versions].map(([id, of]) => ({
     id,
     lineage: { tool_id: id, tool_versions: of.sort(compareVersions), lineage_type: 'stock' },

@@ -2,6 +2,7 @@
  * What route files may use, and who is calling. Route files take `Pick<ApiDeps, …>` of what they need, validate with
  * zod, call core, and shape the answer; they decide nothing.
  */
+
 import type { FastifyInstance } from 'fastify';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
@@ -32,6 +33,7 @@ import type { Notifications } from '../notifications/notifications.js';
 import type { Entrance } from '../openid/entrance.js';
 import type { NodeOptions } from '../options.js';
 import type { Pages } from '../pages/pages.js';
+import type { ShedService } from '../shed/shed-service.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { DynamicTools } from '../toolbox/user-tool/dynamic-tools.js';
@@ -69,6 +71,7 @@ export interface ApiDeps {
   userTools: UserTools;
   dynamicTools: Pick<DynamicTools, 'list' | 'get' | 'create' | 'deactivate'>;
   tables: DataTables;
+  sheds: Pick<ShedService, 'list' | 'get' | 'install' | 'remove' | 'newest'>;
   jobs: JobService;
   /** Absent while they are switched off. */
   interactive?: InteractiveTools | undefined;

@@ -1,4 +1,5 @@
 /** POST /api/workflows/{id}/invocations: from what clients send to invocations that can run. */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, InvocationInput } from '../../protocol/account/records.js';
@@ -11,6 +12,7 @@ import { type RequestedRun, requestedRuns } from '../invocations/request.js';
 import { checkParameters } from '../invocations/said-parameters.js';
 import { toolOf } from '../invocations/step-run.js';
 import { wantsTidying } from '../invocations/tidying.js';
+import { installHint } from '../shed/names.js';
 import { readReferences } from '../toolbox/parameters/data-reference.js';
 import { toolAddress } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../workflows/definition.js';
@@ -173,7 +175,7 @@ function requireTools(
   definition: WorkflowDefinition,
   isExact: boolean,
 ): void {
-  const missing = new Set<string>();
+  const missing = new Map<string, string>();
   const look = ({ steps }: WorkflowDefinition) => {
     for (const { tool, subworkflow } of steps) {
       if (subworkflow) look(subworkflow);
@@ -181,11 +183,14 @@ function requireTools(
       const found = toolOf(toolbox, view, tool);
       const address = isExact ? toolAddress(tool.id) : undefined;
       const isOther = address !== undefined && found?.version !== (tool.version || address.version);
-      if (found === undefined || isOther) missing.add(isExact ? `${tool.id} (version ${tool.version})` : tool.id);
+      if (found === undefined || isOther)
+        missing.set(isExact ? `${tool.id} (version ${tool.version})` : tool.id, tool.id);
     }
   };
   look(definition);
-  if (missing.size > 0) throw invocationErrors('tools-missing', { tools: [...missing].join(', ') });
+  if (missing.size === 0) return;
+  const tools = [...missing.keys()].join(', ');
+  throw invocationErrors('tools-missing', { tools, install: installHint(missing.values()) });
 }
 
 async function historyFor(

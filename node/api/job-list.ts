@@ -52,7 +52,7 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
       const email = view.get('account', view.account)?.email;
       const wanted = {
         states: query.state?.map((state) => (state === 'waiting' ? 'new' : state)),
-        tools: query.tool_id?.map(shortToolId),
+        tools: query.tool_id?.flatMap((id) => [id, shortToolId(id)]),
         toolsLike: query.tool_id_like,
         history: query.history_id,
         among: invoked(invocations, view, query) ?? together(view, query.implicit_collection_jobs_id),

@@ -93,13 +93,12 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     const inputs = parse(searchInputs, jsonField(body.inputs, 'inputs')) as Parameters<typeof wantedInputs>[1];
     const wanted = wantedInputs(view, inputs);
     const states = body.state == null ? undefined : [body.state].flat();
-    const same = selectJobs(view, { tools: [shortToolId(body.tool_id)], orderBy: 'create_time' }, () => 'ok').filter(
-      (record) => {
-        const state = stateOf({ record, local: jobs.local(record.id) });
-        const fits = states ? states.includes(state) : !['error', 'failed', 'deleted', 'paused'].includes(state);
-        return fits && hasItsOutputs(view, record) && ranWith(view, record, wanted);
-      },
-    );
+    const tools = [body.tool_id, shortToolId(body.tool_id)];
+    const same = selectJobs(view, { tools, orderBy: 'create_time' }, () => 'ok').filter((record) => {
+      const state = stateOf({ record, local: jobs.local(record.id) });
+      const fits = states ? states.includes(state) : !['error', 'failed', 'deleted', 'paused'].includes(state);
+      return fits && hasItsOutputs(view, record) && ranWith(view, record, wanted);
+    });
     return same.slice(0, SEARCH_HITS_MAX).map((record) => jobDetails({ view, record, local: jobs.local(record.id) }));
   });
 

@@ -1,4 +1,5 @@
 /** Every route file of the API, once. A resource is a file; a new one is a line here. */
+
 import { absentRoutes } from './absent.js';
 import { adminFormRoutes } from './admin-forms.js';
 import { adminGridRoutes } from './admin-grids.js';
@@ -61,6 +62,7 @@ import { toolDependencyRoutes } from './tool-dependencies.js';
 import { toolPanelRoutes } from './tool-panels.js';
 import { toolRequestRoutes } from './tool-requests.js';
 import { toolRunnerRoutes } from './tool-runner.js';
+import { toolShedRepositoryRoutes } from './tool-shed-repositories.js';
 import { toolRoutes } from './tools.js';
 import { tourRoutes } from './tours.js';
 import { unprivilegedToolRoutes } from './unprivileged-tools.js';
@@ -123,6 +125,7 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   containerResolverRoutes,
   toolPanelRoutes,
   toolDataRoutes,
+  toolShedRepositoryRoutes,
   unprivilegedToolRoutes,
   dynamicToolRoutes,
   tourRoutes,

@@ -21,6 +21,6 @@ export const toolPanelRoutes: Routes<'toolbox'> = (app, { toolbox }) => {
     const { view } = request.params as { view: string };
     if (NEVER_FILLED.has(view)) return {};
     if (view !== 'default') throw apiErrors('not-found', { what: 'tool panel view', id: view });
-    return panelView(toolbox);
+    return panelView(toolbox, request.caller.admin);
   });
 };

@@ -7,8 +7,9 @@ import type { JsonObject } from '../../protocol/log/entry.js';
 import { toolContext } from '../datasets/tool-context.js';
 import { CONVERTER_INPUT } from '../toolbox/conversions.js';
 import { parameterSchema } from '../toolbox/parameters/parameter-schema.js';
+import { lineageKey } from '../toolbox/shed-tools.js';
 import type { Tool, Toolbox } from '../toolbox/tool.js';
-import { shortToolId } from '../toolbox/tool-address.js';
+import { lineageOf, shortToolId } from '../toolbox/tool-address.js';
 import { isYaml } from '../toolbox/wrapper/wrapper-file.js';
 import { requireAdmin, requireHistory } from './auth.js';
 import type { ApiDeps, Routes } from './context.js';
@@ -20,7 +21,7 @@ import { collectionDetailed } from './serializers/collection.js';
 import { datasetDetailed, namedOutput } from './serializers/dataset.js';
 import { jobSummary } from './serializers/job.js';
 import { packageStatus, toolRequirements } from './serializers/requirement.js';
-import { sectionsWithTools, testToolIds } from './serializers/tool-panel.js';
+import { isListed, sectionsWithTools, testToolIds } from './serializers/tool-panel.js';
 import { toolTest } from './serializers/tool-tests.js';
 import { planLegacyUpload } from './upload-form.js';
 import { resolveItems, submitUpload } from './uploads.js';
@@ -96,22 +97,23 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/tools', async (request) => {
     const query = parse(listQuery, request.query);
-    if (query.q !== undefined) return search(deps, query.q);
+    if (query.q !== undefined) return search(deps, query.q, request.caller.admin);
     const describe = (tool: Tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true });
     if (query.tool_id !== undefined) {
-      const wanted = shortToolId(query.tool_id);
+      const wanted = [shortToolId(query.tool_id), lineageOf(query.tool_id)];
+      const isShort = wanted[0] === query.tool_id;
       return toolbox
         .tools()
-        .filter(({ id }) => id === wanted)
+        .filter((tool) => wanted.includes(lineageKey(tool)) || (isShort && shortToolId(tool.id) === wanted[0]))
         .map(describe);
     }
-    if (query.in_panel ?? true) return sectionsWithTools(toolbox);
+    if (query.in_panel ?? true) return sectionsWithTools(toolbox, request.caller.admin);
     // The client's own list, which it shows to users beside the panel.
     const { via, admin } = request.caller;
     const unseen = (via === 'session' || via === 'visitor') && !admin ? testToolIds(toolbox) : new Set<string>();
     return toolbox
       .tools()
-      .filter(({ id, hidden }) => !hidden && !unseen.has(id))
+      .filter((tool) => isListed(tool, admin) && !unseen.has(lineageKey(tool)))
       .map(describe);
   });
 
@@ -180,7 +182,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
       case 'icon':
         return sendIcon(request, reply, tool.id, await toolbox.icon?.(tool));
       case 'test_data':
-        return testsOf(toolbox, query.tool_version === '*' ? versionsOf(toolbox, tool.id) : [tool]);
+        return testsOf(toolbox, query.tool_version === '*' ? versionsOf(toolbox, tool) : [tool]);
       default:
         throw apiErrors('not-found', { what: `${part} of a tool`, id });
     }
@@ -209,6 +211,11 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
       const ran = await runTool(reply, deps, caller, history.id, tool, { [CONVERTER_INPUT]: values });
       return ran === undefined ? reply : runAnswer(deps, caller.account, caller.view, ran);
     }
+    if (part === 'install_dependencies') {
+      requireAdmin(request);
+      // The node installs no programs. It says where each package comes from, or that it is missing.
+      return toolbox.packages?.(findTool(deps, request, id, undefined)).map(packageStatus) ?? [];
+    }
     if (part !== 'build') throw apiErrors('no-endpoint', { method: 'POST', path: '/api/tools/…' });
     const body = parse(buildBody, request.body);
     const tool = findTool(deps, request, body.tool_uuid ?? id, body.tool_version ?? body.version);
@@ -235,6 +242,7 @@ const PARTS = new Set([
   'test_data_path',
   'icon',
   'inputs',
+  'install_dependencies',
   'diagnostics',
 ]);
 
@@ -263,8 +271,8 @@ function sendIcon(
   return reply.type('image/png').send(icon);
 }
 
-function versionsOf(toolbox: Toolbox, id: string): Tool[] {
-  return toolbox.tools().filter((tool) => tool.id === id);
+function versionsOf(toolbox: Toolbox, of: Tool): Tool[] {
+  return toolbox.tools().filter((tool) => lineageKey(tool) === lineageKey(of));
 }
 
 function testsOf(toolbox: Toolbox, tools: readonly Tool[]): JsonObject[] {
@@ -330,13 +338,13 @@ function runAnswer(
 }
 
 /** Ids of tools whose id, name, description or section has every word; whole matches of id or name first. */
-function search({ toolbox }: Pick<ApiDeps, 'toolbox'>, query: string): string[] {
+function search({ toolbox }: Pick<ApiDeps, 'toolbox'>, query: string, isAdmin: boolean): string[] {
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
   const scored = toolbox
     .tools()
-    .filter(({ hidden }) => !hidden)
+    .filter((tool) => isListed(tool, isAdmin))
     .map((tool) => {
-      const name = `${tool.id} ${tool.name}`.toLowerCase();
+      const name = `${shortToolId(tool.id)} ${tool.name}`.toLowerCase();
       const all = `${name} ${tool.description} ${tool.section.name} ${tool.help}`.toLowerCase();
       if (!words.every((word) => all.includes(word))) return { id: tool.id, score: 0 };
       return { id: tool.id, score: 1 + words.filter((word) => name.includes(word)).length };

@@ -5,6 +5,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { fetchText } from '../remote/text.js';
+import { installHint } from '../shed/names.js';
 import { findIn } from '../workflows/from-editor.js';
 import { replacedVersions } from '../workflows/missing.js';
 import { readWorkflow } from '../workflows/read.js';
@@ -231,7 +232,8 @@ function imported(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, { record }
   const missing = missingTools(definition, tools);
   const named = missing.map(({ id, version }) => (version ? `${id} (${version})` : id)).join(', ');
   if (missing.length > 0) {
-    const message = `Workflow '${record.name}' was imported, but these tools are not installed here: ${named}`;
+    const hint = installHint(missing.map(({ id }) => id));
+    const message = `Workflow '${record.name}' was imported, but these tools are not installed here: ${named}${hint && `.${hint}`}`;
     return { id: record.id, status: 'error', message };
   }
   if (definition.steps.length === 0) {

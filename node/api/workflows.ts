@@ -4,7 +4,7 @@ import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
 import { toolContext } from '../datasets/tool-context.js';
 import { page } from '../histories/query.js';
-import { shortToolId } from '../toolbox/tool-address.js';
+import { lineageOf } from '../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../workflows/definition.js';
 import { format2Text, toFormat2 } from '../workflows/format2-write.js';
 import { findIn, newestOf } from '../workflows/from-editor.js';
@@ -233,7 +233,7 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
     const { actions, dry_run: isTrial, style } = parse(refactorBody, request.body);
     const { version, definition: before } = workflows.definition(view, id);
     const file = refactored(writeGa(before), before, actions, {
-      newestVersion: (tool) => deps.toolbox.tool(shortToolId(tool))?.version,
+      newestVersion: (tool) => deps.toolbox.tool(lineageOf(tool))?.version,
       newestWorkflow: (one) => newestOf(view, one),
     });
     const definition = readWorkflow(file, findIn(view, before));

@@ -1,6 +1,7 @@
 /**
  * The files in a tar archive, one after the other, as they come: POSIX's own format with its extended headers, and GNU's long
- * names. Folders, links and devices are none. https://pubs.opengroup.org/onlinepubs/9799919799/utilities/pax.html
+ * names. `entriesInTar` tells folders, links and devices too.
+ * https://pubs.opengroup.org/onlinepubs/9799919799/utilities/pax.html
  */
 import { PackedDataError } from './packed-data-error.js';
 
@@ -10,25 +11,39 @@ export interface TarFile {
   content: AsyncIterable<Buffer>;
 }
 
+export interface TarEntry extends TarFile {
+  kind: 'file' | 'folder' | 'link' | 'hard link' | 'other';
+  /** What a link points to. */
+  link: string;
+  mode: number;
+}
+
+const KINDS: Readonly<Record<string, TarEntry['kind']>> = { file: 'file', 1: 'hard link', 2: 'link', 5: 'folder' };
 const BLOCK = 512;
 /** An extended header holds names, not data. */
 const HEADER_BYTES_MAX = 1024 * 1024;
 
 /** Errors: `PackedDataError`. */
 export async function* filesInTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarFile> {
+  for await (const { kind, path, content } of entriesInTar(source)) if (kind === 'file') yield { path, content };
+}
+
+/** Errors: `PackedDataError`. */
+export async function* entriesInTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
   const reader = new Reader(source);
   try {
-    let long: { path?: string; size?: number } = {};
+    let long: { path?: string; link?: string; size?: number } = {};
     for (;;) {
       const header = await reader.exactly(BLOCK, true);
       // Two empty blocks end it; one is enough for everybody.
       if (header === undefined || header.every((byte) => byte === 0)) return;
       const { type, ...own } = parseHeader(header);
       const size = long.size ?? own.size;
-      if (type === 'x' || type === 'L') {
+      if (type === 'x' || type === 'L' || type === 'K') {
         if (own.size > HEADER_BYTES_MAX) throw PackedDataError.damaged('tar');
         const text = ((await reader.exactly(own.size)) ?? Buffer.alloc(0)).toString('utf8');
-        long = type === 'x' ? { ...long, ...paxFields(text) } : { ...long, path: text.replace(/\0.*$/s, '') };
+        const name = text.replace(/\0.*$/s, '');
+        long = { ...long, ...(type === 'x' ? paxFields(text) : type === 'L' ? { path: name } : { link: name }) };
         await reader.skip(padding(own.size));
         continue;
       }
@@ -36,16 +51,18 @@ export async function* filesInTar(source: AsyncIterable<Buffer>): AsyncGenerator
       const content = reader.upTo(size, (bytes) => {
         left -= bytes;
       });
-      if (type === 'file') yield { path: long.path ?? own.path, content };
+      const path = long.path ?? own.path;
+      const kind = KINDS[type] ?? (path.endsWith('/') ? 'folder' : 'other');
+      if (type !== 'g') yield { kind, path, link: long.link ?? own.link, mode: own.mode, content };
       await reader.skip(left + padding(size));
-      if (type !== 'g' && type !== 'K') long = {};
+      if (type !== 'g') long = {};
     }
   } finally {
     await reader.close();
   }
 }
 
-function parseHeader(header: Buffer): { path: string; size: number; type: string } {
+function parseHeader(header: Buffer): { path: string; link: string; mode: number; size: number; type: string } {
   const text = (from: number, to: number) => header.toString('utf8', from, to).replace(/\0.*$/s, '');
   const sum = header.reduce((all, byte, index) => all + (index >= 148 && index < 156 ? 32 : byte), 0);
   if (Number.parseInt(text(148, 156).trim(), 8) !== sum) throw PackedDataError.damaged('tar');
@@ -55,7 +72,8 @@ function parseHeader(header: Buffer): { path: string; size: number; type: string
   const isFile = ['0', '\0', '7'].includes(flag) && !name.endsWith('/');
   // What a link or a folder says of its size is no content.
   const size = /[1-6]/.test(flag) ? 0 : sizeIn(header);
-  return { path: prefix ? `${prefix}/${name}` : name, size, type: isFile ? 'file' : flag };
+  const mode = Number.parseInt(text(100, 108).trim(), 8) || 0;
+  return { path: prefix ? `${prefix}/${name}` : name, link: text(157, 257), mode, size, type: isFile ? 'file' : flag };
 }
 
 /** Octal digits, or for what is too large for them the number itself. */
@@ -70,10 +88,15 @@ function sizeIn(header: Buffer): number {
 }
 
 /** Lines `LENGTH KEY=VALUE`, the length counted in bytes. */
-function paxFields(text: string): { path?: string; size?: number } {
+function paxFields(text: string): { path?: string; link?: string; size?: number } {
+  const link = /(?:^|\n)\d+ linkpath=([^\n]*)\n/.exec(text)?.[1];
   const path = /(?:^|\n)\d+ path=([^\n]*)\n/.exec(text)?.[1];
   const size = /(?:^|\n)\d+ size=(\d{1,15})\n/.exec(text)?.[1];
-  return { ...(path === undefined ? {} : { path }), ...(size === undefined ? {} : { size: Number(size) }) };
+  return {
+    ...(link === undefined ? {} : { link }),
+    ...(path === undefined ? {} : { path }),
+    ...(size === undefined ? {} : { size: Number(size) }),
+  };
 }
 
 function padding(size: number): number {

@@ -11,7 +11,7 @@ export const invocationErrors = defineErrors('invocations', {
   'tools-missing': {
     kind: 'bad-request',
     say: 'Workflow was not invoked; the following required tools are not installed: {tools}.',
-    mend: 'Ask the administrator of this node to install them, or replace them in the workflow.',
+    mend: 'Ask the administrator of this node to install them, or replace them in the workflow.{install}',
   },
   'no-pdf': {
     kind: 'bad-request',

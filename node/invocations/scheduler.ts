@@ -293,6 +293,7 @@ const REFUSALS: ReadonlySet<string> = new Set([
   'malformed-id',
   'forbidden',
   'not-owner',
+  'admin-required',
   'not-found',
   'conflict',
   'too-large',

@@ -1,4 +1,5 @@
 /** Runs one step whose inputs are known: from the workflow's definition to jobs, or to an invocation within this one. */
+
 import type { AccountView, InvocationInput } from '../../protocol/account/records.js';
 import { contentOf } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
@@ -11,6 +12,7 @@ import { planInTurns } from '../datasets/tool-run.js';
 import type { JobService, Submission } from '../jobs/job.js';
 import type { JobNotices } from '../jobs/notices.js';
 import { notMadeYet } from '../jobs/submission.js';
+import { installHint } from '../shed/names.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import { parseJson } from '../toolbox/parameters/data-reference.js';
 import type { Tool, Toolbox } from '../toolbox/tool.js';
@@ -59,7 +61,8 @@ export class StepRun {
     const found = definition.steps[step];
     const tool = found?.tool && toolOf(this.deps.toolbox, view, found.tool);
     if (found === undefined || tool === undefined) {
-      throw invocationErrors('tools-missing', { tools: found?.tool?.id ?? String(step) });
+      const tools = found?.tool?.id ?? String(step);
+      throw invocationErrors('tools-missing', { tools, install: installHint([tools]) });
     }
     const values = await this.withValues(view, tool, connected, signal);
     const said = record.parameters?.[step] ?? {};

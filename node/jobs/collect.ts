@@ -37,7 +37,7 @@ export async function collectOutputs(
     try {
       const missing = await settle(folder, output, taken, inRoom);
       const seen = await inspectOutput(deps, output, missing ?? '');
-      const extra = await extraFiles(folder, output, EXTRA_FILES_MAX - extraCount, inRoom);
+      const extra = output.leavesFiles ? [] : await extraFiles(folder, output, EXTRA_FILES_MAX - extraCount, inRoom);
       extraCount += extra.length;
       results.push({
         ...seen,

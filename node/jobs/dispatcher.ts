@@ -6,6 +6,7 @@
  * (`job.started`, fsynced under this home's lease) before any process is: a home that takes over meanwhile either finds
  * it, and leaves the run to this node, or has refused it, and nothing runs here. A crash in between costs one attempt.
  */
+
 import { join } from 'node:path';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
@@ -15,6 +16,7 @@ import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Background } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import type { Store } from '../../protocol/runtime/store.js';
+import type { DataManagers } from '../data-managers/data-managers.js';
 import type { LinkedFiles } from '../remote/linked-files.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
@@ -48,6 +50,7 @@ export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   tables: Pick<DataTables, 'table'>;
   /** What decides where tools run; absent where none needs anything. */
   programs?: Programs;
+  dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
   blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put'>;
   links: Pick<LinkedFiles, 'path'>;

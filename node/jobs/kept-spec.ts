@@ -2,9 +2,11 @@
  * The spec of a tool's run, as it is read back from the disk (run-state.ts). A run whose spec is refused is lost, so this asks
  * for the types of run-spec.ts and no more: no ranges, and fields that it does not know are kept.
  */
+
 import { z } from 'zod';
 import { ENGINES } from '../toolbox/requirements/requirement-engine.js';
 import type { DiscoverRule, EntryPoint, FailureRule, PreparedCommand } from '../toolbox/tool.js';
+import { dataManager } from '../toolbox/wrapper/data-manager-conf.js';
 import type { Bounds, RunLimits, RunLink, RunOutput, RunPlace, RunSpec } from './run-spec.js';
 
 const texts = z.array(z.string());
@@ -54,6 +56,7 @@ const command: z.ZodType<PreparedCommand> = z.looseObject({
   home: z.enum(['job', 'shared']).optional(),
   providedMetadataFile: z.string().optional(),
   entryPoints: z.array(entryPoint).optional(),
+  dataManager: dataManager.optional(),
   confine: z.literal('sandbox').optional(),
 });
 
@@ -81,6 +84,7 @@ const output: z.ZodType<RunOutput> = z.looseObject({
   metadata: z.record(z.string(), z.json()).optional(),
   discover: z.array(discoverRule).optional(),
   precreateFolder: z.boolean().optional(),
+  leavesFiles: z.boolean().optional(),
 });
 
 const collection = z.looseObject({ name: z.string(), collectionType: z.string(), discover: z.array(discoverRule) });

@@ -14,6 +14,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import type { Store } from '../../protocol/runtime/store.js';
+import type { DataManagers } from '../data-managers/data-managers.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import { AcrossHomes } from './across-homes.js';
@@ -58,6 +59,7 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'> {
   tables: Pick<DataTables, 'table'>;
   /** What decides where tools run, and refuses those whose programs are not here. */
   programs?: Programs;
+  dataManagers?: DataManagers | undefined;
   /** How long an interactive tool may run. */
   interactiveWalltimeMs?: number;
   executor: Executor;

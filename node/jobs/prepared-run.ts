@@ -2,10 +2,12 @@
  * What a handler gets to run a job: command, files and outputs, decided by the log as it is at that moment. Nothing is
  * started or written here.
  */
+
 import { mainFile } from '../../protocol/account/entries.js';
 import { type AccountView, contentOf, type JobRecord } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
+import type { DataManagers } from '../data-managers/data-managers.js';
 import { type ToolContextDeps, toolContext } from '../datasets/tool-context.js';
 import { asInteractive } from '../interactive/interactive-run.js';
 import type { LinkedFiles } from '../remote/linked-files.js';
@@ -43,6 +45,7 @@ class ToolMissing extends Error {}
 export function isLacking(error: unknown): boolean {
   return (
     error instanceof ToolMissing ||
+    isDomainError(error, 'data-manager/other-node') ||
     isDomainError(error, 'toolbox/programs') ||
     isDomainError(error, 'toolbox/interactive') ||
     isDomainError(error, 'toolbox/unconfined')
@@ -56,6 +59,7 @@ export async function prepareRun(
     blobs: Pick<BlobStore, 'path'>;
     tables: ToolContextDeps['tables'];
     programs?: Programs | undefined;
+    dataManagers?: Pick<DataManagers, 'mayStart'> | undefined;
     interactiveWalltimeMs?: number;
     links: Pick<LinkedFiles, 'path'>;
   },
@@ -83,6 +87,7 @@ export async function prepareRun(
   const tool = toolOf(deps, view, job);
   if (tool === undefined)
     throw new ToolMissing(`The tool ${job.tool} (version ${job.toolVersion}) is not installed here.`);
+  if (tool.dataManager) deps.dataManagers?.mayStart(view.account, tool, job.params);
   const inputBlobs: Record<string, string> = {};
   const links: RunLink[] = [];
   const linked = new Map<string, string>();
@@ -144,6 +149,7 @@ export async function prepareRun(
       ...(metadata ? { metadata } : {}),
       ...(discover ? { discover } : {}),
       ...(precreateFolder ? { precreateFolder } : {}),
+      ...(tool.dataManager ? { leavesFiles: true } : {}),
     };
   });
   const collections = plan.collections

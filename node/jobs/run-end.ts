@@ -9,6 +9,7 @@ import type { JobOutcome } from '../../protocol/account/entries.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
+import type { DataManagers } from '../data-managers/data-managers.js';
 import { outcomeEpoch } from './guest-jobs.js';
 import type { Outbox } from './outbox.js';
 import { type EndWithout, fromRun, type OutcomeBase, type Said, withLogs, withoutRun } from './outcome.js';
@@ -27,6 +28,7 @@ export interface RunEndDeps {
   log: Pick<AccountLog, 'view'>;
   leases: Pick<LeaseSource, 'current'>;
   outbox: Pick<Outbox, 'post'>;
+  dataManagers?: Pick<DataManagers, 'fillTables'> | undefined;
   nodeName?: () => string;
   clock: Pick<Clock, 'now'>;
   logger: Logger;
@@ -58,6 +60,7 @@ export class RunEnd {
 
   async outcomeOf(item: TrackedJob, ready: ReadyRun, result: RunResult, blobs: Taking): Promise<JobOutcome> {
     const { spec } = ready;
+    await this.deps.dataManagers?.fillTables(spec, result);
     const { adopted, found } = await takeOutputs({ blobs }, spec, result);
     const names = item.note.fetch?.map(({ createdFrom }, index) => [fetchOutput(index), createdFrom] as const) ?? [];
     return fromRun(this.baseOf(item, spec.attempt, ready.epoch), result, {

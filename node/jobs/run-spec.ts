@@ -32,6 +32,8 @@ export interface RunOutput {
   discover?: DiscoverRule[];
   /** The folder of its extra files is there before the tool runs. */
   precreateFolder?: boolean;
+  /** Its extra files are reference data of this node, and no part of the dataset. */
+  leavesFiles?: boolean;
 }
 
 /** A collection whose elements are found after the run. */

@@ -11,6 +11,7 @@ import type { Draft } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
+import type { DataManagers } from '../data-managers/data-managers.js';
 import type { ConversionDeps } from './conversions.js';
 import { jobErrors } from './errors.js';
 import { outcomeEpoch, withStandIn } from './guest-jobs.js';
@@ -41,6 +42,7 @@ export interface SubmitterDeps extends ConversionDeps {
   leases: Pick<LeaseSource, 'current'>;
   queue: JobQueue<TrackedJob>;
   keeper: Pick<Keeper, 'operations' | 'consider' | 'track' | 'wake' | 'of'>;
+  dataManagers?: Pick<DataManagers, 'admit'> | undefined;
   /** For texts that were pasted. */
   spool: Spool;
   /** Throws for an account that may not keep more: whatever is begun for it would. */
@@ -79,10 +81,11 @@ export class Submitter {
    */
   async submit(
     account: string,
-    submissions: Submission[],
+    asked: Submission[],
     implicit: ImplicitCollection[] = [],
     { replaces, jobs, drafts = [], request }: SubmitOptions = {},
   ): Promise<SubmittedJob[]> {
+    const submissions = asked.map((one) => this.admitted(account, one));
     checkSizes(submissions);
     if (replaces !== undefined && submissions.length > 1) {
       throw jobErrors('not-replaceable', { job: replaces, reason: `this request makes ${submissions.length} jobs.` });
@@ -174,6 +177,14 @@ export class Submitter {
       if (!isDomainError(error, 'store/unknown')) for (const path of spooled) await rm(path, { force: true });
       throw error;
     }
+  }
+
+  /** Every way to a job comes through here, so a workflow cannot run a data manager for somebody who may not. */
+  private admitted(account: string, submission: Submission): Submission {
+    const { toolbox, dataManagers } = this.deps;
+    const tool = dataManagers && toolbox.tool(submission.tool, submission.toolVersion);
+    if (!dataManagers || !tool?.dataManager) return submission;
+    return { ...submission, state: dataManagers.admit(account, tool, submission.state) };
   }
 
   /** Entries and notes of some jobs in one batch; then each goes where it belongs. */

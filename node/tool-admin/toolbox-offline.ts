@@ -1,4 +1,5 @@
 /** The toolbox of a data folder without its node: what `tool list`, `show` and `install` look at. */
+
 import { mkdirSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { systemClock } from '../../protocol/runtime/clock.js';
@@ -13,6 +14,7 @@ import { createPrograms, type ProgramOptions } from '../toolbox/requirements/pro
 import type { RequirementResolver } from '../toolbox/requirements/requirements.js';
 import type { Toolbox, ToolProblem } from '../toolbox/tool.js';
 import { BUNDLED_TOOLS, createToolbox } from '../toolbox/toolbox.js';
+import { DATA_MANAGERS_SECTION } from '../toolbox/wrapper/data-manager-conf.js';
 import { installTools, placeInSection } from '../toolbox/wrapper/install.js';
 import { outside } from '../toolbox/wrapper/sources.js';
 import { mergedSections, OTHER_SECTION, readSections } from '../toolbox/wrapper/tool-folder.js';
@@ -70,7 +72,7 @@ export interface InstalledTools {
 
 /** For what the tools still want; without it nothing is said of that. */
 export interface InstallSurroundings {
-  options: ProgramOptions;
+  options: ProgramOptions & Partial<Pick<NodeOptions, 'tools.dataTables'>>;
   /** `tool-data` of the data folder. */
   toolData: string;
 }
@@ -89,15 +91,17 @@ export async function installOffline(
   if (section !== undefined) await placeInSection(tools, ids, section);
   // With the bundled ones: a tool of a known id keeps its place.
   const sections = mergedSections([...(await readSections(BUNDLED_TOOLS)), ...(await readSections(tools))]);
+  sections.push({ ...DATA_MANAGERS_SECTION, tools: copied.filter((one) => one.dataManager).map(({ id }) => id) });
   const sectionOf = (id: string) => sections.findLast((one) => one.tools.includes(id)) ?? OTHER_SECTION;
   let tables: string[] = [];
   let lacking: Lacking[] = [];
   if (surroundings !== undefined) {
     const { toolData, options } = surroundings;
     mkdirSync(toolData, { recursive: true, mode: 0o700 });
-    tables = defineSampleTables(sampleTables, toolData, basename(folder));
+    const adopted = options['tools.dataTables'];
+    tables = defineSampleTables(sampleTables, toolData, basename(folder), adopted);
     const programs = await resolverOf(options, log);
-    lacking = lackingOf(copied, { programs, tables: createDataTables({ folder: toolData }) });
+    lacking = lackingOf(copied, { programs, tables: createDataTables({ folder: toolData, adopted }) });
   }
   return {
     folder,

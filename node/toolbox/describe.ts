@@ -10,7 +10,7 @@ export function describeTool(
   options: { ioDetails: boolean; linkDetails: boolean },
 ): JsonObject {
   const description: JsonObject = {
-    model_class: tool.dataSource ? 'DataSourceTool' : tool.entryPoints ? 'InteractiveTool' : 'Tool',
+    model_class: modelClass(tool),
     id: tool.id,
     name: tool.name,
     version: tool.version,
@@ -19,12 +19,12 @@ export function describeTool(
     edam_operations: tool.edamOperations,
     edam_topics: tool.edamTopics,
     hidden: tool.hidden ? 'True' : '',
-    is_workflow_compatible: tool.action !== 'internal' && tool.action !== 'source',
+    is_workflow_compatible: tool.action !== 'internal' && tool.action !== 'source' && !tool.dataManager,
     xrefs: tool.xrefs.map(({ reftype, value }) => ({ reftype, value })),
     panel_section_id: tool.section.id,
     panel_section_name: tool.section.name,
     form_style: tool.action === 'internal' ? 'special' : 'regular',
-    tool_shed_repository: null,
+    tool_shed_repository: repositoryModel(tool),
     config_file: null,
     icon: tool.icon ?? null,
     license: tool.license ?? null,
@@ -49,6 +49,17 @@ export function describeTool(
     description.outputs = tool.outputs.map((output) => outputModel(output, deps));
   }
   return description;
+}
+
+function modelClass({ dataSource, dataManager, entryPoints }: LoadedTool): string {
+  if (dataManager) return 'DataManagerTool';
+  return dataSource ? 'DataSourceTool' : entryPoints ? 'InteractiveTool' : 'Tool';
+}
+
+function repositoryModel({ repository }: LoadedTool): JsonValue {
+  if (repository === undefined) return null;
+  const { name, owner, revision, shed } = repository;
+  return { name, owner, changeset_revision: revision, tool_shed: shed };
 }
 
 function outputModel(output: LoadedOutput, { datatypes }: Pick<ModelDeps, 'datatypes'>): JsonValue {

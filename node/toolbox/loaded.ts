@@ -97,6 +97,8 @@ export interface ToolHead extends Omit<Tool, 'section' | 'inputs' | 'outputs' | 
   license: string | undefined;
   creators: Creator[];
   notes: Note[];
+  /** Where the wrapper says that it is a data manager. */
+  managesData?: Spot;
 }
 
 /** The rest. It is made from the wrapper's text when somebody asks for it. */

@@ -1,6 +1,6 @@
 /**
  * Published workflows and scripts name a tool by where its author put it: `toolshed.g2.bx.psu.edu/repos/OWNER/REPOSITORY/ID/VERSION`.
- * Here a tool is what its wrapper says, wherever that came from, so the last two parts are what counts.
+ * A tool that was installed from there has that id (shed-tools.ts). A wrapper from a folder is found by the last two parts.
  */
 export interface ToolAddress {
   id: string;
@@ -16,4 +16,9 @@ export function toolAddress(id: string): ToolAddress | undefined {
 /** As its wrapper calls it. */
 export function shortToolId(id: string): string {
   return toolAddress(id)?.id ?? id;
+}
+
+/** An address without its version; another id as it is. */
+export function lineageOf(id: string): string {
+  return toolAddress(id) ? id.slice(0, id.lastIndexOf('/')) : id;
 }

@@ -11,6 +11,7 @@ import type { DataTables } from './data-tables/data-tables.js';
 import type { ParameterDefinition } from './parameters/parameter-definitions.js';
 import type { ChosenImage } from './requirements/image-choice.js';
 import type { ResolvedPackage } from './requirements/requirements.js';
+import type { DataManager } from './wrapper/data-manager-conf.js';
 import type { ToolTest } from './wrapper/test-case.js';
 
 export interface ToolProblem {
@@ -186,6 +187,10 @@ export interface Tool {
   dataSource?: DataSource;
   /** Only an interactive tool has them. It runs on the machine of its user's node, and nowhere else. */
   entryPoints?: EntryPoint[];
+  /** Only a data manager has it. Administrators run it, and its jobs fill the data tables of their own node. */
+  dataManager?: DataManager;
+  /** Only a tool from a Tool Shed has it, and its id is then its whole address there. `shed` is a host. */
+  repository?: { shed: string; owner: string; name: string; revision: string };
   /** Written by somebody whom the node does not trust: its processes run confined (jobs/run-spec.ts), or it is refused. */
   confine?: 'sandbox';
   /** The wrapper's text, for GET /api/tools/{id}/raw_tool_source. */
@@ -339,6 +344,8 @@ export interface PreparedCommand {
   /** File in the working folder in which the tool says what it made. */
   providedMetadataFile?: string;
   entryPoints?: EntryPoint[];
+  /** What is done with the outputs of a data manager. */
+  dataManager?: DataManager;
   /** As the tool's own; either is enough. */
   confine?: 'sandbox';
 }
@@ -379,7 +386,7 @@ export interface Toolbox {
   packageImage?(tool: Tool): ChosenImage | undefined;
   /**
    * That version, or the newest when none is said. Ids may hold spaces and slashes; a whole address in a Tool Shed names the
-   * tool too, and the version in it is preferred (tool-address.ts).
+   * tool too, and the version in it is preferred (shed-tools.ts).
    */
   tool(id: string, version?: string): Tool | undefined;
   /** Wrappers that were not loaded, with the reason: shown at start, in the log and by `galaxy-node status`. */

@@ -3,12 +3,14 @@
  * Loading is all or nothing per tool, never per toolbox: what cannot be used is a problem with file, line and reason,
  * and the others work. `reload` builds a new set and then swaps it; a `Tool` from before goes on working.
  */
+
 import { existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { Datatypes } from '../datasets/datatypes.js';
+import { type InstalledRepository, type SectionWish, ShedFolder } from '../shed/installed.js';
 import { conversionsOf, converters, convertersOf, foreseen, hopelessFor, withConversions } from './conversions.js';
 import { withWords } from './data-source.js';
 import { describeTool } from './describe.js';
@@ -22,6 +24,7 @@ import { expand } from './parameters/parameters.js';
 import { prepareCommand } from './rendering/command.js';
 import { shownWithLack } from './requirements/requirement-shown.js';
 import type { RequirementResolver } from './requirements/requirements.js';
+import { byShortId, fromRepository, lineageKey, meantBy, shedSections } from './shed-tools.js';
 import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext, ToolProblem } from './tool.js';
 import { toolAddress } from './tool-address.js';
 import { AdoptedTools } from './user-tool/adopted.js';
@@ -29,6 +32,7 @@ import { checkExpressions, prepareUserCommand } from './user-tool/command.js';
 import { nameOf, ofOneClass } from './user-tool/dynamic-tools.js';
 import type { Isolate } from './user-tool/evaluation.js';
 import { ThreadIsolate } from './user-tool/isolate.js';
+import { DATA_MANAGERS_SECTION, dataManagerOf } from './wrapper/data-manager-conf.js';
 import { importBoundary, type SourceFile, SourceLibrary } from './wrapper/sources.js';
 import { mergedSections, OTHER_SECTION, readSections, type Section, wrapperFiles } from './wrapper/tool-folder.js';
 import { VerdictCache } from './wrapper/verdict-cache.js';
@@ -48,6 +52,8 @@ export interface ToolboxOptions {
   folders: string[];
   /** Last of all, when it is there: what `galaxy-node tool install` put into the data folder. */
   installed?: string;
+  /** Revisions from Tool Sheds, besides those that `installed` has. */
+  repositories?: readonly InstalledRepository[];
   /** False: without the tools that this product brings. */
   bundled?: boolean;
   /** A file that may remember what was found out about wrappers until the next start. */
@@ -65,8 +71,10 @@ interface LoadDeps {
 
 /** What one loading gave. */
 interface Stock {
-  /** Id → versions, newest first. */
+  /** Id → versions, newest first. The id of a tool from a Tool Shed stands here without its version. */
   versions: Map<string, LoadedTool[]>;
+  /** Those from Tool Sheds once more, by the id in their wrappers. */
+  ofSheds: Map<string, LoadedTool[]>;
   sections: Section[];
   problems: ToolProblem[];
 }
@@ -81,7 +89,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   const isolate = deps.isolate ?? new ThreadIsolate({ clock: systemClock });
   const adopted = new AdoptedTools();
   const known = new WeakMap<Tool, LoadedTool>();
-  let installed: Stock = { versions: new Map(), sections: [], problems: [] };
+  let installed: Stock = { versions: new Map(), ofSheds: new Map(), sections: [], problems: [] };
   /** By UUID. */
   let added = new Map<string, LoadedTool>();
   /** Both. */
@@ -96,7 +104,11 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     const { installed: own, bundled = true } = options;
     const folders = [...(bundled ? [BUNDLED_TOOLS] : []), ...options.folders];
     if (own !== undefined && existsSync(own)) folders.push(own);
-    const next = await loadStock(folders, loadDeps);
+    const unread: ToolProblem[] = [];
+    const failed = (file: string, error: unknown) => unread.push(problemOf(file, error));
+    const repositories = own === undefined ? [] : await new ShedFolder(own).all(failed);
+    const next = await loadStock(folders, [...repositories, ...(options.repositories ?? [])], loadDeps);
+    next.problems.push(...unread.slice(0, PROBLEMS_MAX));
     for (const tool of [...next.versions.values()].flat()) known.set(tool, tool);
     installed = next;
     stock = withAdded(installed, added);
@@ -132,9 +144,9 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       const one = added.get(id);
       if (one) return one;
       const address = stock.versions.has(id) ? undefined : toolAddress(id);
-      const versions = stock.versions.get(address?.id ?? id);
-      const named = (wanted: string | undefined) => versions?.find((tool) => tool.version === wanted);
-      return version === undefined ? (named(address?.version) ?? versions?.[0]) : named(version);
+      const versions = meantBy(id, stock);
+      const named = (wanted: string | undefined) => versions.find((tool) => tool.version === wanted);
+      return version === undefined ? (named(address?.version) ?? versions[0]) : named(version);
     },
     problems: () => stock.problems,
     async reload() {
@@ -185,7 +197,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       if (userCommand) await checkExpressions(isolate, userCommand);
     },
     form: (tool, context, inputs) => {
-      const versions = (stock.versions.get(tool.id) ?? [tool]).map(({ version }) => version);
+      const versions = (stock.versions.get(lineageKey(tool)) ?? [tool]).map(({ version }) => version);
       const { datatypes } = deps;
       const form = toolForm(loaded(tool), { datatypes, converterFor, context, versions: versions.reverse() }, inputs);
       return shownWithLack(form, deps.programs?.lacks(tool));
@@ -218,7 +230,12 @@ function withAdded(stock: Stock, added: ReadonlyMap<string, LoadedTool>): Stock 
 /** Files being read at a time. */
 const READS_MAX = 16;
 
-async function loadStock(folders: readonly string[], { cache, bodies }: LoadDeps): Promise<Stock> {
+/** `repositories`: of each the oldest revision first, so that a later one's tool of the same version takes the place. */
+async function loadStock(
+  folders: readonly string[],
+  repositories: readonly InstalledRepository[],
+  { cache, bodies }: LoadDeps,
+): Promise<Stock> {
   const problems: ToolProblem[] = [];
   const note = (problem: ToolProblem) => {
     if (problems.length < PROBLEMS_MAX) problems.push(problem);
@@ -226,12 +243,17 @@ async function loadStock(folders: readonly string[], { cache, bodies }: LoadDeps
   const library = new SourceLibrary();
   const tools = new Map<string, LoadedTool>();
   const sections: Section[] = [];
-  for (const folder of folders) {
+  const wishes = new Map<string, SectionWish | undefined>();
+  const places = [
+    ...folders.map((folder) => ({ folder, repository: undefined })),
+    ...repositories.map((repository) => ({ folder: repository.files, repository })),
+  ];
+  for (const { folder, repository } of places) {
     try {
       // A wrapper alone may be named as well.
       const kind = statSync(folder, { throwIfNoEntry: false })?.isFile() ? 'file' : 'folder';
-      if (kind === 'folder') sections.push(...(await readSections(folder)));
-      const boundary = importBoundary(folder, kind);
+      if (kind === 'folder' && !repository) sections.push(...(await readSections(folder)));
+      const boundary = repository ? folder : importBoundary(folder, kind);
       const files = kind === 'file' ? [folder] : await wrapperFiles(folder);
       for await (const wrapper of readAll(files, library, (file, error) => note(problemOf(file, error)))) {
         const known = await cache.find(wrapper, boundary, library);
@@ -241,6 +263,14 @@ async function loadStock(folders: readonly string[], { cache, bodies }: LoadDeps
         if (verdict.kind === 'problem') note(verdict.problem);
         if (verdict.kind !== 'tool') continue;
         const tool = toolFrom(verdict.head, sources, bodies);
+        try {
+          if (tool.managesData) tool.dataManager = dataManagerOf(tool.managesData, boundary);
+          if (repository) Object.assign(tool, fromRepository(tool, repository));
+        } catch (error) {
+          note(problemOf(wrapper.path, error));
+          continue;
+        }
+        if (repository) wishes.set(lineageKey(tool), repository.section);
         tools.set(JSON.stringify([tool.id, tool.version]), tool);
       }
     } catch (error) {
@@ -250,12 +280,15 @@ async function loadStock(folders: readonly string[], { cache, bodies }: LoadDeps
   await cache.save();
   const versions = new Map<string, LoadedTool[]>();
   for (const tool of tools.values()) {
-    const list = versions.get(tool.id);
+    const list = versions.get(lineageKey(tool));
     if (list) list.push(tool);
-    else versions.set(tool.id, [tool]);
+    else versions.set(lineageKey(tool), [tool]);
   }
   for (const list of versions.values()) list.sort((a, b) => compareVersions(b.version, a.version));
-  return { versions, sections: placed(versions, sections), problems };
+  const managers = [...versions].filter(([, [newest]]) => newest?.dataManager).map(([id]) => id);
+  for (const id of managers) wishes.delete(id);
+  const all = [...sections, ...shedSections(wishes, sections), { ...DATA_MANAGERS_SECTION, tools: managers }];
+  return { versions, ofSheds: byShortId(versions), sections: placed(versions, all), problems };
 }
 
 /** In the order of `files`, a few ahead of whoever asks. A file that cannot be read is told and left out. */

@@ -26,6 +26,11 @@ export const workflowErrors = defineErrors('workflows', {
     say: 'The workflow cannot be run: {reason}.',
     mend: 'Correct that in the workflow, or ask your administrator for the tools.',
   },
+  'tools-missing': {
+    kind: 'bad-request',
+    say: 'The workflow cannot be run: these tools are not installed here: {tools}.',
+    mend: 'Correct that in the workflow, or ask your administrator for the tools.{install}',
+  },
   'too-many': { kind: 'bad-request', say: 'There are {max} workflows already.', mend: 'Change one of them.' },
   'too-large': {
     kind: 'too-large',

@@ -58,6 +58,7 @@ const REFUSED: Record<string, string> = {
   'GET /api/remote_files': 'no folder is offered',
   'GET /api/short_term_storage/{storage_request_id}': 'nothing was prepared',
   'GET /api/short_term_storage/{storage_request_id}/ready': 'nothing was prepared',
+  'GET /api/tool_shed_repositories/{id}': 'no repository is installed',
   'GET /api/tool_data/{table_name}/fields/{field_name}': 'the tables are empty',
   'GET /api/tool_data/{table_name}/fields/{field_name}/files/{file_name}': 'the tables are empty',
   'GET /api/tool_requests/{id}': 'nothing was requested',

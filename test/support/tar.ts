@@ -6,10 +6,12 @@ export interface TarEntry {
   type?: string;
   prefix?: string;
   size?: number;
+  /** What a link points to. */
+  link?: string;
 }
 
 export function tar(entries: TarEntry[], ending = Buffer.alloc(1024)): Buffer {
-  const blocks = entries.flatMap(({ path, text = '', type = '0', prefix = '', size }) => {
+  const blocks = entries.flatMap(({ path, text = '', type = '0', prefix = '', size, link = '' }) => {
     const body = Buffer.from(text);
     const header = Buffer.alloc(512);
     header.write(path, 0);
@@ -17,6 +19,7 @@ export function tar(entries: TarEntry[], ending = Buffer.alloc(1024)): Buffer {
     header.write(`${(size ?? body.length).toString(8).padStart(11, '0')}\0`, 124);
     header.write('        ', 148);
     header.write(type, 156);
+    header.write(link, 157);
     header.write('ustar\x0000', 257);
     header.write(prefix, 345);
     const sum = header.reduce((total, byte) => total + byte, 0);

@@ -16,6 +16,7 @@ export const uncalledParts = {
   pages: {},
   savedVisualizations: {},
   tours: {},
+  sheds: {},
   dynamicTools: {},
   workflows: {},
   datatypes: { all: () => [] },

@@ -6,17 +6,17 @@ import type { Tool, Toolbox } from '../../toolbox/tool.js';
 export { toolRequirements } from './requirement.js';
 
 /** `GET /api/tools` : sections with their tools in them. */
-export function sectionsWithTools(toolbox: Toolbox): JsonObject[] {
-  return visibleSections(toolbox).map(({ id, name, tools }) => ({
+export function sectionsWithTools(toolbox: Toolbox, isAdmin = false): JsonObject[] {
+  return visibleSections(toolbox, isAdmin).map(({ id, name, tools }) => ({
     ...sectionHead(id, name),
     elems: tools.map((tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true })),
   }));
 }
 
 /** `GET /api/tool_panels/default`: sections by id, with the ids of their tools. */
-export function panelView(toolbox: Toolbox): JsonObject {
+export function panelView(toolbox: Toolbox, isAdmin = false): JsonObject {
   return Object.fromEntries(
-    visibleSections(toolbox).map(({ id, name, tools }) => [
+    visibleSections(toolbox, isAdmin).map(({ id, name, tools }) => [
       id,
       { ...sectionHead(id, name), tools: tools.map((tool) => tool.id) },
     ]),
@@ -34,18 +34,23 @@ interface ShownSection {
 }
 
 /** What can run stands in its section, and what lacks a program here after all of them. */
-function visibleSections(toolbox: Toolbox): ShownSection[] {
+function visibleSections(toolbox: Toolbox, isAdmin: boolean): ShownSection[] {
   const lacking: Tool[] = [];
   const sections = toolbox
     .sections()
     .filter(({ hidden }) => !hidden)
     .map(({ id, name, tools }): ShownSection => {
-      const shown = tools.flatMap((toolId) => toolbox.tool(toolId) ?? []).filter(({ hidden }) => !hidden);
+      const shown = tools.flatMap((toolId) => toolbox.tool(toolId) ?? []).filter((tool) => isListed(tool, isAdmin));
       const runs = shown.filter((tool) => toolbox.lacks?.(tool) === undefined);
       lacking.push(...shown.filter((tool) => !runs.includes(tool)));
       return { id, name, tools: runs };
     });
   return [...sections, { ...LACKING_SECTION, tools: lacking }].filter(({ tools }) => tools.length > 0);
+}
+
+/** Data managers are shown only to those who may run them. */
+export function isListed({ hidden, dataManager }: Tool, isAdmin: boolean): boolean {
+  return !hidden && (isAdmin || dataManager === undefined);
 }
 
 /** Tools of hidden sections: scripts are told of them, and people are not. */

@@ -1,7 +1,9 @@
 /** `download?style=run` and `style=preview`: the form that starts a workflow, and what pages show of one. */
+
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
 import type { Datatypes } from '../../datasets/datatypes.js';
+import { installHint } from '../../shed/names.js';
 import { isInput } from '../../workflows/check.js';
 import type { PostJobAction, WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { workflowErrors } from '../../workflows/errors.js';
@@ -18,9 +20,10 @@ export function runnableWorkflow(
 ): JsonObject {
   const { steps } = definition;
   if (steps.length === 0) throw workflowErrors('cannot-run', { reason: 'it has no steps' });
-  const missing = missingTools(definition, deps).map(({ id, version: one }) => (one ? `${id} (${one})` : id));
+  const missing = missingTools(definition, deps);
   if (missing.length > 0) {
-    throw workflowErrors('cannot-run', { reason: `these tools are not installed here: ${missing.join(', ')}` });
+    const tools = missing.map(({ id, version: one }) => (one ? `${id} (${one})` : id)).join(', ');
+    throw workflowErrors('tools-missing', { tools, install: installHint(missing.map(({ id }) => id)) });
   }
   const models = steps.map((step) => stepModel(step, deps));
   const shown = steps.map((step, index): JsonObject => {

@@ -54,6 +54,7 @@ export function whyNotTool(
   const tool = toolbox.tool(id, version);
   if (tool === undefined || tool.version !== version) return `${id} ${version} is not among the node's tools`;
   if (tool.confine !== undefined) return "a user's own tool runs at her home";
+  if (tool.dataManager !== undefined) return 'a data manager fills the data tables of its own node';
   if ('entryPoints' in tool) return 'an interactive tool runs where its user is';
   return ['internal', 'operation', 'source'].includes(tool.action) ? 'its tool is a part of the node' : undefined;
 }

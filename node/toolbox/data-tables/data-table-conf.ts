@@ -2,7 +2,7 @@
  * Which data tables there are and what their columns are called: `tool_data_table_conf.xml` as Galaxy has it, and the
  * tables that everybody has, so that a node without any configuration can be given a genome.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { malformed } from '../errors.js';
 import { columnPlaces } from '../wrapper/columns.js';
@@ -43,23 +43,41 @@ const WELL_KNOWN: Readonly<Record<string, readonly string[]>> = {
 };
 
 const CONFIGURATIONS = /^(?:.+_)?tool_data_table_conf\.xml$/;
-const HERE = /\$\{__HERE__\}/g;
+const HERE = /\$\{__HERE__\}|\$__HERE__\b/g;
 
-/** Name → definition. `failed` hears of a configuration that cannot be used; the others count. */
+export function isConfigurationName(name: string): boolean {
+  return CONFIGURATIONS.test(name);
+}
+
+/**
+ * Name → definition. `failed` hears of a configuration, table or file that cannot be used; the others count. A table that
+ * only `adopted` configurations define gets a first file in `folder`, so that new lines never go into another Galaxy's files.
+ */
 export function tableDefinitions(
   folder: string,
   more: readonly string[],
   failed: (file: string, error: unknown) => void,
+  adopted: readonly string[] = [],
 ): Map<string, TableDefinition> {
   const found = new Map<string, TableDefinition>();
   for (const [name, columns] of Object.entries(WELL_KNOWN)) {
     found.set(name, { ...plainTable(name, columns), files: [join(folder, `${name}.loc`)] });
   }
   const configured = new Set<string>();
-  for (const file of [...configurations(folder), ...more]) {
+  for (const file of [...configurations(folder), ...more, ...adopted]) {
     try {
-      for (const table of readConfiguration(file)) {
+      for (const table of readConfiguration(file, (error) => failed(file, error))) {
         const held = configured.has(table.name) ? found.get(table.name) : undefined;
+        if (held && String([...held.columns]) !== String([...table.columns])) {
+          failed(
+            file,
+            malformed(`the table ${table.name} has other columns in another configuration`, { file, line: 1 }),
+          );
+          continue;
+        }
+        if (!held && adopted.includes(file)) {
+          table.files = [...new Set([join(folder, `${table.name.replace(/[^\w.-]/g, '_')}.loc`), ...table.files])];
+        }
         // Several configurations add files to one table, as Tool Shed repositories do.
         found.set(table.name, held ? { ...held, files: [...new Set([...held.files, ...table.files])] } : table);
         configured.add(table.name);
@@ -79,7 +97,7 @@ function plainTable(name: string, columns: readonly string[]): Omit<TableDefinit
 function configurations(folder: string): string[] {
   try {
     return readdirSync(folder)
-      .filter((name) => CONFIGURATIONS.test(name))
+      .filter(isConfigurationName)
       .sort()
       .map((name) => join(folder, name));
   } catch (error) {
@@ -88,13 +106,25 @@ function configurations(folder: string): string[] {
   }
 }
 
-/** Throws when the file cannot be read, or is no list of tables. */
-export function readConfiguration(file: string): TableDefinition[] {
+/** Throws when the file cannot be read, or is no list of tables. Without `failed` it also throws for one bad table. */
+export function readConfiguration(file: string, failed?: (error: unknown) => void): TableDefinition[] {
+  const each = <T>(given: readonly XmlElement[], read: (one: XmlElement) => T): T[] =>
+    given.flatMap((one) => {
+      try {
+        return [read(one)];
+      } catch (error) {
+        if (failed === undefined) throw error;
+        failed(error);
+        return [];
+      }
+    });
   const root = parseXml(readFileSync(file), file);
   if (root.name !== 'tables') throw malformed(`<${root.name}> is not a list of <tables>`, root);
-  return elements(root, 'table').map((table) => {
-    const { name } = table.attributes;
+  return each(elements(root, 'table'), (table) => {
+    const { name, type = 'tabular' } = table.attributes;
     if (!name) throw malformed('a <table> without a name', table);
+    if (type !== 'tabular')
+      throw malformed(`the table ${name} is of type "${type}", and only .loc files are read`, table);
     return {
       name,
       columns: columnsOf(table),
@@ -102,7 +132,7 @@ export function readConfiguration(file: string): TableDefinition[] {
       separator: table.attributes.separator ?? '\t',
       duplicates: flag(table.attributes.allow_duplicate_entries, true),
       empty: emptyFields(table),
-      files: elements(table, 'file').map((one) => filePath(one, file)),
+      files: each(elements(table, 'file'), (one) => filePath(one, file)),
     };
   });
 }
@@ -133,16 +163,28 @@ function emptyFields(table: XmlElement): Map<string, string> {
       ? [[attributes.name, attributes.empty_field_value]]
       : [],
   );
-  return new Map(listed);
+  const { empty_field_value: forAll } = table.attributes;
+  if (forAll === undefined) return new Map(listed);
+  return new Map([...Array.from(columnsOf(table).keys(), (name): [string, string] => [name, forAll]), ...listed]);
 }
 
-/** As the file says; `tool-data/x.loc` in a configuration that is itself in `tool-data` is beside it. */
+/**
+ * As the file says. Galaxy reads `tool-data/x.loc` from its own root, which is above `config` and above `tool-data`; it
+ * also finds a file by its name alone in `tool-data`, and takes the sample of one that is not there.
+ */
 function filePath(given: XmlElement, configuration: string): string {
   const { path } = given.attributes;
-  if (!path) throw malformed('a <file> without a path', given);
+  if (!path) throw malformed('a <file> without a path (url and from_config are not read)', given);
   const here = dirname(configuration);
   const written = path.replace(HERE, here);
   if (isAbsolute(written)) return written;
   if (written.split('/').includes('..')) throw malformed(`the path "${path}" leaves the folder`, given);
-  return join(here, basename(here) === 'tool-data' ? written.replace(/^tool-data\//, '') : written);
+  if (basename(here) === 'tool-data') {
+    const places = [join(here, written.replace(/^tool-data\//, '')), join(here, basename(written))];
+    return places.find((place) => existsSync(place)) ?? (places[0] as string);
+  }
+  const roots = basename(here) === 'config' ? [dirname(here), here] : [here];
+  const places = roots.flatMap((root) => [join(root, written), join(root, 'tool-data', basename(written))]);
+  const samples = basename(here) === 'config' ? places.map((place) => `${place}.sample`) : [];
+  return [...places, ...samples].find((place) => existsSync(place)) ?? (places[0] as string);
 }

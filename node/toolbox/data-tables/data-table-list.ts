@@ -18,8 +18,8 @@ export interface ListedTable {
   problems: ToolProblem[];
 }
 
-export function listTables(folder: string): ListedTables {
-  const tables = createDataTables({ folder });
+export function listTables(folder: string, adopted?: readonly string[]): ListedTables {
+  const tables = createDataTables({ folder, adopted });
   const listed = tables.names().map((name) => ({
     name,
     columns: columnsOf(tables, name),
@@ -30,8 +30,8 @@ export function listTables(folder: string): ListedTables {
 }
 
 /** Errors: `toolbox/table-unknown`. */
-export function listTable(folder: string, name: string): ListedTable {
-  const tables = createDataTables({ folder });
+export function listTable(folder: string, name: string, adopted?: readonly string[]): ListedTable {
+  const tables = createDataTables({ folder, adopted });
   const table = tables.table(name);
   const definition = tables.definition(name);
   if (table === undefined || definition === undefined) {

@@ -1,11 +1,11 @@
-/** `galaxy-node data add`: one more line in a data table. The file is written aside and put in place whole. */
+/** More lines in a data table, by `galaxy-node data add` or a data manager. The file is written aside and put in place whole. */
 
-import { mkdir, readFile } from 'node:fs/promises';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text.js';
 import { toolErrors } from '../errors.js';
-import { createDataTables } from './data-tables.js';
+import { createDataTables, type DataTables } from './data-tables.js';
 
 export interface AddedRow {
   file: string;
@@ -23,8 +23,9 @@ export async function addDataTableRow(
   folder: string,
   table: string,
   row: Readonly<Record<string, string>>,
+  adopted?: readonly string[],
 ): Promise<AddedRow> {
-  const tables = createDataTables({ folder });
+  const tables = createDataTables({ folder, adopted });
   const definition = tables.definition(table);
   const [problem] = tables.problems();
   if (!definition) {
@@ -52,7 +53,7 @@ export async function addDataTableRow(
   if (fields[0]?.startsWith(comment)) throw refuse(`a line that begins with "${comment}" is a comment`);
   const place = columns.get('value') ?? 0;
   if (tables.table(table)?.rows.some((held) => held[place] === value)) throw refuse(`it has a value "${value}"`);
-  await append(file, `${fields.join(separator)}\n`);
+  append(file, `${fields.join(separator)}\n`);
   return { file, fields };
 }
 
@@ -63,13 +64,24 @@ function unusable(text: string, separator: string): string | undefined {
   return undefined;
 }
 
-async function append(file: string, line: string): Promise<void> {
+/**
+ * Adds those lines that the table does not have yet, in one write. Each is its fields in order, checked by the caller.
+ * Errors: `toolbox/table-row`.
+ */
+export function addLines(tables: DataTables, table: string, lines: readonly (readonly string[])[]): void {
+  const { files: [file] = [], separator = '\t' } = tables.definition(table) ?? {};
+  const width = lines[0]?.length;
+  const held = new Set(tables.table(table)?.rows.map((fields) => fields.slice(0, width).join(separator)));
+  const added = [...new Set(lines.map((fields) => fields.join(separator)))].filter((line) => !held.has(line));
+  if (added.length === 0) return;
+  if (file === undefined) throw toolErrors('table-row', { table, reason: 'its configuration names no file' });
+  append(file, `${added.join('\n')}\n`);
+}
+
+/** Synchronous, so that two changes in one process cannot lose each other's lines. */
+function append(file: string, lines: string): void {
   const folder = dirname(file);
-  await mkdir(folder, { recursive: true });
-  const held = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return '';
-    throw error;
-  });
-  const text = `${held}${held === '' || held.endsWith('\n') ? '' : '\n'}${line}`;
-  writeDurably(folder, basename(file), text, 0o644);
+  mkdirSync(folder, { recursive: true });
+  const held = existsSync(file) ? readFileSync(file, 'utf8') : '';
+  writeDurably(folder, basename(file), `${held}${held === '' || held.endsWith('\n') ? '' : '\n'}${lines}`, 0o644);
 }

@@ -33,9 +33,11 @@ export interface DataTablesOptions {
   folder: string;
   /** Further configurations, e.g. those beside wrappers that are being tested. */
   configurations?: readonly string[];
+  /** Configurations of another Galaxy, which are read where they are: the option `tools.dataTables`. */
+  adopted?: readonly string[] | undefined;
 }
 
-const FILE_BYTES_MAX = 16 * 1024 * 1024;
+export const LOC_BYTES_MAX = 16 * 1024 * 1024;
 const ROWS_MAX = 100_000;
 const PROBLEMS_MAX = 100;
 
@@ -97,13 +99,13 @@ class FileTables implements DataTables {
 
   /** The configurations, read again when one of them or their folder is another than before. */
   private defined(): ReadonlyMap<string, TableDefinition> {
-    const { folder, configurations = [] } = this.options;
-    const stamp = [folder, join(folder, 'tool_data_table_conf.xml'), ...configurations].map(stampOf).join('|');
+    const { folder, configurations = [], adopted = [] } = this.options;
+    const usual = ['tool_data_table_conf.xml', 'shed_tool_data_table_conf.xml'].map((name) => join(folder, name));
+    const stamp = [folder, ...usual, ...configurations, ...adopted].map(stampOf).join('|');
     if (stamp !== this.stamp) {
       this.wrong = [];
-      this.definitions = tableDefinitions(folder, configurations, (file, error) =>
-        this.wrong.push(problemOf(file, error)),
-      );
+      const failed = (file: string, error: unknown) => this.wrong.push(problemOf(file, error));
+      this.definitions = tableDefinitions(folder, configurations, failed, adopted);
       this.joined.clear();
       this.stamp = stamp;
     }
@@ -144,11 +146,11 @@ function readRows(file: string, definition: TableDefinition): Pick<ReadFile, 'ro
   };
   let text: string;
   try {
-    if (statSync(file).size > FILE_BYTES_MAX) {
-      fault(undefined, `the file is larger than ${FILE_BYTES_MAX} bytes`);
+    if (statSync(file).size > LOC_BYTES_MAX) {
+      fault(undefined, `the file is larger than ${LOC_BYTES_MAX} bytes`);
       return { rows, problems };
     }
-    text = readFileSync(file, 'utf8');
+    text = readFileSync(file, 'utf8').replace(/^\uFEFF/, '');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code !== 'ENOENT') fault(undefined, `the file cannot be read (${code ?? 'unknown'})`);
@@ -157,7 +159,7 @@ function readRows(file: string, definition: TableDefinition): Pick<ReadFile, 'ro
   const last = Math.max(...definition.columns.values());
   const here = dirname(file);
   for (const [index, line] of text.split(/\r?\n|\r/).entries()) {
-    if (line.trim() === '' || line.startsWith(definition.comment)) continue;
+    if (line.trim() === '' || line.trimStart().startsWith(definition.comment)) continue;
     if (rows.length >= ROWS_MAX) {
       fault(index + 1, `there are more than ${ROWS_MAX} lines`);
       break;
@@ -167,7 +169,7 @@ function readRows(file: string, definition: TableDefinition): Pick<ReadFile, 'ro
       fault(index + 1, `it has ${fields.length} fields, and ${last + 1} are needed`);
       continue;
     }
-    rows.push(fields.map((field) => field.replaceAll('${' + '__HERE__}', here)));
+    rows.push(fields.map((field) => field.replace(/\$\{__HERE__\}|\$__HERE__\b/g, () => here)));
     fillEmpty(rows.at(-1) ?? [], definition);
   }
   return { rows, problems };

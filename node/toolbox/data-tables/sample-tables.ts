@@ -11,9 +11,14 @@ import { createDataTables } from './data-tables.js';
 export const SAMPLE_NAME = 'tool_data_table_conf.xml.sample';
 
 /** `folder`: tool-data, which is there. `repository` names the file that is written. The tables that are new. */
-export function defineSampleTables(samples: readonly string[], folder: string, repository: string): string[] {
+export function defineSampleTables(
+  samples: readonly string[],
+  folder: string,
+  repository: string,
+  adopted?: readonly string[],
+): string[] {
   const file = `${repository}_tool_data_table_conf.xml`;
-  const known = new Set(createDataTables({ folder }).names());
+  const known = new Set(createDataTables({ folder, adopted }).names());
   const added = new Map<string, TableDefinition>();
   for (const sample of samples) {
     for (const table of readConfiguration(sample)) if (!known.has(table.name)) added.set(table.name, table);

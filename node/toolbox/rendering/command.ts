@@ -10,6 +10,7 @@ import type { LoadedTool } from '../loaded.js';
 import { type PlanDeps, planOutputs } from '../outputs/outputs.js';
 import type { ExpandedJob, OutputPlan, PreparedCommand, ToolContext } from '../tool.js';
 import { templateAt } from '../wrapper/source-template.js';
+import { dataManagerJson } from './data-manager-json.js';
 import { inputsJson } from './inputs-json.js';
 import { datasetsOf, namesOf } from './names.js';
 import { OutputCollectionValue, type OutputNode } from './output-values.js';
@@ -72,6 +73,8 @@ export function prepareCommand(
         ? render(file.template, names, around)
         : inputsJson(tool, job, file, deps.context, paths),
   }));
+  const { dataManager } = tool;
+  if (dataManager) configFiles.push(...dataManagerJson(tool, names, plan, files));
   const environment: Record<string, string> = {};
   for (const { name, template, strip } of tool.environment) {
     const value = render(template, names, around);
@@ -93,6 +96,7 @@ export function prepareCommand(
     failureRules: tool.failureRules,
     home: tool.home,
     ...(entryPoints ? { entryPoints } : {}),
+    ...(dataManager ? { dataManager } : {}),
     ...(tool.confine ? { confine: tool.confine } : {}),
     providedMetadataFile: tool.providedMetadataFile,
     ...(tool.versionCommand ? { versionScript: versionScript(tool.versionCommand, tool.file) } : {}),

@@ -49,7 +49,9 @@ export function namesOf(
   const genomeBuild = first ? genomeBuildOf(first) : '?';
   names.set('tool', new ToolValue(tool));
   names.set('on_string', onString(job, deps.context));
-  names.set('dbkey', nameSanitize(genomeBuild));
+  // A parameter of that name says the build where no dataset does, as in the data managers that fetch genomes.
+  const isAsked = genomeBuild === '?' && tool.inputs.some(({ name }) => name === 'dbkey');
+  if (!isAsked) names.set('dbkey', nameSanitize(genomeBuild));
   names.set('chromInfo', chromosomeLengths(genomeBuild, deps.context));
   names.set('__tool_directory__', dirname(tool.file));
   names.set('__tool_version__', nameSanitize(tool.version));

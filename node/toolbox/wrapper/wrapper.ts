@@ -10,6 +10,7 @@ import { parseOutputs, providedMetadataFile } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
 import { parseRequirements } from '../requirements/requirement-xml.js';
 import { parseCitations, parseCreators, parseXrefs } from './about-xml.js';
+import { DATA_MANAGER } from './data-manager-conf.js';
 import { parseDataSource } from './data-source-xml.js';
 import { INTERACTIVE, parseEntryPoints } from './entry-point-xml.js';
 import { parseConfigFiles, parseEnvironment } from './environment-xml.js';
@@ -85,6 +86,7 @@ export function readTool(expanded: Expanded, options: WrapperOptions): { head: T
   if (root.attributes.tool_type === INTERACTIVE) {
     head.entryPoints = parseEntryPoints(root, { check: options.check, python: rules.python }, notes);
   }
+  if (root.attributes.tool_type === DATA_MANAGER) head.managesData = { file: options.file, line: root.line };
   return { head, body };
 }
 
@@ -192,7 +194,7 @@ function checkKind(root: XmlElement, internal: boolean, rules: ProfileRules): vo
   }
   if (internal && !INTERNAL.has(id) && !isOperationId(id))
     throw unsupported('tool_type="node" for a tool that is not the node\'s own', root);
-  if (toolType !== undefined && !['default', DATA_SOURCE, INTERACTIVE].includes(toolType) && !internal) {
+  if (toolType !== undefined && !['default', DATA_SOURCE, INTERACTIVE, DATA_MANAGER].includes(toolType) && !internal) {
     throw unsupported(`tool_type="${toolType}"`, root);
   }
 }

@@ -2,6 +2,7 @@
  * A node's core on a temporary folder with the HTTP door around it: real log, blobs and accounts; a toolbox of a few
  * tools and jobs that end when the test says so.
  */
+
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -67,6 +68,7 @@ import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
 import { Browser } from '../../support/browser.js';
 import type { Endpoint } from '../../support/galaxy-endpoints.js';
+import { uncalledParts } from '../../support/uncalled-parts.js';
 
 export const MASTER_KEY = 'a-master-key-for-tests-only';
 
@@ -646,6 +648,7 @@ export async function openTestApi(
       datatypes,
       genomeBuilds: new GenomeBuilds({ log, ids, clock, blobs, datasets }),
       tables,
+      sheds: uncalledParts.sheds,
       toolbox: tools,
       userTools: new UserTools({ log, ids, clock, toolbox: tools }, { who: options['tools.userTools'] }),
       dynamicTools,

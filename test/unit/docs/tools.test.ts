@@ -235,8 +235,7 @@ describe('elements and attributes that are refused', () => {
     '<entry_points>': 'outside an [interactive tool](#interactive-tools): a way in to a job',
     '<request_param_translation>': 'outside a data source: what another site says in its own words',
     '<credentials>': 'secrets for tools; optional ones are left out with a note',
-    'tool_type="manage_data"':
-      'and every other type than the default, `data_source` and `interactive`: data managers and expression tools',
+    'tool_type="expression"': 'and every other type than the default, `data_source`, `interactive` and `manage_data`',
     'detect_errors="other"': 'anything but `default`, `exit_code`, `aggressive`',
     'inject=': 'a secret of the user in the environment of a job; only an interactive tool is told its own path',
   };
@@ -247,7 +246,7 @@ describe('elements and attributes that are refused', () => {
     );
   const tries: Record<string, () => unknown> = {
     '<credentials>': () => parseRequirements(xml('<requirements><credentials name="a"/></requirements>'), []),
-    'tool_type="manage_data"': () => whole('tool_type="manage_data"', ''),
+    'tool_type="expression"': () => whole('tool_type="expression"', ''),
     'detect_errors="other"': () => whole('', '', '<command detect_errors="other">x</command>'),
     'inject=': () =>
       whole('', '<environment_variables><environment_variable name="A" inject="api_key"/></environment_variables>'),

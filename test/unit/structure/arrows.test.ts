@@ -74,6 +74,7 @@ const WORLDS: [name: string, places: string[]][] = [
       'node/interactive/connector.ts',
       'node/jobs/handler-pool.ts',
       'node/jobs/runners/local.ts',
+      'node/shed/mercurial.ts',
       'node/tool-test/sam.ts',
       'node/toolbox/requirements/engine-images.ts',
       'protocol/runtime/npm-pack.ts',

@@ -1,0 +1,43 @@
+/** What a data manager finds in its first output when it starts: its parameters as texts, and where its files belong. */
+import type { JsonValue } from '../../../protocol/log/entry.js';
+import { str } from '../cheetah/template.js';
+import { Dict, type Value } from '../cheetah/values.js';
+import type { LoadedTool } from '../loaded.js';
+import type { OutputPlan } from '../tool.js';
+
+export function dataManagerJson(
+  tool: Pick<LoadedTool, 'inputs' | 'providedMetadataFile'>,
+  names: ReadonlyMap<string, Value>,
+  { outputs }: OutputPlan,
+  files: { outputPath(output: string): string; workFolder: string },
+): { path: string; text: string }[] {
+  const [first] = outputs;
+  if (first === undefined) return [];
+  const own = new Set([...tool.inputs, ...outputs].map(({ name }) => name));
+  const told = [...names].filter(([name, value]) => own.has(name) || typeof value === 'string');
+  const text = JSON.stringify({
+    param_dict: Object.fromEntries(told.map(([name, value]) => [name, asTexts(value)])),
+    output_data: outputs.map(({ name, extension }) => {
+      const file = files.outputPath(name);
+      const id = /dataset_(\w+)\.dat$/.exec(file)?.[1] ?? name;
+      return {
+        ...{ out_data_name: name, ext: extension, dataset_id: id, hda_id: id },
+        ...{ file_name: file, extra_files_path: `${file}_files` },
+      };
+    }),
+    job_config: {
+      GALAXY_ROOT_DIR: files.workFolder,
+      GALAXY_DATATYPES_CONF_FILE: `${files.workFolder}/datatypes_conf.xml`,
+      TOOL_PROVIDED_JOB_METADATA_FILE: tool.providedMetadataFile ?? 'galaxy.json',
+    },
+  });
+  // Scripts open the file in the job's locale, which may know nothing but ASCII.
+  const escaped = (char: string) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return [{ path: files.outputPath(first.name), text: text.replace(/[\u007f-\uffff]/g, escaped) }];
+}
+
+function asTexts(value: Value): JsonValue {
+  if (Array.isArray(value)) return value.map(asTexts);
+  if (!(value instanceof Dict)) return str(value);
+  return Object.fromEntries(value.keys().map((name) => [str(name), asTexts(value.get(name) ?? null)]));
+}
