@@ -19,6 +19,7 @@ import { addDoctorCommand } from './doctor/command.js';
 import { oneLineErrors } from './options.js';
 import { addUpgradeCommand } from './upgrade-command.js';
 import { addVersionCommand, answerVersionOnTerminal } from './version-command.js';
+import { addUsageCommands } from './usage-commands.js';
 
 const program = oneLineErrors(new Command('galaxy-coordinator'))
   .description('Holds a network of Galaxy nodes together: invitations, users’ way to their home, the main repository.')
@@ -51,6 +52,7 @@ addVersionCommand(program, 'coordinator', optionsOf);
 await answerVersionOnTerminal('coordinator', optionsOf);
 addReceiptCommands(program);
 addCoordinatorBackupCommands(program);
+addUsageCommands(program, 'coordinator', optionsOf);
 addConfigCommands(program);
 
 await program.parseAsync();

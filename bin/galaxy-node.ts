@@ -22,6 +22,7 @@ import { type CommonFlags, oneLineErrors, readOptions } from './options.js';
 import { addToolCommands } from './tool-commands.js';
 import { addUpgradeCommand } from './upgrade-command.js';
 import { addVersionCommand, answerVersionOnTerminal } from './version-command.js';
+import { addUsageCommands } from './usage-commands.js';
 import { addWorkflowCommands } from './workflow-commands.js';
 
 function optionsOf(flags: CommonFlags): { options: NodeOptions; folder: string; configFile: string | undefined } {
@@ -55,6 +56,7 @@ addConfigCommands(program);
 addToolCommands(program, optionsOf);
 addDataCommands(program, optionsOf);
 addWorkflowCommands(program, optionsOf);
+addUsageCommands(program, 'node', optionsOf);
 addJobCommands(program, optionsOf);
 
 await program.parseAsync();

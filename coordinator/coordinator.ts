@@ -18,6 +18,7 @@ import type { Logger } from '../protocol/runtime/logger.js';
 import { type Random, systemRandom } from '../protocol/runtime/random.js';
 import { levelStores, type Stores } from '../protocol/runtime/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
+import type { Usage } from '../protocol/usage/usage.js';
 import { createCore } from './core.js';
 import type { PeerListing } from './dashboard/pages.js';
 import type { Directory } from './directory.js';
@@ -49,6 +50,8 @@ export interface CoordinatorDeps {
   stores?: Stores;
   /** Keeps the repository's bytes. */
   openBlobs?: typeof openBlobStore;
+  /** The usage tables follow the logs from the start on, and not only once somebody has asked. */
+  followsUsage?: boolean;
   /** Users' way in. */
   createDoor?: CreateDoor;
 }
@@ -60,6 +63,7 @@ export interface CoordinatorParts {
   registry: Registry;
   repository: Repository;
   monitor: Monitor;
+  usage: Usage;
 }
 
 export interface CoordinatorAddresses {
@@ -125,6 +129,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
     const core = await createCore(options, {
       live,
       ...{ folder, key, log, clock, random, fetch: fetcher, createHost, openBlobs, opened, storeFolder, lifecycle },
+      followsUsage: deps.followsUsage ?? false,
       onRenewed: (): void => doors.registrations.welcomeAgain(),
     });
     if (monitor.metrics) lifecycle.add('metrics', declareCoordinator(monitor.metrics, core));
@@ -152,7 +157,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       rehome: (who, to) => rehome(core, who, to),
       status: () => statusOf(core, doors, 'operator'),
       backupCommands: backupCommands({ folder, store: opened, blobs: () => repository.blobs, clock, log }),
-      parts: { directory, homes, registry, repository, monitor },
+      parts: { directory, homes, registry, repository, monitor, usage: core.usage },
     };
   }
 }

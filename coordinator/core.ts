@@ -20,6 +20,8 @@ import type { Store } from '../protocol/runtime/store.js';
 import { memberGate, openGate } from '../protocol/trust/gater.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
 import { MemberList } from '../protocol/trust/members.js';
+import { usageKey } from '../protocol/usage/rows.js';
+import { Usage } from '../protocol/usage/usage.js';
 import { reachCall } from '../protocol/wire/calls/members.js';
 import { call } from '../protocol/wire/rpc.js';
 import { openBucket } from './bucket.js';
@@ -66,6 +68,7 @@ export interface CoreDeps {
   storeFolder: string;
   /** The parts are added to it. */
   lifecycle: Lifecycle;
+  followsUsage?: boolean;
   /** Every node has to be welcomed again. It is not called before the start. */
   onRenewed: () => void;
 }
@@ -98,6 +101,8 @@ export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log'
   lobby: Host;
   forwarding: Forwarding;
   repository: Repository;
+  /** The usage tables, and the named reports on them. */
+  usage: Usage;
   reminders: Reminders;
   rebuild: Rebuild;
   reports: Reports;
@@ -264,6 +269,21 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     ),
   );
 
+  const usage = lifecycle.add(
+    'usage tables',
+    new Usage(
+      {
+        ...{ folder, clock, random, logger: log, self: undefined },
+        store: { ...lineage.uncounted, iterate: store.iterate },
+        log: () => repository.accounts,
+        key: () => usageKey(networkKey.hex),
+        storeId: () => terms.storeId,
+        nameOf: (peer) => members.get(peer)?.credential.name,
+      },
+      { keepDays: options['usage.keepDays'], isEager: deps.followsUsage ?? false },
+    ),
+  );
+
   const reminders = new Reminders({ directory, terms, members, registry, repository, coordinator: key.peerId });
   const sources = lifecycle.add('sources', new MemberSources({ host, repository, clock, log }));
   lifecycle.add('forwarding', forwarding);
@@ -367,6 +387,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     ...{ members, invitations, registry, witnesses, reachability, drains, host, lobby },
     ...{ directory, homes, sessions, signIn, heads, forwarding, reminders },
     ...{ repository, rebuild, reports, judges, deletion, scrub },
+    usage,
     live,
     locationOf: (address) => locate(address).location,
     locate: (address) => locate(address, rules, geo),

@@ -156,6 +156,11 @@ export const COORDINATOR_OPTIONS = {
     30,
     'The repository reads every file again within so many days. One that the disk has damaged is fetched again from the nodes.',
   ),
+  'usage.keepDays': option(
+    z.number().int().min(1).max(36_500).nullable(),
+    null,
+    'The usage tables, which `query` and `report` read, keep the records of so many days; null keeps all.',
+  ),
   'liveness.silentMs': liveOption(milliseconds, 4000, 'A node not heard for this long gets no users, ms.'),
   'liveness.deadMs': liveOption(
     milliseconds,

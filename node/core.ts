@@ -58,6 +58,8 @@ export interface NodeRuntime {
   bundledTools?: boolean;
   /** False: it neither offers nor fetches visualisations. */
   visualizations?: boolean;
+  /** True: the usage tables follow the log from the start on, and not only once somebody has asked. */
+  followsUsage?: boolean;
   /** Of passwords. */
   hasher?: Hasher | undefined;
   /** Runs the jobs. */
@@ -71,6 +73,7 @@ const MACHINE = {
   openBlobs: openBlobStore,
   bundledTools: true,
   visualizations: true,
+  followsUsage: false,
   createExecutor: (...given) => new HandlerPool(...given),
 } satisfies Partial<NodeRuntime>;
 
@@ -121,6 +124,7 @@ export class Membership {
 export function systemRuntime(options: NodeOptions): NodeRuntime {
   return {
     clock: systemClock,
+    followsUsage: true,
     random: systemRandom,
     logger: createLogger({ level: options.logLevel, name: 'galaxy-node' }),
   };

@@ -56,6 +56,7 @@ import { DynamicTools } from './toolbox/user-tool/dynamic-tools.js';
 import { ThreadIsolate } from './toolbox/user-tool/isolate.js';
 import { UserTools } from './toolbox/user-tool/user-tools.js';
 import { Tours } from './tours/tours.js';
+import { usageOf } from './usage.js';
 import { SavedVisualizations } from './visualizations/saved.js';
 import { ownVisualizationFolders, Visualizations } from './visualizations/visualizations.js';
 import { definitionOf } from './workflows/versions.js';
@@ -79,6 +80,8 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   // Users work under a guest lease as under any other.
   const leases = core.guests;
   const { clock, random, logger } = core.runtime;
+  // It stops after the jobs, so that it reads their last entries.
+  const usage = lifecycle.add('usage tables', usageOf(core));
   const datatypes = createDatatypes();
   const machine = { path: jobPath(), environment: process.env };
   const { programs, stock } = createPrograms({ clock, log: logger }, options, machine);
@@ -311,6 +314,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     ...{ deletion, scrub, releasedAt: () => judges.releasedAt },
     ...{ histories, datasets, checksums, collections, uploads, visualizations },
     genomeBuilds: new GenomeBuilds({ log, ids, clock, blobs, datasets }),
+    usage,
     pages: new Pages(shown),
     workflows: new Workflows(shown),
     libraries: new Libraries(shown),

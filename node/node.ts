@@ -395,6 +395,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
         jobs,
         uploads: domain.uploads,
       }),
+      'usage-refresh': () => domain.usage.refresh(),
       join: joinCommand({ core, takePart }),
       stop: async () => {
         // After the answer has left: the socket is closed by the stop itself.

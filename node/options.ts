@@ -144,6 +144,11 @@ export const NODE_OPTIONS = {
     30,
     'Every file is read again within so many days. One that the disk has damaged is moved aside and fetched again from others.',
   ),
+  'usage.keepDays': option(
+    z.number().int().min(1).max(36_500).nullable(),
+    null,
+    'The usage tables, which `query` and `report` read, keep the records of so many days; null keeps all.',
+  ),
   'jobs.handlers': option(z.number().int().min(1).max(64), 1, 'Job handler processes.'),
   'jobs.slots': liveOption(z.number().int().min(1).max(10_000), 2, 'Jobs that run at the same time on this machine.'),
   'jobs.cores': liveOption(

@@ -6,10 +6,15 @@ import { rolldown } from 'rolldown';
 
 const PROGRAMS = ['galaxy-node', 'galaxy-coordinator'];
 /** Found beside whoever starts them; see `import.meta.url` in the sources. */
-const STARTED = ['node/jobs/handler-main', 'node/toolbox/user-tool/isolate-main', 'node/datasets/look-main'];
+const STARTED = [
+  'node/jobs/handler-main',
+  'node/toolbox/user-tool/isolate-main',
+  'node/datasets/look-main',
+  'protocol/usage/engine-main',
+];
 /** Native code, and packages that find files or modules of their own at run time. */
 const APART =
-  /^(@napi-rs|@node-rs|@jitl|level|classic-level|pino|quickjs-emscripten-core|s3mini|write-excel-file)(\/|$)/;
+  /^(@duckdb|@napi-rs|@node-rs|@jitl|level|classic-level|pino|quickjs-emscripten-core|s3mini|write-excel-file)(\/|$)/;
 
 const root = new URL('../../', import.meta.url).pathname;
 const folder = join(root, 'dist/bundled/program');

@@ -44,6 +44,7 @@ export function handlers(coordinator: Coordinator, finish: () => void): Record<s
     'dashboard-sign-out': async () => ({ sessions: await coordinator.dashboard.signOutAll() }),
     peers: async ({ all }) => coordinator.peers(all === true),
     status: async () => ({ ...coordinator.status() }),
+    'usage-refresh': () => coordinator.parts.usage.refresh(),
     revoke: async (args) => {
       const { who, reason } = parse(revokeArgs, args);
       return coordinator.revoke(who, reason);

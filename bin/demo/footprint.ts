@@ -15,12 +15,20 @@ import { pause } from './waits.js';
 export type Footprint = Map<string, string | Buffer>;
 
 const OWN_LOG = /\/store\/LOG(\.old)?$/;
+/** The usage tables follow from the account log some time later, and the log itself is looked at. */
+const USAGE_TABLES = /^usage\//;
 const WRITE_AHEAD = /\/store\/\d+\.log$/;
 /**
  * Rows that a process writes by itself: its ids' horizon, the name of the batch, how far it and others have come, and who
  * has copies of what it keeps, which it looks through from time to time.
  */
-const HOUSEKEEPING = [/^ids\0horizon$/, /^store\.batch\0/, /^lineage\0/, /^ledger\.(blobs|index|sets|holders|own)\0/];
+const HOUSEKEEPING = [
+  /^ids\0horizon$/,
+  /^store\.batch\0/,
+  /^lineage\0/,
+  /^usage\.note\0/,
+  /^ledger\.(blobs|index|sets|holders|own)\0/,
+];
 /** The last mark of a process comes so long after its last write, and is told with the next beat and written down there. */
 const QUIET_MS = MARK_EVERY_MS + 1200;
 const LARGE_BYTES = 2 ** 20;
@@ -31,7 +39,7 @@ export async function footprintOf(folders: readonly string[], root: string): Pro
     for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
       if (!entry.isFile()) continue;
       const path = join(entry.parentPath, entry.name);
-      if (OWN_LOG.test(path)) continue;
+      if (OWN_LOG.test(path) || USAGE_TABLES.test(relative(folder, path))) continue;
       const content = await (WRITE_AHEAD.test(path) ? readFile(path) : sealOf(path)).catch(() => undefined);
       // Gone between the listing and the look.
       if (content !== undefined) found.set(relative(root, path), content);

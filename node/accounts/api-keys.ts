@@ -3,7 +3,7 @@
  * by SHA-256. The key itself is kept sealed (AES-256-GCM), because Galaxy's key page and BioBlend show a key again; the
  * sealing key is a file of the node until the node belongs to a network, and the network's afterwards.
  */
-import { createCipheriv, createDecipheriv, createHash } from 'node:crypto';
+import { createCipheriv, createDecipheriv, createHash, createHmac } from 'node:crypto';
 import { link, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { syncPath } from '../../protocol/runtime/folders.js';
@@ -35,6 +35,11 @@ export class Sealer {
     private readonly deps: { random: Random },
   ) {
     if (key.length !== KEY_BYTES) throw new Error(`a sealing key has ${KEY_BYTES} bytes, not ${key.length}`);
+  }
+
+  /** A key for another purpose, from which this one cannot be found. */
+  keyFor(purpose: string): Uint8Array {
+    return createHmac('sha256', this.key).update(purpose).digest();
   }
 
   seal(text: string, context: string): string {

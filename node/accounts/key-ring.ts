@@ -18,6 +18,10 @@ export class KeyRing {
     this.network = new Sealer(Buffer.from(networkKey, 'hex'), this.deps);
   }
 
+  keyFor(purpose: string): Uint8Array {
+    return (this.network ?? this.own).keyFor(purpose);
+  }
+
   seal(text: string, context: string): string {
     return (this.network ?? this.own).seal(text, context);
   }

@@ -16,6 +16,7 @@ import { benchOpen } from './bench-open.js';
 import { benchThousand, THOUSAND_CASES } from './bench-thousand.js';
 import { benchTools } from './bench-tools.js';
 import { benchTransfer } from './bench-transfer.js';
+import { benchUsage } from './bench-usage.js';
 import { benchWorkflows, type WorkflowsOptions } from './bench-workflows.js';
 import { type Machine, thisMachine } from './machine.js';
 import { type Probe, probeTable } from './probes.js';
@@ -219,6 +220,20 @@ program
     const machine = thisMachine();
     const { runs, blobs = [200_000, 1_000_000] } = options;
     show({ bench: 'ledger', machine, rows: await benchLedger({ runs, blobs }) }, options);
+  });
+
+program
+  .command('usage')
+  .description('Each named report over millions of usage records, as a command from its start to its end.')
+  .option('--json', 'print one JSON object')
+  .option('--runs <count>', 'each figure is the median of so many runs', whole, 3)
+  .option('--records <count>', 'rows of all tables together', whole, 10_000_000)
+  .option('--days <count>', 'days over which they are spread', wholeUpTo(10_000), 1096)
+  .option('--keep <folder>', 'make the records in this folder and leave them; those that are there are used again')
+  .addHelpText('after', '\nExample:\n  npm run bench -- usage --records 1000000')
+  .action(async (options: CommonOptions & { records: number; days: number; keep?: string }): Promise<void> => {
+    const machine = thisMachine();
+    show({ bench: 'usage', machine, ...(await benchUsage({ ...options, say, signal: interrupted.signal })) }, options);
   });
 
 program

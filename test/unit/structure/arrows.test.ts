@@ -46,6 +46,7 @@ const PROTOCOL: Record<string, string[]> = {
   deletion: ['runtime', 'wire', 'blobs', 'calls'],
   monitor: ['runtime', 'blobs', 'deletion'],
   backup: ['runtime', 'wire', 'blobs'],
+  usage: ['runtime', 'wire', 'entry', 'account', 'log'],
   calls: ['runtime', 'wire', 'trust', 'account'],
 };
 
@@ -61,6 +62,7 @@ const WORLDS: [name: string, places: string[]][] = [
   ['@multiformats/*', ['protocol/runtime/libp2p-']],
   ['pino', ['protocol/runtime/logger.ts']],
   ['prom-client', ['protocol/monitor/metrics.ts']],
+  ['@duckdb/*', ['protocol/usage/engine-']],
   ['commander', ['bin/']],
   ['cli-progress', ['bin/progress.ts']],
   ['fastify', ['node/api/', 'node/web/', 'coordinator/http/', 'coordinator/dashboard/']],
@@ -78,6 +80,7 @@ const WORLDS: [name: string, places: string[]][] = [
       'node/tool-test/sam.ts',
       'node/toolbox/requirements/engine-images.ts',
       'protocol/runtime/npm-pack.ts',
+      'protocol/usage/engine.ts',
       'bin/demo/processes.ts',
     ],
   ],
@@ -103,6 +106,7 @@ const REAL_TIME = [
   'node/toolbox/toolbox.ts',
   'node/toolbox/lint/lint.ts',
   'node/tool-admin/toolbox-offline.ts',
+  'protocol/usage/engine-main.ts',
   'protocol/wire/rpc.ts',
   'protocol/wire/channel.ts',
 ];

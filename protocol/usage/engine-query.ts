@@ -1,0 +1,111 @@
+/**
+ * Inside the process of DuckDB: answers one query that a person wrote. Two guards stand around it, and each would hold alone for
+ * reading. DuckDB's own parser must find one SELECT, which calls no table function but a few harmless ones. And DuckDB is
+ * locked: it opens no file but the days of the tables, loads no extension, and changes no setting.
+ */
+import { type DuckDBConnection, DuckDBDecimalValue, type DuckDBValue } from '@duckdb/node-api';
+import type { QueryWork, Refusal } from './engine-messages.js';
+import {
+  changedDays,
+  changedIds,
+  changedRows,
+  fromDays,
+  loadChanges,
+  patternOf,
+  quoted,
+  unchangedRows,
+} from './engine-tables.js';
+import { dayPath, daysOf } from './layout.js';
+import type { Cell, Table } from './report.js';
+import { TABLE_NAMES, type TableName } from './tables.js';
+
+/** The other table functions read files, run texts as SQL, or switch on logs that are written to files. */
+const TABLE_FUNCTIONS = new Set(['range', 'generate_series', 'unnest', 'repeat', 'json_each', 'json_tree']);
+/** It plans a text as SQL, which the parser here has not seen. */
+const PLANNER = 'json_serialize_plan';
+const ANSWER_CHARS_MAX = 32 * 2 ** 20;
+
+export class Refused extends Error {
+  constructor(readonly refusal: Refusal) {
+    super(refusal.code);
+  }
+}
+
+export async function runQuery(connection: DuckDBConnection, work: QueryWork): Promise<Table> {
+  await refuseOthers(connection, work.sql);
+  // The batches come first: a merge removes one only after its rows are in the days.
+  await loadChanges(connection, work.batches);
+  // To make a view costs time, so a query that names some tables gets only those.
+  const named = TABLE_NAMES.filter((table) => work.sql.toLowerCase().includes(table));
+  const paths: string[] = [];
+  for (const table of named.length > 0 ? named : TABLE_NAMES) paths.push(...(await makeView(connection, table, work)));
+  await connection.run(`
+    SET allowed_paths = [${[...new Set([...paths, ...paths.map(patternOf)])].map(quoted).join(', ')}];
+    SET enable_external_access = false;
+    SET lock_configuration = true`);
+  const result = await connection.stream(work.sql);
+  const table: Table = { columns: result.columnNames(), rows: [], isCut: false };
+  let chars = 0;
+  for (let chunk = await result.fetchChunk(); chunk && chunk.rowCount > 0; chunk = await result.fetchChunk()) {
+    for (let index = 0; index < chunk.rowCount; index++) {
+      if (table.rows.length >= work.rowsMax) return { ...table, isCut: true };
+      const row = chunk.getRowValues(index).map(cellOf);
+      for (const cell of row) chars += typeof cell === 'string' ? cell.length + 3 : 8;
+      if (chars > ANSWER_CHARS_MAX) return { ...table, isCut: true };
+      table.rows.push(row);
+    }
+  }
+  return table;
+}
+
+/** Gives the files that the view reads. */
+async function makeView(connection: DuckDBConnection, table: TableName, { folder, from }: QueryWork) {
+  const { days, hasMoved } = await changedDays(connection, table);
+  const stored = (await daysOf(folder, table)).filter((day) => day >= from);
+  const pathsOf = (some: string[]) => some.map((day) => dayPath(folder, table, day));
+  const changed = pathsOf(stored.filter((day) => hasMoved || days.has(day)));
+  const settled = pathsOf(stored.filter((day) => !hasMoved && !days.has(day)));
+  const parts = [
+    ...(settled.length > 0 ? [fromDays(table, settled)] : []),
+    ...(changed.length > 0 ? [unchangedRows(table, changed, changedIds(table))] : []),
+    changedRows(table, `day::VARCHAR >= ${quoted(from)}`),
+  ];
+  await connection.run(`CREATE VIEW ${table} AS ${parts.join(' UNION ALL ')}`);
+  return [...settled, ...changed];
+}
+
+async function refuseOthers(connection: DuckDBConnection, sql: string): Promise<void> {
+  // The library would read the text only up to there.
+  if (sql.includes('\0')) throw new Refused({ code: 'bad-sql', reason: 'it holds a NUL character' });
+  const found = await connection.runAndReadAll('SELECT json_serialize_sql($1::VARCHAR)', [sql]);
+  const tree = JSON.parse(String(found.getRows()[0]?.[0])) as {
+    error_type?: string;
+    error_message?: string;
+    statements?: unknown[];
+  };
+  if (tree.error_type === 'parser') throw new Error(tree.error_message);
+  if (tree.statements?.length !== 1) throw new Refused({ code: 'not-select', reason: '' });
+  const open = [...tree.statements];
+  while (open.length > 0) {
+    const node = open.pop();
+    if (typeof node !== 'object' || node === null) continue;
+    const part = node as { type?: unknown; function_name?: unknown; function?: { function_name?: unknown } };
+    if (typeof part.type === 'string' && /^(INSERT|UPDATE|DELETE|MERGE|COPY)\w*_NODE$/.test(part.type)) {
+      throw new Refused({ code: 'not-select', reason: '' });
+    }
+    const isTable = part.type === 'TABLE_FUNCTION';
+    const name = String(isTable ? part.function?.function_name : part.function_name).toLowerCase();
+    if (isTable ? !TABLE_FUNCTIONS.has(name) : name === PLANNER) {
+      throw new Refused({ code: 'forbidden', reason: `the function ${name}` });
+    }
+    for (const inner of Object.values(node)) open.push(inner);
+  }
+}
+
+/** What JSON has no exact number for becomes a text. */
+function cellOf(value: DuckDBValue): Cell {
+  if (value === null || typeof value === 'string' || typeof value === 'boolean') return value;
+  if (typeof value === 'number') return Number.isFinite(value) ? value : String(value);
+  if (typeof value === 'bigint') return Number.isSafeInteger(Number(value)) ? Number(value) : String(value);
+  return value instanceof DuckDBDecimalValue ? value.toDouble() : String(value);
+}

@@ -1,0 +1,164 @@
+/** The named reports: for each a question, its SQL, and how it is drawn. */
+import { usageErrors } from './errors.js';
+import type { ReportInfo } from './report.js';
+import { firstDay } from './tables.js';
+
+interface Report extends ReportInfo {
+  sql: string;
+  /** It adds up from the first day on, so it reads all days and shows those that were asked for. */
+  isCumulative?: true;
+}
+
+type Unit = ReportInfo['plot']['unit'];
+const bars = (x: string, unit: Unit, ...y: string[]) => ({ kind: 'bars' as const, x, y, unit });
+const lines = (unit: Unit, ...y: string[]) => ({ kind: 'lines' as const, x: 'day', y, unit });
+
+const TOP = 'LIMIT 25';
+const FAILED = "count(*) FILTER (state = 'error')";
+const CORE_HOURS = 'round(coalesce(sum(run_seconds * cores), 0) / 3600, 2)';
+
+/** Gives the days without a row one with zeros, so that a line does not run over them. `columns` are those beside `day`. */
+function everyDay(sql: string, columns: string[]): string {
+  return `WITH found AS MATERIALIZED (${sql}),
+    days AS (SELECT unnest(generate_series(min(day), max(day), INTERVAL 1 DAY))::DATE AS day FROM found)
+    SELECT day, ${columns.map((name) => `coalesce(${name}, 0) AS ${name}`).join(', ')}
+    FROM days LEFT JOIN found USING (day) ORDER BY day`;
+}
+
+/** The median and the 95th percentile of a column, from one sorting. */
+function spread(column: string, by: string, rest: string): string {
+  return `SELECT ${by}, jobs, round(q[1], 2) AS median_seconds, round(q[2], 2) AS p95_seconds, round(longest, 2) AS longest_seconds
+    FROM (SELECT ${by}, count(*) AS jobs, quantile_cont(${column}, [0.5, 0.95]) AS q, max(${column}) AS longest
+      FROM jobs WHERE ${column} IS NOT NULL GROUP BY ${by}) ${rest}`;
+}
+
+const REPORTS: Report[] = [
+  {
+    name: 'jobs',
+    title: 'Jobs by day',
+    about: 'How many jobs were submitted each day, and how many of them failed?',
+    plot: lines('count', 'jobs', 'failed'),
+    sql: everyDay(`SELECT day, count(*) AS jobs, ${FAILED} AS failed FROM jobs GROUP BY day`, ['jobs', 'failed']),
+  },
+  {
+    name: 'tools',
+    title: 'Most used tools',
+    about: 'Which 25 tools are run most often, and by how many users?',
+    plot: bars('tool', 'count', 'jobs'),
+    sql: `SELECT tool, count(*) AS jobs, count(DISTINCT user_id) AS users, ${CORE_HOURS} AS core_hours
+      FROM jobs GROUP BY tool ORDER BY jobs DESC, tool ${TOP}`,
+  },
+  {
+    name: 'runtime',
+    title: 'Run time by tool',
+    about: 'How long do the jobs of the 25 most used tools run?',
+    plot: bars('tool', 'seconds', 'median_seconds', 'p95_seconds'),
+    sql: spread('run_seconds', 'tool', `ORDER BY jobs DESC, tool ${TOP}`),
+  },
+  {
+    name: 'wait',
+    title: 'Waiting time by day',
+    about: 'How long did jobs wait before they started?',
+    plot: lines('seconds', 'median_seconds', 'p95_seconds'),
+    sql: spread('wait_seconds', 'day', 'ORDER BY day'),
+  },
+  {
+    name: 'failures',
+    title: 'Kinds of failure',
+    about: 'Why do jobs fail?',
+    plot: bars('failure', 'count', 'jobs'),
+    sql: `SELECT failure, count(*) AS jobs, count(DISTINCT tool) AS tools, count(DISTINCT user_id) AS users
+      FROM jobs WHERE failure IS NOT NULL GROUP BY failure ORDER BY jobs DESC, failure`,
+  },
+  {
+    name: 'failing-tools',
+    title: 'Tools that fail',
+    about: 'Which 25 tools fail most often, and what share of their finished jobs is that?',
+    plot: bars('tool', 'percent', 'failed_percent'),
+    sql: `SELECT tool, count(*) AS jobs, ${FAILED} AS failed, round(100 * failed / count(*), 1) AS failed_percent
+      FROM jobs WHERE state IN ('ok', 'error') GROUP BY tool HAVING failed > 0 ORDER BY failed DESC, tool ${TOP}`,
+  },
+  {
+    name: 'nodes',
+    title: 'Jobs by node',
+    about: 'Which 100 nodes do the most work, and how long do jobs wait there?',
+    plot: bars('node', 'count', 'jobs'),
+    sql: `SELECT node, count(*) AS jobs, ${FAILED} AS failed, ${CORE_HOURS} AS core_hours,
+        round(avg(wait_seconds), 2) AS mean_wait_seconds
+      FROM jobs WHERE node IS NOT NULL GROUP BY node ORDER BY jobs DESC, node LIMIT 100`,
+  },
+  {
+    name: 'users',
+    title: 'Heaviest users',
+    about: 'Which 25 users, by pseudonym, take the most processor time?',
+    plot: bars('user_id', 'seconds', 'core_seconds'),
+    sql: `SELECT user_id, count(*) AS jobs, round(coalesce(sum(run_seconds * cores), 0), 1) AS core_seconds
+      FROM jobs WHERE user_id IS NOT NULL GROUP BY user_id ORDER BY core_seconds DESC, jobs DESC, user_id ${TOP}`,
+  },
+  {
+    name: 'active',
+    title: 'Active and new users',
+    about: 'How many users ran a job each day, and how many signed up?',
+    plot: lines('count', 'active_users', 'new_accounts'),
+    sql: everyDay(
+      `FROM (SELECT day, count(DISTINCT user_id) AS active_users FROM jobs GROUP BY day) FULL JOIN
+        (SELECT day, count(*) AS new_accounts FROM accounts WHERE event = 'made' AND NOT is_visitor GROUP BY day) USING (day)`,
+      ['active_users', 'new_accounts'],
+    ),
+  },
+  {
+    name: 'workflows',
+    title: 'Workflows by day',
+    about: 'How many workflows were run each day, and how many jobs did they make?',
+    plot: lines('count', 'runs', 'workflow_jobs'),
+    sql: everyDay(
+      `FROM (SELECT day, count(*) AS runs FROM workflow_runs GROUP BY day) FULL JOIN
+        (SELECT day, count(*) AS workflow_jobs FROM jobs WHERE in_workflow GROUP BY day) USING (day)`,
+      ['runs', 'workflow_jobs'],
+    ),
+  },
+  {
+    name: 'storage',
+    title: 'Storage by datatype',
+    about: 'Which 25 datatypes took the most room, and how much was purged?',
+    plot: bars('datatype', 'bytes', 'made_bytes', 'purged_bytes'),
+    sql: `SELECT datatype, count(*) FILTER (event = 'made') AS datasets,
+        coalesce(sum(bytes) FILTER (event = 'made'), 0) AS made_bytes,
+        coalesce(sum(bytes) FILTER (event = 'purged'), 0) AS purged_bytes
+      FROM storage WHERE NOT is_copy GROUP BY datatype ORDER BY made_bytes DESC, datatype ${TOP}`,
+  },
+  {
+    name: 'growth',
+    title: 'Growth of the data',
+    about: 'How much data did users keep at the end of each day?',
+    plot: lines('bytes', 'kept_bytes'),
+    isCumulative: true,
+    sql: `SELECT day, sum(added_bytes) OVER (ORDER BY day) AS kept_bytes, added_bytes FROM (${everyDay(
+      `SELECT day, sum(CASE event WHEN 'made' THEN bytes ELSE -bytes END) AS added_bytes
+        FROM (SELECT day, event, bytes FROM storage WHERE NOT is_copy UNION ALL SELECT $today, 'made', 0) GROUP BY day`,
+      ['added_bytes'],
+    )})`,
+  },
+];
+
+export function reportList(): ReportInfo[] {
+  return REPORTS.map(({ name, title, about, plot }) => ({ name, title, about, plot }));
+}
+
+/** `keepDays` is the retention. Errors: `usage/no-such-report`, `usage/bad-days`. */
+export function reportQuery(
+  name: string,
+  { days, keepDays, nowMs }: { days: number | null; keepDays: number | null; nowMs: number },
+): { info: ReportInfo; sql: string; from: string } {
+  const report = REPORTS.find((one) => one.name === name);
+  if (report === undefined) {
+    throw usageErrors('no-such-report', { name, names: REPORTS.map((one) => one.name).join(', ') });
+  }
+  if (days !== null && !(Number.isInteger(days) && days > 0)) throw usageErrors('bad-days', { days });
+  const { sql, isCumulative, ...info } = report;
+  const kept = firstDay(nowMs, keepDays);
+  const asked = days === null ? kept : firstDay(nowMs, Math.min(days, keepDays ?? days));
+  if (!isCumulative) return { info, sql, from: asked };
+  const whole = sql.replace('$today', `DATE '${firstDay(nowMs, 1)}'`);
+  return { info, sql: `FROM (${whole}) WHERE day::VARCHAR >= '${asked}' ORDER BY day`, from: kept };
+}

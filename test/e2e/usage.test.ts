@@ -1,0 +1,114 @@
+/** `query` and `report` on real programs: a node alone, then a network in which a user moves and processes are killed. */
+import { readFileSync } from 'node:fs';
+import { afterAll, describe, expect, it } from 'vitest';
+import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import type { Visitor } from '../../bin/demo/visitor.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
+import { rowsIn } from '../unit/usage/world.js';
+
+const scratch = scratchFolder('galaxy-usage-');
+const network = new DemoNetwork({
+  ...{ folder: scratch.path, logLevel: 'warn', port: 0 },
+  nodeArguments: ['--set', CHEAP_PASSWORDS, '--set', 'jobs.handlers=1'],
+});
+const UPPSALA = { ...PLACES.uppsala, address: '127.0.45.11' };
+const FREIBURG = { ...PLACES.freiburg, address: '127.0.45.12' };
+const coordinator = network.folderOf('coordinator');
+const JOBS = 'SELECT tool, node, state, bytes_in, bytes_out, in_workflow FROM jobs ORDER BY submitted_at';
+const ALONE = [
+  ['__DATA_FETCH__', UPPSALA.name, 'ok', 0, 4, false],
+  ['cat1', UPPSALA.name, 'ok', 4, 4, true],
+];
+let ada: { visitor: Visitor; history: string };
+
+/** What the command does, without its two processes. */
+async function rowsAt(folder: string, sql: string) {
+  expect(await callControl(folder, 'usage-refresh', {})).toEqual({ lacking: null });
+  return rowsIn(`${folder}/usage`, sql);
+}
+
+const finished = (count: number) =>
+  eventually(`${count} datasets are ready`, async () => {
+    return (await ada.visitor.contents(ada.history)).filter(({ state }) => state === 'ok').length === count;
+  });
+
+afterAll(async () => {
+  await endAllPrograms();
+  scratch.remove();
+});
+
+describe('the usage tables', () => {
+  it('of a node that stands alone have what happened a moment ago, and the node does not load DuckDB', async () => {
+    const [node] = await Promise.all([network.startNode('uppsala', UPPSALA), network.startCoordinator()]);
+    ada = await newVisitor(node.ready.url, 'ada');
+    const { visitor, history } = ada;
+    const pasted = await visitor.paste(history, 'abc\n');
+    const steps = {
+      0: { id: 0, type: 'data_input', label: 'text', tool_state: '{}' },
+      1: {
+        id: 1,
+        type: 'tool',
+        tool_id: 'cat1',
+        tool_state: '{}',
+        input_connections: { input1: { id: 0, output_name: 'output' } },
+      },
+    };
+    const workflow = await visitor.importWorkflow({ a_galaxy_workflow: 'true', name: 'copy', steps });
+    await visitor.runWorkflow(workflow.id, history, { text: { src: 'hda', id: pasted.id } });
+    await finished(2);
+    expect(await node.command('query', JOBS)).toMatchObject({ rows: ALONE, isCut: false, lacking: null });
+    expect(readFileSync(`/proc/${node.ready.pid}/maps`, 'utf8')).not.toContain('duckdb');
+  });
+
+  it('of the network hold each job once, after a move of its user and kills', async () => {
+    await Promise.all([
+      network.join('uppsala'),
+      network.startNode('freiburg', FREIBURG).then(() => network.join('freiburg')),
+    ]);
+    await eventually('the earlier jobs are there', async () => (await rowsAt(coordinator, JOBS)).length === 2);
+    const { visitor, history } = ada;
+    const { id } = await visitor.whoAmI();
+    await eventually('she moves', () =>
+      callControl(coordinator, 'rehome', { login: 'ada', from: null, to: FREIBURG.name }),
+    );
+    visitor.base = network.node('freiburg').ready.url;
+    await eventually('she is served there', async () => {
+      await visitor.signIn('ada', 'the password of ada');
+      return (await visitor.whoAmI()).id === id;
+    });
+    await visitor.paste(history, 'hello\n');
+    await network.coordinator?.killGroup();
+    const stopped = await commandJson('galaxy-coordinator', ['query', 'SELECT 1', '--data', coordinator]);
+    expect(stopped.lacking).toContain('The coordinator is stopped');
+    await Promise.all([network.startCoordinator(), finished(3)]);
+    const moved = ['__DATA_FETCH__', FREIBURG.name, 'ok', 0, 6, false];
+    await eventually('the last job is there', async () => (await rowsAt(coordinator, JOBS))[2]?.[2] === 'ok');
+    expect(await rowsAt(coordinator, JOBS)).toEqual([...ALONE, moved]);
+    expect(await rowsAt(network.folderOf('freiburg'), JOBS)).toEqual([moved]);
+    expect(await rowsAt(network.folderOf('uppsala'), JOBS)).toEqual(ALONE);
+    const users = 'SELECT DISTINCT user_id FROM jobs';
+    expect(await rowsAt(network.folderOf('uppsala'), users)).toEqual(await rowsAt(coordinator, users));
+  });
+
+  it('answer beside a stopped coordinator, within the time and the memory that are allowed', async () => {
+    await network.coordinator?.stop();
+    await endAllPrograms();
+    const run = (...args: string[]) => runToEnd('galaxy-coordinator', [...args, '--data', coordinator]);
+    const [report, csv, slow, big] = await Promise.all([
+      run('report', 'nodes'),
+      run('query', "SELECT '=' || count(*) AS n FROM jobs", '--csv'),
+      run('query', 'SELECT sleep_ms(600000)', '--timeout', '1s'),
+      run('query', "SELECT length(repeat('x', 2000000000 + range)) FROM range(1)", '--memory-mb', '128'),
+    ]);
+    expect(report).toMatchObject({
+      code: 0,
+      stderr: '',
+      stdout: expect.stringMatching(/Uppsala University +2 .*█{30}/),
+    });
+    expect(csv).toEqual({ code: 0, stdout: "n\n'=3", stderr: '' });
+    expect(slow).toMatchObject({ code: 1, stderr: expect.stringMatching(/^The query was stopped after 1 s\.[^\n]*$/) });
+    expect(big).toMatchObject({ code: 1, stderr: expect.stringContaining('more than 128 MB') });
+  });
+});
