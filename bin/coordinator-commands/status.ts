@@ -10,6 +10,7 @@ import { peerTable } from '../peer-table.js';
 import { damageText, rebuildText, repositoryText } from '../repository-text.js';
 import { runCommand } from '../run.js';
 
+import { watch } from '../watch.js';
 import { ask } from './source.js';
 
 export function addStatusCommands(program: Command): void {
@@ -20,13 +21,12 @@ export function addStatusCommands(program: Command): void {
     .addHelpText('after', '\nExample:\n  $ galaxy-coordinator peers --watch\n')
     .action((flags: CommonFlags & { watch?: boolean; all?: boolean }) =>
       runCommand(async () => {
-        for (;;) {
-          const listing = (await ask(flags, 'peers', { all: flags.all ?? false })) as Parameters<typeof peerTable>[0];
-          if (flags.watch && process.stdout.isTTY) process.stdout.write('\u001b[2J\u001b[H');
-          printResult(flags, listing, () => peerTable(listing));
-          if (!flags.watch) return 0;
-          await new Promise((resolve) => setTimeout(resolve, 1000));
-        }
+        const list = async () =>
+          (await ask(flags, 'peers', { all: flags.all ?? false })) as Parameters<typeof peerTable>[0];
+        if (flags.watch) return watch(flags, list, peerTable);
+        const listing = await list();
+        printResult(flags, listing, () => peerTable(listing));
+        return 0;
       }, flags),
     );
 

@@ -4,6 +4,9 @@ import type { NodeOptions } from '../../node/options.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../options.js';
 import { runCommand } from '../run.js';
+import { watch } from '../watch.js';
+import type { OverviewReport } from '../../node/overview/overview.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text.js';
 
 interface NodeStatusText {
   text: string[];
@@ -12,13 +15,31 @@ interface NodeStatusText {
 export function addStatusCommand(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
   dataFlags(program.command('status'))
     .description('What the node does: users, jobs, what is safe and what is at risk, and a drain under way.')
+    .option('--watch', 'show it again each second, under whether all is well, until Ctrl+C')
     .addHelpText('after', '\nExample:\n  $ galaxy-node status --json\n')
-    .action((flags: CommonFlags) =>
+    .action((flags: CommonFlags & { watch?: boolean }) =>
       runCommand(async () => {
         const { folder } = optionsOf(flags);
-        const status = (await callControl(folder, 'status', {})) as Record<string, unknown> & NodeStatusText;
+        const ask = async () => (await callControl(folder, 'status', {})) as NodeStatusText;
+        if (flags.watch) {
+          const both = async () => ({
+            ...(await ask()),
+            overview: (await callControl(folder, 'overview', {})) as OverviewReport,
+          });
+          return watch(flags, both, ({ overview, text }) => [...overviewText(overview), '', ...text]);
+        }
+        const status = await ask();
         printResult(flags, status, () => status.text);
         return 0;
       }, flags),
     );
+}
+
+function overviewText({ health, stop, jobs }: OverviewReport): string[] {
+  return [
+    health.say,
+    ...health.concerns.map(({ level, what, mend }) => `  ${level}: ${what} ${mend}`),
+    `May the machine be switched off? ${stop.say}`,
+    `Jobs: ${jobs.running} running, ${jobs.queued} queued, ${jobs.waiting} waiting, ${jobs.paused} paused; since the start ${jobs.ok} done, ${jobs.error} failed`,
+  ].map(withoutControlCharacters);
 }

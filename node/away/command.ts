@@ -146,7 +146,7 @@ function drainTime({ estimateMs, lacking, jobs }: DrainPlan): string {
 }
 
 /** Empty when others have everything. */
-function leftText(left: LeftHere): string {
+export function leftText(left: LeftHere): string {
   const { uploads, unusedUploads, outcomes } = left;
   const parts: string[] = [];
   if (left.changes + left.objects > 0) parts.push(onlyHereText(left));

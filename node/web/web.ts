@@ -31,6 +31,8 @@ export interface WebDeps {
     Partial<Pick<NodeOptions, 'interactive.enabled'>>;
   /** Where the files of one are. */
   visualizations?: { files(name: string): string | undefined };
+  /** The network's address, which the page /node asks where its user is at home. */
+  networkUrl?: () => string | undefined;
   /** Tests hand in their own. */
   fetchClient?: ClientKeeperDeps['fetch'];
 }
@@ -69,6 +71,8 @@ const VERSIONED = {
   [LANDING_SCRIPT]: 'landing.js',
   '/static/galaxy-node/again.js': 'again.js',
   '/static/galaxy-node/node.js': 'node/node.js',
+  '/static/galaxy-node/admin.js': 'node/admin.js',
+  '/static/galaxy-node/parts.js': 'node/parts.js',
   '/static/galaxy-node/node.css': 'node/node.css',
 };
 /** webpack names these by their content. */
@@ -158,6 +162,7 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
       }
       app.get('/node', asFile, (_request, reply) => {
         protect(reply);
+        reply.header('content-security-policy', nodePagePolicy(deps.networkUrl?.()));
         return reply.header('cache-control', 'no-store').sendFile('node/index.html', own);
       });
       for (const path of ['/welcome', '/static/welcome.html']) {
@@ -182,6 +187,13 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
 
 function html(reply: FastifyReply, body: string): FastifyReply {
   return reply.header('cache-control', 'no-store').type('text/html; charset=utf-8').send(body);
+}
+
+/** The page /node has nothing but its own scripts and style. */
+function nodePagePolicy(networkUrl: string | undefined): string {
+  const network = networkUrl === undefined ? '' : ` ${new URL(networkUrl).origin}`;
+  const own = ['script-src', 'style-src', 'img-src', 'form-action', 'frame-ancestors'].map((name) => `${name} 'self'`);
+  return ["default-src 'none'", "base-uri 'none'", `connect-src 'self'${network}`, ...own].join('; ');
 }
 
 function protect(reply: FastifyReply): void {

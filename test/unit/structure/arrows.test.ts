@@ -92,7 +92,7 @@ const WORLDS: [name: string, places: string[]][] = [
 ];
 
 /** Where the programs look at a clock: `--watch`, and the demo's waits. */
-const BIN_TIMERS = ['bin/coordinator-commands/start.ts', 'bin/coordinator-commands/status.ts', 'bin/demo/waits.ts'];
+const BIN_TIMERS = ['bin/coordinator-commands/start.ts', 'bin/demo/waits.ts'];
 
 /**
  * Where the real clock comes in: the programs' roots, processes and threads of their own, and the default of calls to a

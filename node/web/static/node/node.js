@@ -1,57 +1,10 @@
 /* The page /node: asks the node every two seconds and shows what it says. Only what changed is drawn anew. */
+import { drawAdmin } from './admin.js';
+import { ask, byId, bytes, counted, dot, fill, make, say, show, time } from './parts.js';
+
 const EACH_MS = 2000;
-const byId = (id) => document.getElementById(id);
-const drawn = new Map();
 let network;
 let misses = 0;
-
-function bytes(count) {
-  const units = ['bytes', 'kB', 'MB', 'GB', 'TB', 'PB'];
-  let value = count;
-  let unit = 0;
-  while (value >= 999.5 && unit < units.length - 1) {
-    value /= 1000;
-    unit += 1;
-  }
-  return `${unit === 0 || value >= 99.5 ? Math.round(value) : value.toPrecision(2)} ${units[unit]}`;
-}
-
-function time(ms) {
-  const seconds = Math.round(ms / 1000);
-  if (seconds < 60) return `${seconds} s`;
-  const minutes = Math.floor(seconds / 60);
-  if (minutes < 60) return `${minutes} min`;
-  const hours = Math.floor(minutes / 60);
-  return hours < 48 ? `${hours} h ${minutes % 60} min` : `${Math.floor(hours / 24)} days`;
-}
-
-const counted = (count, one) => `${count.toLocaleString('en')} ${one}${count === 1 ? '' : 's'}`;
-
-/** An element with text or children; nothing that the node says is ever read as HTML. */
-function make(tag, content, fields = {}) {
-  const element = Object.assign(document.createElement(tag), fields);
-  element.append(...[content].flat().filter((part) => part !== undefined && part !== ''));
-  return element;
-}
-
-function dot(kind) {
-  const mark = make('span', '', { className: `dot ${kind}` });
-  mark.setAttribute('aria-hidden', 'true');
-  return mark;
-}
-
-/** Fills an element, only when what it shows has changed: a reader or a selection is not disturbed. */
-function fill(id, key, content) {
-  const text = JSON.stringify(key);
-  if (drawn.get(id) === text) return;
-  drawn.set(id, text);
-  byId(id).replaceChildren(...[content()].flat());
-}
-
-const say = (id, text) => fill(id, text, () => text);
-const show = (id, is) => {
-  byId(id).hidden = !is;
-};
 
 function drawSafety({ copies, network: joined, waitingElsewhere }) {
   const { accepted, safe, atRisk, wanted, logEntriesAtRisk } = copies;
@@ -243,22 +196,16 @@ function followOnce({ network: joined }) {
   document.body.append(make('script', '', { src: '/static/galaxy-node/follow.js' }));
 }
 
-async function get(path) {
-  const answer = await fetch(path, { headers: { accept: 'application/json' }, cache: 'no-store' });
-  if (answer.status === 401 || answer.status === 403) throw new Error('signed-out');
-  if (!answer.ok) throw new Error((await answer.json().catch(() => ({}))).err_msg ?? `status ${answer.status}`);
-  return answer.json();
-}
-
 async function renew() {
   try {
-    const [status, mine] = await Promise.all([get('/api/node/status'), get('/api/node/datasets')]);
+    const [status, mine] = await Promise.all([ask('/api/node/status'), ask('/api/node/datasets')]);
     misses = 0;
     drawNode(status);
     drawDrain(status);
     drawSafety(status);
     drawMine(mine, Boolean(status.network));
     drawPeers(status);
+    await drawAdmin(status);
     show('main', true);
     say('notice', '');
     followOnce(status);

@@ -1,0 +1,46 @@
+/** /api/node/admin: what the page /node shows to an administrator, and the switches that it has. */
+import { z } from 'zod';
+import type { UserSummary } from '../accounts/user-summary.js';
+import { type Overview, SWITCHES } from '../overview/overview.js';
+import { requireAdmin } from './auth.js';
+import type { RouteFile } from './route-file.js';
+import { parse } from './validation.js';
+
+export interface NodeAdminDeps {
+  overview: Pick<Overview, 'report'>;
+  /** What `galaxy-node can-stop` says. */
+  canStop: () => Promise<unknown>;
+  users: () => Promise<UserSummary[]>;
+  /** Checks the value, keeps it in the configuration file and applies it. */
+  setOption: (name: string, value: unknown) => Promise<unknown>;
+}
+
+const switchBody = z.object({ option: z.enum(SWITCHES), value: z.union([z.string(), z.number(), z.boolean(), z.null()]) });
+const USERS_SHOWN = 25;
+
+export function nodeAdminRoutes({ overview, canStop, users, setOption }: NodeAdminDeps): RouteFile {
+  return (app) => {
+    const answers = {
+      '/api/node/admin': async () => overview.report(),
+      '/api/node/admin/can-stop': canStop,
+      '/api/node/admin/users': async () => {
+        const all = (await users()).filter(({ state }) => state !== 'deleted');
+        return { largest: all.slice(0, USERS_SHOWN), total: all.length };
+      },
+    };
+    for (const [path, answer] of Object.entries(answers)) {
+      app.get(path, async (request, reply) => {
+        requireAdmin(request);
+        reply.header('cache-control', 'no-store');
+        return answer();
+      });
+    }
+
+    app.put('/api/node/admin/switches', async (request) => {
+      requireAdmin(request);
+      const { option, value } = parse(switchBody, request.body);
+      await setOption(option, value);
+      return overview.report().switches;
+    });
+  };
+}
