@@ -18,8 +18,8 @@ import { addStatusCommands } from './coordinator-commands/status.js';
 import { addDoctorCommand } from './doctor/command.js';
 import { oneLineErrors } from './options.js';
 import { addUpgradeCommand } from './upgrade-command.js';
-import { addVersionCommand, answerVersionOnTerminal } from './version-command.js';
 import { addUsageCommands } from './usage-commands.js';
+import { addVersionCommand, answerVersionOnTerminal } from './version-command.js';
 
 const program = oneLineErrors(new Command('galaxy-coordinator'))
   .description('Holds a network of Galaxy nodes together: invitations, users’ way to their home, the main repository.')

@@ -21,8 +21,8 @@ import { NODE_SOURCE } from './node-source.js';
 import { type CommonFlags, oneLineErrors, readOptions } from './options.js';
 import { addToolCommands } from './tool-commands.js';
 import { addUpgradeCommand } from './upgrade-command.js';
-import { addVersionCommand, answerVersionOnTerminal } from './version-command.js';
 import { addUsageCommands } from './usage-commands.js';
+import { addVersionCommand, answerVersionOnTerminal } from './version-command.js';
 import { addWorkflowCommands } from './workflow-commands.js';
 
 function optionsOf(flags: CommonFlags): { options: NodeOptions; folder: string; configFile: string | undefined } {

@@ -17,8 +17,7 @@ import {
   renderConfig,
   writeToConfig,
 } from '../protocol/runtime/config.js';
-import { DataFolder, type FolderKind, writeDurably } from '../protocol/runtime/data-folder.js';
-import { DataFolder } from '../protocol/runtime/data-folder.js';
+import { DataFolder, type FolderKind } from '../protocol/runtime/data-folder.js';
 import { defineErrors } from '../protocol/runtime/errors.js';
 import { collected } from './arguments.js';
 

@@ -3,6 +3,7 @@
  * Read this first. Core parts know neither libp2p nor HTTP; the doors (peers/, http/, dashboard/) bring the world in.
  */
 
+import { declareBackups } from '../protocol/backup/metrics.js';
 import { backupCommands } from '../protocol/backup/service.js';
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
 import { Monitor } from '../protocol/monitor/monitor.js';
@@ -28,8 +29,8 @@ import type { OpenInvitation } from './invitations.js';
 import { declareCoordinator } from './metrics.js';
 import { coordinatorMigrations } from './migrations.js';
 import { invite, rehome, revoke } from './operator.js';
-import { COORDINATOR_OPTIONS, type CoordinatorOptions, type LiveCoordinatorOptions } from './options.js';
 import type { OperatorAccess } from './operator-page.js';
+import { COORDINATOR_OPTIONS, type CoordinatorOptions, type LiveCoordinatorOptions } from './options.js';
 import type { Registry } from './registry.js';
 import type { Repository } from './repository.js';
 import { type CoordinatorStatus, peerListing, statusOf } from './status.js';
@@ -132,8 +133,9 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       followsUsage: deps.followsUsage ?? false,
       onRenewed: (): void => doors.registrations.welcomeAgain(),
     });
+    if (monitor.metrics) declareBackups(monitor.metrics, folder.path);
     if (monitor.metrics) lifecycle.add('metrics', declareCoordinator(monitor.metrics, core));
-    const doors = createDoors({ core, lifecycle, createDoor: deps.createDoor, monitor });
+    const doors = createDoors({ core, lifecycle, createDoor: deps.createDoor, monitor, reports: core.usage });
     lifecycle.add('readiness', monitor.running);
     lifecycle.add('options', live);
     const { host, lobby, invitations, directory, homes, registry, repository } = core;

@@ -390,6 +390,6 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     usage,
     live,
     locationOf: (address) => locate(address).location,
-    locate: (address) => locate(address, rules, geo),
+    locate: (address) => locate(address),
   };
 }

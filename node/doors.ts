@@ -3,8 +3,11 @@
  * node itself can answer.
  */
 
+import type { ControlHandler } from '../protocol/runtime/control.js';
+import { userSummaries } from './accounts/user-summary.js';
 import { RequestEffects } from './api/effects.js';
 import { enterRoutes } from './api/enter.js';
+import { nodeAdminRoutes } from './api/node-admin.js';
 import { nodeStatusRoutes } from './api/node-status.js';
 import { preferredNodeRoutes } from './api/preferred-node.js';
 import { reachabilityRoutes } from './api/reachability.js';
@@ -13,6 +16,7 @@ import { type ApiServer, createApiServer } from './api/server.js';
 import type { NodeCore } from './core.js';
 import type { Domain } from './domain.js';
 import type { NodeStatus } from './node-status.js';
+import type { Overview } from './overview/overview.js';
 import { createWeb } from './web/web.js';
 
 export interface DoorsDeps {
@@ -21,6 +25,8 @@ export interface DoorsDeps {
   /** Its name changes when the node joins a network. */
   identity: { name: string; peerId: string };
   status: NodeStatus;
+  overview: Overview;
+  canStop: ControlHandler;
   siteUrl: () => string;
   /** Requests wait for it. */
   opening: Promise<void>;
@@ -35,8 +41,8 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
   const { options, accounts, blobs, log, key: signer, lifecycle } = core;
   const { clock, random, logger } = core.runtime;
   const { homes, tickets, visualizations } = domain;
-  const web = lifecycle.add('web', createWeb({ clock, log: logger, identity, options, visualizations }));
   const networkUrl = () => core.neighbours.now.networkUrl;
+  const web = lifecycle.add('web', createWeb({ clock, log: logger, identity, options, visualizations, networkUrl }));
   const effects = new RequestEffects();
   log.onApplied(({ own }) => own && effects.note());
   core.neighbours.directory.beforeChange(() => effects.note());
@@ -58,6 +64,13 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
         enterRoutes({ tickets, homes }),
         reachabilityRoutes({ signer }),
         nodeStatusRoutes({ status: deps.status }),
+        nodeAdminRoutes({
+          overview: deps.overview,
+          canStop: (signal) => deps.canStop({}, () => {}, signal),
+          users: () => userSummaries(accounts),
+          setOption: deps.setOption,
+          clock,
+        }),
         preferredNodeRoutes({ prefer: (account, node) => core.neighbours.now.prefer(account, node) }),
         requestsUnderWay(deps.onRequest),
       ],

@@ -2,13 +2,11 @@
  * The node: builds each part once, starts them in order, stops them in reverse. READ THIS FIRST.
  *
  *   core (folder, store, account log, blobs, accounts: core.ts) → replication → domain (tools, jobs, what users have: domain.ts)
- *   → web and API (doors.ts) → network (joined.ts, peers/) → control socket
+ *   → web and API (doors.ts) → network (joined.ts, peers/) → control socket (control.ts)
  *
  * Core never imports a door; where it needs one, it owns a small interface and this file hands the door in.
  */
 
-import { backupStatus, backupText } from '../protocol/backup/record.js';
-import { backupCommands } from '../protocol/backup/service.js';
 import type { BlobStore } from '../protocol/blobs/blob.js';
 import type { AccountLog } from '../protocol/log/account-log.js';
 import { Monitor } from '../protocol/monitor/monitor.js';
@@ -16,7 +14,7 @@ import { type Clock, nextTurn } from '../protocol/runtime/clock.js';
 import { type ControlHandler, ControlServer } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import type { Part } from '../protocol/runtime/lifecycle.js';
-import { optionCommands, type Reloaded } from '../protocol/runtime/live-options.js';
+import type { Reloaded } from '../protocol/runtime/live-options.js';
 import { packageVersion } from '../protocol/runtime/package.js';
 import { waitAtMost } from '../protocol/runtime/waiting/deadline.js';
 import { acceptTunnel } from '../protocol/wire/http-tunnel.js';
@@ -24,38 +22,37 @@ import type { Accounts } from './accounts/accounts.js';
 import type { HomeGate } from './accounts/home-gate.js';
 import { PasswordLinks } from './accounts/password-links.js';
 import type { ApiServer } from './api/server.js';
-import { awayCommand, canStopCommand } from './away/command.js';
+import { leftHere } from './away/absence.js';
+import { canStopCommand, leftText } from './away/command.js';
+import { controlCommands } from './control.js';
 import { type NodeCore, type NodeRuntime, openNodeCore, systemRuntime } from './core.js';
 import type { Collections } from './datasets/collections.js';
 import type { Datasets } from './datasets/datasets.js';
 import type { Uploads } from './datasets/uploads.js';
 import { createDomain } from './domain.js';
 import { createDoors, type DoorsDeps } from './doors.js';
-import { drainCommand } from './drain/command.js';
 import { drainErrors } from './drain/errors.js';
 import { DrainGate } from './drain/gate.js';
 import { untilQuiet } from './drain/quiet.js';
-import { RECEIPT_FILE, ReceiptFile } from './drain/receipt-file.js';
+import { ReceiptFile } from './drain/receipt-file.js';
 import { Drain } from './drain.js';
 import type { Histories } from './histories/histories.js';
-import { jobCommands } from './job-commands.js';
 import type { JobManager } from './jobs/manager.js';
-import { join, joinCommand } from './join-command.js';
+import { join } from './join-command.js';
 import { Mail } from './mail/mail.js';
 import { watchNode } from './monitor/watch-node.js';
 import type { NetworkRecord } from './network-record.js';
 import { NodeStatus } from './node-status.js';
 import type { NodeOptions } from './options.js';
+import { Overview } from './overview/overview.js';
 import type { JoinResult } from './peers/join.js';
 import { refuseOwnData } from './remote/source-folder.js';
 import { Ledger } from './replication/ledger.js';
 import { Replication } from './replication/replication.js';
-import { statusText } from './status-text.js';
 import type { DataTables } from './toolbox/data-tables/data-tables.js';
 import type { Toolbox } from './toolbox/tool.js';
 import { type UserAdminCommands, userAdminCommands } from './user-admin.js';
 import { type LinkCommands, linkCommands, type UserCommands, userCommands } from './user-commands.js';
-import { workflowCommands } from './workflow-commands.js';
 
 export { systemRuntime };
 
@@ -223,7 +220,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
     // A member never judges as if it stood alone.
     isDeletionPaused: () => drain.state !== 'serving' || (membership.record !== undefined && neighbours.isAlone),
   });
-  const { toolbox, jobs, scheduler, passwords } = domain;
+  const { toolbox, jobs, scheduler } = domain;
 
   const gate = new DrainGate();
   let lastPolledAt: number | undefined;
@@ -258,8 +255,22 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
     isGoingAway: () => neighbours.now.absence?.isGoing ?? false,
     drain: () => drain.status(),
   });
+  const here = { onlyHere: () => replication.onlyHere(), jobs, uploads: domain.uploads };
+  const canStop = canStopCommand({
+    ...here,
+    absence: () => neighbours.now.absence,
+    leaving: () => neighbours.now.leaving,
+    drainState: () => drain.state,
+  });
+  const overview = new Overview({
+    report: () => status.report({ admin: true }),
+    jobs: jobs.watched.keeper,
+    onlyHere: () => leftText(leftHere(here)),
+    unloadedTools: () => toolbox.problems().length,
+    options,
+  });
   const api = await entries.createDoors({
-    ...{ core, domain, identity, status, siteUrl, opening },
+    ...{ core, domain, identity, status, overview, canStop, siteUrl, opening },
     setOption: (...change) => live.set(...change),
     onRequest: ({ account, isPage, isWork }) => {
       const end = account === undefined ? undefined : neighbours.now.asks(account, isWork);
@@ -368,54 +379,14 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
   live.onChange(['replication.paused'], () => neighbours.now.setPaused(options['replication.paused']));
   lifecycle.add('options', live);
 
-  lifecycle.add(
-    'control',
-    entries.createControl(core, {
-      ...backupCommands({ folder, store, blobs: () => blobs, clock, log: logger }),
-      ...userCommands(accounts),
-      ...linkCommands(accounts, passwords),
-      ...userAdminCommands({ accounts, histories: domain.histories }),
-      diagnosis: async () => neighbours.now.facts()?.diagnosis ?? null,
-      ...workflowCommands(accounts, toolbox, () => url),
-      ...jobCommands({ jobs, viewWith: (job) => domain.histories.viewWithJob(job) }),
-      drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),
-      away: awayCommand({
-        absence: () => neighbours.now.absence,
-        drainState: () => drain.state,
-        get usualMs() {
-          return awayMs();
-        },
-        end: () => clock.after(50, finish),
-      }),
-      'can-stop': canStopCommand({
-        absence: () => neighbours.now.absence,
-        leaving: () => neighbours.now.leaving,
-        drainState: () => drain.state,
-        onlyHere: () => replication.onlyHere(),
-        jobs,
-        uploads: domain.uploads,
-      }),
-      'usage-refresh': () => domain.usage.refresh(),
-      join: joinCommand({ core, takePart }),
-      stop: async () => {
-        // After the answer has left: the socket is closed by the stop itself.
-        clock.after(50, () => (drain.state === 'draining' ? void interrupt().catch(() => {}) : finish()));
-        return {};
-      },
-      ...optionCommands(live),
-      'reload-tools': async () => {
-        await toolbox.reload();
-        return { tools: toolbox.tools().length, problems: toolbox.problems() };
-      },
-      status: async () => {
-        const report = status.report({ admin: true });
-        const { fetched } = neighbours.now;
-        const backups = backupStatus(folder.path);
-        const text = [...statusText(report, toolbox.problems()), ...backupText(backups)];
-        return { ...report, ...backups, addresses: describe().addresses, fetched, text };
-      },
-    }),
-  );
+  const commands = controlCommands({
+    ...{ core, domain, drain, status, overview, canStop, takePart, awayMs },
+    url: () => url,
+    // After the answer has left: the socket is closed by the stop itself.
+    end: () => clock.after(50, finish),
+    stop: () => clock.after(50, () => (drain.state === 'draining' ? void interrupt().catch(() => {}) : finish())),
+  });
+  lifecycle.add('control', entries.createControl(core, commands));
 
   return {
     start: () => lifecycle.start(),

@@ -75,7 +75,13 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
     await finishPuttingBack(folder);
     refuseDamaged(folder.file('store'), { mustExist: folder.info.boot > 0, tables: false });
     const { createCoordinator } = await import('../../coordinator/coordinator.js');
-    const coordinator = await createCoordinator(options, { folder, key, log, sources: flags.sources, followsUsage: true });
+    const coordinator = await createCoordinator(options, {
+      folder,
+      key,
+      log,
+      sources: flags.sources,
+      followsUsage: true,
+    });
     folder.countStart();
     let finish: () => void = () => {};
     const done = new Promise<void>((resolve) => {

@@ -80,6 +80,17 @@ groups:
           action: >-
             Check the disk, and start holders that are off. Restore the files from a backup on a node that stands alone.
 
+      - alert: GalaxyBackupOld
+        expr: time() - galaxy_backup_last_success_timestamp_seconds > 2 * 86400
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "The last backup of {{ $labels.instance }} is over two days old"
+          description: >-
+            Backups were made before, and have stopped or failed since.
+          action: >-
+            Read the log of the timer that makes them, and run the backup command by hand.
       - alert: GalaxyDiskDamagesFiles
         expr: increase(galaxy_scrub_healed_files_total[1d]) > 0
         labels:

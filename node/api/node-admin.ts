@@ -1,5 +1,7 @@
 /** /api/node/admin: what the page /node shows to an administrator, and the switches that it has. */
 import { z } from 'zod';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
 import type { UserSummary } from '../accounts/user-summary.js';
 import { type Overview, SWITCHES } from '../overview/overview.js';
 import { requireAdmin } from './auth.js';
@@ -9,20 +11,25 @@ import { parse } from './validation.js';
 export interface NodeAdminDeps {
   overview: Pick<Overview, 'report'>;
   /** What `galaxy-node can-stop` says. */
-  canStop: () => Promise<unknown>;
+  canStop: (signal: AbortSignal) => Promise<unknown>;
+  clock: Clock;
   users: () => Promise<UserSummary[]>;
   /** Checks the value, keeps it in the configuration file and applies it. */
-  setOption: (name: string, value: unknown) => Promise<unknown>;
+  setOption: (name: (typeof SWITCHES)[number], value: unknown, by: string) => Promise<unknown>;
 }
 
-const switchBody = z.object({ option: z.enum(SWITCHES), value: z.union([z.string(), z.number(), z.boolean(), z.null()]) });
+const switchBody = z.object({
+  option: z.enum(SWITCHES),
+  value: z.union([z.string(), z.number(), z.boolean(), z.null()]),
+});
+const CAN_STOP_MS = 60_000;
 const USERS_SHOWN = 25;
 
-export function nodeAdminRoutes({ overview, canStop, users, setOption }: NodeAdminDeps): RouteFile {
+export function nodeAdminRoutes({ overview, canStop, users, setOption, clock }: NodeAdminDeps): RouteFile {
   return (app) => {
     const answers = {
       '/api/node/admin': async () => overview.report(),
-      '/api/node/admin/can-stop': canStop,
+      '/api/node/admin/can-stop': () => within(clock, CAN_STOP_MS, undefined, canStop),
       '/api/node/admin/users': async () => {
         const all = (await users()).filter(({ state }) => state !== 'deleted');
         return { largest: all.slice(0, USERS_SHOWN), total: all.length };
@@ -39,7 +46,7 @@ export function nodeAdminRoutes({ overview, canStop, users, setOption }: NodeAdm
     app.put('/api/node/admin/switches', async (request) => {
       requireAdmin(request);
       const { option, value } = parse(switchBody, request.body);
-      await setOption(option, value);
+      await setOption(option, value, `the page /node, as ${request.caller.account ?? 'the master key'}`);
       return overview.report().switches;
     });
   };

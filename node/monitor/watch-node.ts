@@ -1,4 +1,5 @@
 /** Tells the monitor where the node's readiness and metrics come from. The root (node.ts) calls it before the parts start. */
+import { declareBackups } from '../../protocol/backup/metrics.js';
 import { declareDisk } from '../../protocol/monitor/disk-metrics.js';
 import type { Monitor } from '../../protocol/monitor/monitor.js';
 import type { NodeFacts } from '../../protocol/monitor/readiness.js';
@@ -35,6 +36,7 @@ export function watchNode(monitor: Monitor, { core, domain, replication, drain }
   const shared = options['storage.sharedFolder'];
   const folders = { data: folder.path, ...(shared === null ? {} : { shared }) };
   core.lifecycle.add('disk metrics', declareDisk(metrics, { folders, blobs: () => blobs, scrub, deletion }));
+  declareBackups(metrics, folder.path);
   declareJobs(metrics, {
     ...jobs.watched,
     log,

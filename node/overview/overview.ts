@@ -51,7 +51,10 @@ export class Overview {
       unloadedTools: this.deps.unloadedTools(),
     });
     const jobs = { waiting: 0, paused: 0, queued: 0, running: 0, ...this.ended };
-    for (const { phase, lender } of this.deps.jobs.all()) jobs[stateOf(phase, lender)] += 1;
+    for (const { phase, lender } of this.deps.jobs.all()) {
+      const state = stateOf(phase, lender);
+      jobs[state === 'new' ? 'waiting' : state] += 1;
+    }
     return {
       health: { say: healthText(concerns), concerns },
       stop: this.stop(report.network === null),

@@ -8,7 +8,7 @@ import type { Visitor } from '../../bin/demo/visitor.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { TestBrowser } from '../support/chromium.js';
 import { endAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
-import { needsProgram } from '../support/programs.js';
+import { programPath } from '../support/programs.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
 
 const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.min.js'), 'utf8');
@@ -19,12 +19,13 @@ const network = new DemoNetwork({
 });
 const data = network.folderOf('uppsala');
 
-describe.skipIf(!needsProgram('chromium'))("the node's page", () => {
+describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'true')("the node's page", () => {
   let browser: TestBrowser;
   let url: string;
   let bob: { visitor: Visitor; history: string };
   const asked = new Set<string>();
-  const shows = (selector: string, text: string | RegExp) => browser.page.locator(selector, { hasText: text }).waitFor();
+  const shows = (selector: string, text: string | RegExp) =>
+    browser.page.locator(selector, { hasText: text }).waitFor();
 
   beforeAll(async () => {
     const [, node] = await Promise.all([network.startCoordinator(), network.startNode('uppsala', PLACES.uppsala)]);
@@ -104,7 +105,7 @@ describe.skipIf(!needsProgram('chromium'))("the node's page", () => {
     expect([...asked].filter((origin) => ![url, network.networkUrl].includes(origin))).toEqual([]);
     expect(browser.unexpected([{ matches: /400 PUT .*switches/, because: 'a wrong value was typed' }])).toEqual([]);
     for (const path of ['', '/users', '/can-stop']) {
-      await expect(bob.visitor.get(`/api/node/admin${path}`)).rejects.toThrow(/403/);
+      expect((await bob.visitor.fetch(`/api/node/admin${path}`)).status).toBe(403);
     }
     const other = await browser.context.request.put(`${url}/api/node/admin/switches`, {
       data: { option: 'tools.environment', value: 'id' },

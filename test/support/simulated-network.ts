@@ -13,6 +13,7 @@ import { loadConfig } from '../../protocol/runtime/config.js';
 import { hostOnLibp2p } from '../../protocol/runtime/create-host.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import { LiveOptions } from '../../protocol/runtime/live-options.js';
 import { silentLogger as log } from '../../protocol/runtime/logger.js';
 import { systemRandom as random } from '../../protocol/runtime/random.js';
 import { levelStores } from '../../protocol/runtime/store.js';
@@ -58,6 +59,7 @@ export class SimulatedNetwork {
     const core = await createCore(options, {
       ...{ folder, key, log, clock: given.clock ?? systemClock, random, fetch, opened, storeFolder, lifecycle },
       ...{ createHost: hostOnLibp2p, openBlobs: openBlobStore, onRenewed: () => {} },
+      live: new LiveOptions({ log, clock: systemClock }, COORDINATOR_OPTIONS, options),
     });
     const doors = createDoors({ core, lifecycle, reports: given.reports });
     await lifecycle.start();

@@ -30,7 +30,9 @@ export async function drawAdmin({ isAdmin, network }) {
   const worst = { problem: 'bad', notice: 'wait' }[health.concerns[0]?.level] ?? 'good';
   fill('health-say', [worst, health.say], () => [dot(worst), health.say]);
   fill('concerns', health.concerns, () =>
-    health.concerns.map(({ what, mend }) => make('li', [what, ' ', make('span', withCode(mend), { className: 'quiet' })])),
+    health.concerns.map(({ what, mend }) =>
+      make('li', [what, ' ', make('span', withCode(mend), { className: 'quiet' })]),
+    ),
   );
   fill('stop-say', stop, () => [dot(stop.may ? 'good' : 'wait'), stop.say]);
   fill('jobs', jobs, () =>
@@ -88,7 +90,8 @@ async function save(changes) {
   isSwitching = true;
   say('switches-say', '');
   try {
-    for (const [option, value] of changes) drawSwitches(await ask('/api/node/admin/switches', { option, value }), option);
+    for (const [option, value] of changes)
+      drawSwitches(await ask('/api/node/admin/switches', { option, value }), option);
     say('switches-say', changes.length === 0 ? 'Nothing was changed.' : 'Saved, and in force.');
   } catch (error) {
     say('switches-say', `Not saved. ${error.message}`);

@@ -1,0 +1,82 @@
+/** What a running node does for the commands that reach it through its control socket. Part of the root (node.ts). */
+import { backupStatus, backupText } from '../protocol/backup/record.js';
+import { backupCommands } from '../protocol/backup/service.js';
+import type { ControlHandler } from '../protocol/runtime/control.js';
+import { optionCommands } from '../protocol/runtime/live-options.js';
+import { awayCommand } from './away/command.js';
+import type { NodeCore } from './core.js';
+import type { Domain } from './domain.js';
+import { drainCommand } from './drain/command.js';
+import { RECEIPT_FILE } from './drain/receipt-file.js';
+import type { Drain } from './drain.js';
+import { jobCommands } from './job-commands.js';
+import { joinCommand } from './join-command.js';
+import type { NetworkRecord } from './network-record.js';
+import type { NodeStatus } from './node-status.js';
+import type { Overview } from './overview/overview.js';
+import { statusText } from './status-text.js';
+import { userAdminCommands } from './user-admin.js';
+import { linkCommands, userCommands } from './user-commands.js';
+import { workflowCommands } from './workflow-commands.js';
+
+export interface ControlDeps {
+  core: NodeCore;
+  domain: Domain;
+  drain: Drain;
+  status: NodeStatus;
+  overview: Overview;
+  canStop: ControlHandler;
+  takePart: (record: NetworkRecord) => Promise<void>;
+  /** The address that the node listens on. */
+  url: () => string;
+  /** How long it is away when nobody says it. */
+  awayMs: () => number;
+  /** Ends the process once the answer has left. */
+  end: () => void;
+  /** The same, and a drain that is under way counts as interrupted. */
+  stop: () => void;
+}
+
+export function controlCommands(deps: ControlDeps): Record<string, ControlHandler> {
+  const { core, domain, drain, status } = deps;
+  const { folder, store, blobs, accounts, neighbours } = core;
+  const { toolbox, jobs, passwords, histories } = domain;
+  const { clock, logger } = core.runtime;
+  return {
+    ...backupCommands({ folder, store, blobs: () => blobs, clock, log: logger }),
+    ...userCommands(accounts),
+    ...linkCommands(accounts, passwords),
+    ...userAdminCommands({ accounts, histories }),
+    ...workflowCommands(accounts, toolbox, deps.url),
+    ...jobCommands({ jobs, viewWith: (job) => histories.viewWithJob(job) }),
+    ...optionCommands(core.live),
+    drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),
+    away: awayCommand({
+      absence: () => neighbours.now.absence,
+      drainState: () => drain.state,
+      get usualMs() {
+        return deps.awayMs();
+      },
+      end: deps.end,
+    }),
+    'can-stop': deps.canStop,
+    join: joinCommand({ core, takePart: deps.takePart }),
+    stop: async () => {
+      deps.stop();
+      return {};
+    },
+    'usage-refresh': () => domain.usage.refresh(),
+    'reload-tools': async () => {
+      await toolbox.reload();
+      return { tools: toolbox.tools().length, problems: toolbox.problems() };
+    },
+    diagnosis: async () => neighbours.now.facts()?.diagnosis ?? null,
+    overview: async () => deps.overview.report(),
+    status: async () => {
+      const report = status.report({ admin: true });
+      const backups = backupStatus(folder.path);
+      const text = [...statusText(report, toolbox.problems()), ...backupText(backups)];
+      return { ...report, ...backups, addresses: neighbours.now.addresses(), fetched: neighbours.now.fetched, text };
+    },
+  };
+}
