@@ -3,9 +3,9 @@
  * Read this first. Core parts know neither libp2p nor HTTP; the doors (peers/, http/, dashboard/) bring the world in.
  */
 
-import { declareBackups } from '../protocol/backup/metrics.js';
 import { backupCommands } from '../protocol/backup/service.js';
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
+import { declareBackups } from '../protocol/monitor/backups.js';
 import { Monitor } from '../protocol/monitor/monitor.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config.js';

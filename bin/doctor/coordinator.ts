@@ -1,6 +1,5 @@
 /** The checks of `galaxy-coordinator doctor`. What concerns the nodes is asked of the running coordinator. */
-import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
-import type { PeerListing } from '../../coordinator/dashboard/pages.js';
+import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinator.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
 import { publicUrlMend } from '../../node/public-url.js';
 import { counted } from '../../protocol/runtime/amounts.js';
@@ -8,6 +7,8 @@ import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { failed, ok, unknown, type Verdict, warning } from './findings.js';
 import { type Checks, checkClock, checkDisk, checkFolder, checkKey, checkPorts } from './machine.js';
+
+type PeerListing = ReturnType<Coordinator['peers']>;
 
 export async function coordinatorChecks(options: CoordinatorOptions, folder: DataFolder): Promise<Checks> {
   const isRunning = DataFolder.running(folder.path) !== undefined;

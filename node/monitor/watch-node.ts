@@ -1,5 +1,5 @@
 /** Tells the monitor where the node's readiness and metrics come from. The root (node.ts) calls it before the parts start. */
-import { declareBackups } from '../../protocol/backup/metrics.js';
+import { declareBackups } from '../../protocol/monitor/backups.js';
 import { declareDisk } from '../../protocol/monitor/disk-metrics.js';
 import type { Monitor } from '../../protocol/monitor/monitor.js';
 import type { NodeFacts } from '../../protocol/monitor/readiness.js';

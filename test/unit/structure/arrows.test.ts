@@ -30,8 +30,12 @@ const ROOTS = [
   'coordinator/operator-page.ts',
   'coordinator/status.ts',
 ];
-/** What the programs take from a door past the root: the demo's false member joins as a node does, a table has its type. */
-const BIN_TO_DOOR = ['bin/demo/liar.ts → node/peers/join.ts', 'bin/peer-table.ts → coordinator/dashboard/pages.ts'];
+/** What the programs take from a door past the root: the demo's false member joins as a node does, a table has its type, and doctor looks where the web client is kept. */
+const BIN_TO_DOOR = [
+  'bin/doctor/node.ts → node/web/client-keeper.ts',
+  'bin/demo/liar.ts → node/peers/join.ts',
+  'bin/peer-table.ts → coordinator/dashboard/pages.ts',
+];
 
 /** Inside protocol, each part may import those named and itself. `calls` are the shapes that cross the wire, `entry` the log's. */
 const PROTOCOL: Record<string, string[]> = {
@@ -44,7 +48,7 @@ const PROTOCOL: Record<string, string[]> = {
   log: ['runtime', 'wire', 'trust', 'entry', 'account'],
   blobs: ['runtime', 'wire'],
   deletion: ['runtime', 'wire', 'blobs', 'calls'],
-  monitor: ['runtime', 'blobs', 'deletion'],
+  monitor: ['runtime', 'blobs', 'deletion', 'backup'],
   backup: ['runtime', 'wire', 'blobs'],
   usage: ['runtime', 'wire', 'entry', 'account', 'log'],
   calls: ['runtime', 'wire', 'trust', 'account'],
@@ -82,6 +86,7 @@ const WORLDS: [name: string, places: string[]][] = [
       'protocol/runtime/npm-pack.ts',
       'protocol/usage/engine.ts',
       'bin/demo/processes.ts',
+      'bin/doctor/machine.ts',
     ],
   ],
   ['node:cluster', []],
@@ -91,7 +96,7 @@ const WORLDS: [name: string, places: string[]][] = [
   ['node:worker_threads', ['protocol/runtime/thread', 'node/toolbox/user-tool/isolate', 'node/datasets/look-main']],
 ];
 
-/** Where the programs look at a clock: `--watch`, and the demo's waits. */
+/** Where the programs look at a clock: the coordinator's start, and the demo's waits. */
 const BIN_TIMERS = ['bin/coordinator-commands/start.ts', 'bin/demo/waits.ts'];
 
 /**

@@ -232,4 +232,6 @@ async function keep() {
   }
 }
 
+// A table that is wider than a phone is scrolled by the keyboard too, in browsers that do not see to that themselves.
+for (const box of document.querySelectorAll('.scroll')) box.tabIndex = 0;
 keep();

@@ -1,7 +1,8 @@
 /** The age of the last backup, for Prometheus. */
-import type { Metrics } from '../monitor/metrics.js';
-import { inSeconds } from '../monitor/samples.js';
-import { backupStatus } from './record.js';
+
+import { backupStatus } from '../backup/record.js';
+import type { Metrics } from './metrics.js';
+import { inSeconds } from './samples.js';
 
 export function declareBackups(metrics: Metrics, folder: string): void {
   metrics.gauge(
