@@ -12,7 +12,7 @@ const STARTED = [
   'node/datasets/look-main',
   'protocol/usage/engine-main',
 ];
-/** Native code, and packages that find files or modules of their own at run time. */
+/** Native code, and packages that find files or modules of their own at run time: the `dependencies` of package.json. */
 const APART =
   /^(@duckdb|@napi-rs|@node-rs|@jitl|level|classic-level|pino|quickjs-emscripten-core|s3mini|write-excel-file)(\/|$)/;
 

@@ -2,8 +2,16 @@
 // tools are absent and dist/ is there (`npm ci --omit=dev`).
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
+import { completeGlobalInstall, isNpmClone } from './git-install.mjs';
 
 const root = new URL('../../', import.meta.url).pathname;
+// npm 10 runs this at `npm pack` although it was told to run no scripts.
+if (process.env.npm_command === 'pack' && process.env.npm_config_ignore_scripts === 'true') process.exit(0);
+if (isNpmClone(root)) {
+  // npm runs this twice in its clone.
+  if (existsSync(`${root}dist/bundled`)) process.exit(0);
+  completeGlobalInstall(root, process.env);
+}
 const tools = ['node_modules/typescript-native/bin/tsc', 'node_modules/protons/dist/bin/protons.js'].map(
   (path) => root + path,
 );
@@ -25,5 +33,7 @@ run('bin/build/protons.mjs');
 run(tools[0], '-p', 'tsconfig.build.json');
 run('bin/build/bundle.mjs');
 run('bin/build/dashboard.mjs');
+// The client is not packed, and npm's clone is deleted.
+if (isNpmClone(root)) process.exit(0);
 // Never fails an installation: `start` tries again and the API works without it.
 spawnSync(process.execPath, ['dist/bin/build/fetch-client.js'], { cwd: root, stdio: 'inherit' });

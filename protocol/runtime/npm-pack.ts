@@ -50,8 +50,8 @@ export async function npmPack(
  * own; then the cache is beside the archive, and goes with it.
  */
 async function cacheFor(folder: string): Promise<string[]> {
-  const usual = join(process.env.npm_config_cache ?? join(homedir(), '.npm'), '_cacache', 'tmp');
   try {
+    const usual = join(process.env.npm_config_cache ?? join(homedir(), '.npm'), '_cacache', 'tmp');
     await mkdir(usual, { recursive: true });
     await rm(await mkdtemp(join(usual, 'galaxy-')), { recursive: true });
     return [];

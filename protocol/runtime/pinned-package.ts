@@ -7,7 +7,7 @@
  */
 import { createHash } from 'node:crypto';
 import { createReadStream } from 'node:fs';
-import { mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
+import { chmod, mkdir, mkdtemp, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { createGunzip, gzip as gzipCallback } from 'node:zlib';
@@ -117,6 +117,8 @@ export async function placePackage(
   options: UnpackOptions = {},
 ): Promise<void> {
   const built = await mkdtemp(join(work, 'built-'));
+  // A temporary folder is its maker's alone, and what root has fetched is served by the user of a service.
+  await writing(folder, shape.errors, () => chmod(built, 0o755));
   await writing(folder, shape.errors, () => unpack(archive, built, pin, shape, options));
   await writing(folder, shape.errors, () => putInPlace(built, folder, work, pin, shape));
 }
