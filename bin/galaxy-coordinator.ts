@@ -13,9 +13,11 @@ import { addInviteCommands } from './coordinator-commands/invite.js';
 import { addMemberCommands } from './coordinator-commands/members.js';
 import { addReceiptCommands } from './coordinator-commands/receipt.js';
 import { optionsOf } from './coordinator-commands/source.js';
+import { COORDINATOR_SOURCE } from './coordinator-commands/source.js';
 import { addStartCommands } from './coordinator-commands/start.js';
 import { addStatusCommands } from './coordinator-commands/status.js';
 import { addDoctorCommand } from './doctor/command.js';
+import { addInstallCommands } from './install/commands.js';
 import { oneLineErrors } from './options.js';
 import { addUpgradeCommand } from './upgrade-command.js';
 import { addUsageCommands } from './usage-commands.js';
@@ -54,5 +56,6 @@ addReceiptCommands(program);
 addCoordinatorBackupCommands(program);
 addUsageCommands(program, 'coordinator', optionsOf);
 addConfigCommands(program);
+addInstallCommands(program, 'coordinator', COORDINATOR_SOURCE);
 
 await program.parseAsync();

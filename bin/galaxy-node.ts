@@ -10,6 +10,7 @@ import { packageVersion } from '../protocol/runtime/package.js';
 import { addBackupCommands } from './backup-commands.js';
 import { addDataCommands } from './data-commands.js';
 import { addDoctorCommand } from './doctor/command.js';
+import { addInstallCommands } from './install/commands.js';
 import { addJobCommands } from './job-commands.js';
 import { addConfigCommands } from './node-commands/config.js';
 import { addJoinCommands } from './node-commands/join.js';
@@ -58,5 +59,6 @@ addDataCommands(program, optionsOf);
 addWorkflowCommands(program, optionsOf);
 addUsageCommands(program, 'node', optionsOf);
 addJobCommands(program, optionsOf);
+addInstallCommands(program, 'node', NODE_SOURCE);
 
 await program.parseAsync();

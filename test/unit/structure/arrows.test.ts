@@ -87,6 +87,7 @@ const WORLDS: [name: string, places: string[]][] = [
       'protocol/usage/engine.ts',
       'bin/demo/processes.ts',
       'bin/doctor/machine.ts',
+      'bin/install/system.ts',
     ],
   ],
   ['node:cluster', []],

@@ -1,0 +1,72 @@
+/**
+ * What the Debian package runs when it is installed and removed. Data and users are never removed, not even by a purge: a node may hold
+ * the only copy of somebody's work. Nothing is enabled, because a machine seldom runs both programs. All of it honours DPKG_ROOT.
+ */
+import type { FolderKind } from '../../protocol/runtime/data-folder.js';
+import { JOB_GROUPS_FROM_SYSTEMD, placesOf, programOf, usualService } from '../install/service-files.js';
+
+export const KINDS: readonly FolderKind[] = ['node', 'coordinator'];
+export const HOME = '/usr/lib/distributed-galaxy';
+/** The package links it into the node's unit where systemd is new enough. */
+export const JOB_GROUPS_FILE = `${HOME}/job-groups.conf`;
+
+const UNITS = KINDS.map((kind) => `${programOf(kind)}.service`).join(' ');
+const LINK = placesOf('node', 'package').jobGroups;
+const HEAD = `#!/bin/sh
+set -e
+has_systemd() { [ -z "$DPKG_ROOT" ] && [ -d /run/systemd/system ]; }
+`;
+
+const makeServices = KINDS.map((kind) => {
+  const { user, folder } = usualService(kind);
+  return `make_service ${placesOf(kind, 'package').user} ${user} ${folder}`;
+});
+
+const postinst = `${HEAD}
+make_service() {
+  systemd-sysusers \${DPKG_ROOT:+"--root=$DPKG_ROOT"} "$DPKG_ROOT$1"
+  # A folder that is there keeps the owner that it has.
+  [ ! -e "$DPKG_ROOT$3" ] || return 0
+  if [ -n "$DPKG_ROOT" ]; then entry=$(grep "^$2:" "$DPKG_ROOT/etc/passwd"); else entry=$(getent passwd "$2"); fi
+  install -d -m 700 -o "$(echo "$entry" | cut -d: -f3)" -g "$(echo "$entry" | cut -d: -f4)" "$DPKG_ROOT$3"
+}
+
+[ "$1" = configure ] || exit 0
+${makeServices.join('\n')}
+version=$(systemctl --version 2>/dev/null | sed -n '1s/^systemd \\([0-9]*\\).*/\\1/p')
+if [ "\${version:-0}" -ge ${JOB_GROUPS_FROM_SYSTEMD} ]; then
+  mkdir -p "$(dirname "$DPKG_ROOT${LINK}")"
+  ln -sf ${JOB_GROUPS_FILE} "$DPKG_ROOT${LINK}"
+fi
+if has_systemd; then
+  systemctl daemon-reload || true
+  # After an upgrade what runs is restarted, and what was stopped stays so.
+  [ -z "$2" ] || deb-systemd-invoke try-restart ${UNITS} || true
+fi
+if [ -z "$2" ]; then
+  echo 'To run a node:        galaxy-node init --name "YOUR INSTITUTION" && systemctl enable --now galaxy-node'
+  echo 'To run a coordinator: galaxy-coordinator init --network YOUR-NETWORK && systemctl enable --now galaxy-coordinator'
+fi
+`;
+
+const prerm = `${HEAD}
+[ "$1" = remove ] || exit 0
+if has_systemd; then deb-systemd-invoke stop ${UNITS} || true; fi
+rm -f "$DPKG_ROOT${LINK}"
+rmdir "$(dirname "$DPKG_ROOT${LINK}")" 2>/dev/null || true
+`;
+
+const postrm = `${HEAD}
+if [ "$1" = purge ]; then
+  for unit in ${UNITS}; do
+    # A unit of that name in /etc is the administrator's own.
+    [ -e "$DPKG_ROOT/etc/systemd/system/$unit" ] || rm -f "$DPKG_ROOT/etc/systemd/system/multi-user.target.wants/$unit"
+  done
+  for folder in ${KINDS.map((kind) => usualService(kind).folder).join(' ')}; do
+    [ ! -d "$DPKG_ROOT$folder" ] || rmdir "$DPKG_ROOT$folder" 2>/dev/null || echo "The data in $folder was kept."
+  done
+fi
+if has_systemd; then systemctl daemon-reload || true; fi
+`;
+
+export const MAINTAINER_SCRIPTS = { postinst, prerm, postrm };

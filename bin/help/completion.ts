@@ -1,0 +1,231 @@
+/**
+ * Completion for bash, zsh and fish. All three scripts work alike: a table says what may stand at each place, and a loop over the words
+ * typed so far finds the place. Rejected: asking the program at each Tab, which takes as long as its start.
+ *
+ * The places of a command are `COMMAND:flags`, `COMMAND:--flag` for the value of a flag, and `COMMAND:1`, `COMMAND:2`, … for its
+ * arguments, with `COMMAND:rest` for those that are repeated. The first argument of a group is one of its commands.
+ */
+import { allCommands, type CommandInfo, type Offer, type Word } from './command-tree.js';
+
+export const SHELLS = ['bash', 'zsh', 'fish'] as const;
+export type Shell = (typeof SHELLS)[number];
+
+const ABOUT_CHARACTERS_MAX = 70;
+
+interface Table {
+  program: string;
+  /** The name of the shell function. */
+  own: string;
+  /** Places that take the same stand in one row. */
+  rows: { places: string[]; offer: Offer }[];
+  /** Every command but the program itself. */
+  commands: string[];
+}
+
+export function completionScript(shell: Shell, tree: CommandInfo): string {
+  return { bash, zsh, fish }[shell](tableOf(tree));
+}
+
+function tableOf(tree: CommandInfo): Table {
+  const rows = new Map<string, Table['rows'][number]>();
+  const commands = allCommands(tree);
+  for (const command of commands) {
+    for (const [place, offer] of placesOf(command)) {
+      const key = JSON.stringify(offer);
+      const row = rows.get(key) ?? { places: [], offer };
+      row.places.push(`${command.path.join(' ')}:${place}`);
+      rows.set(key, row);
+    }
+  }
+  const program = tree.path.join(' ');
+  return {
+    program,
+    own: `_${program.replace(/\W/g, '_')}`,
+    rows: [...rows.values()],
+    commands: commands.slice(1).map(({ path }) => path.join(' ')),
+  };
+}
+
+function placesOf(command: CommandInfo): [string, Offer][] {
+  const flags = command.flags.flatMap(({ names, about }) => names.map((word) => ({ word, about })));
+  const places: [string, Offer][] = [['flags', { is: 'words', words: flags }]];
+  for (const { names, value } of command.flags) {
+    if (value !== undefined) for (const name of names) places.push([name, value]);
+  }
+  const below = command.commands.map(({ path, about }) => ({ word: path.at(-1) ?? '', about }));
+  if (below.length > 0) return [...places, ['1', { is: 'words', words: below }]];
+  for (const [index, { isRepeated, value }] of command.arguments.entries()) {
+    places.push([isRepeated ? 'rest' : String(index + 1), value]);
+  }
+  return places;
+}
+
+function wordsOf(offer: Offer): Word[] {
+  return 'words' in offer ? offer.words : [];
+}
+
+/** Its first sentence, as far as it fits beside the word. */
+function brief(about: string): string {
+  const [sentence = ''] = about.split(/\.(?:\s|$)|\n/);
+  if (sentence.length <= ABOUT_CHARACTERS_MAX) return sentence;
+  return `${sentence.slice(0, ABOUT_CHARACTERS_MAX).replace(/\s+\S*$/, '')}...`;
+}
+
+function quoted(text: string): string {
+  return `'${text.replaceAll("'", "'\\''")}'`;
+}
+
+/** The table in the language that bash and zsh have in common. */
+function tableFunctions({ own, rows, commands }: Table, entry: (word: Word) => string): string {
+  const cases = rows.map(({ places, offer }) => {
+    const offered = wordsOf(offer).map((word) => quoted(entry(word)));
+    return `    ${places.map(quoted).join('|')})\n      kind=${offer.is} offered=(${offered.join(' ')}) ;;`;
+  });
+  return `${own}_offer() {
+  case $1 in
+${cases.join('\n')}
+    *) return 1 ;;
+  esac
+}
+
+# Sets kind and offered for the last of the words, which is the one being typed.
+${own}_find() {
+  local name=$1 flag= count=1
+  shift
+  while (($# > 1)); do
+    if [[ -n $flag ]]; then flag=
+    elif [[ $1 == -* ]]; then ${own}_offer "\${name}:$1" && flag=$1
+    else
+      case "$name $1" in
+        ${commands.map(quoted).join('|')}) name="$name $1" ;;
+        *) count=$((count + 1)) ;;
+      esac
+    fi
+    shift
+  done
+  if [[ -n $flag ]]; then ${own}_offer "\${name}:$flag"
+  elif [[ $1 == --*=* ]]; then ${own}_offer "\${name}:\${1%%=*}"
+  elif [[ $1 == -* ]]; then ${own}_offer "\${name}:flags"
+  else ${own}_offer "\${name}:$count" || ${own}_offer "\${name}:rest" || ${own}_offer "\${name}:flags"
+  fi
+}
+`;
+}
+
+function bash(table: Table): string {
+  const { program, own } = table;
+  return `# Completion of ${program} for bash.
+${tableFunctions(table, ({ word }) => word)}
+${own}() {
+  local kind= offered=() typed=() rest=\${COMP_LINE:0:COMP_POINT} index word
+  # Bash also ends a word at "=", ":" and "@". What no space divides is put together again.
+  for ((index = 0; index <= COMP_CWORD; index++)); do
+    word=\${COMP_WORDS[index]}
+    if ((index == 0)) || [[ $rest == [[:space:]]* ]]; then typed+=("$word"); else typed[\${#typed[@]} - 1]+=$word; fi
+    rest=\${rest#*"$word"}
+  done
+  COMPREPLY=()
+  ${own}_find ${program} "\${typed[@]:1}" || return 0
+  word=\${typed[\${#typed[@]} - 1]}
+  [[ $word == --*=* ]] && word=\${word#*=}
+  case $kind in
+    files) compopt -o default ;;
+    folders) compopt -o dirnames ;;
+    settings) compopt -o nospace; [[ $word == *=* ]] && return 0 ;;
+  esac
+  for word in "\${offered[@]}"; do
+    [[ $word == "$2"* ]] && COMPREPLY+=("$word")
+  done
+  return 0
+}
+
+complete -F ${own} ${program}
+`;
+}
+
+function zsh(table: Table): string {
+  const { program, own } = table;
+  const entry = ({ word, about }: Word) => `${word.replaceAll(':', '\\:')}${about === '' ? '' : `:${brief(about)}`}`;
+  return `#compdef ${program}
+# Completion of ${program} for zsh.
+${tableFunctions(table, entry)}
+${own}() {
+  local kind
+  local -a offered
+  ${own}_find ${program} "\${(@)words[2,CURRENT]}" || return 1
+  [[ $PREFIX == --*=* ]] && compset -P 1 '*='
+  case $kind in
+    files) _files ;;
+    folders) _files -/ ;;
+    words) _describe ${program} offered ;;
+    settings) _describe option offered -S '' ;;
+    *) return 1 ;;
+  esac
+}
+
+# From a folder of fpath this file is the body of a function, and is run for the first Tab. Otherwise it was sourced.
+compdef ${own} ${program}
+if [[ $funcstack[1] == _${program} ]]; then ${own} "$@"; fi
+`;
+}
+
+function fish({ program, own, rows, commands }: Table): string {
+  const text = (plain: string) => `'${plain.replace(/['\\]/g, '\\$&')}'`;
+  const cases = rows.map(({ places, offer }) => {
+    const lines = [offer.is, ...wordsOf(offer).map(({ word, about }) => `${word}\t${brief(about)}`)];
+    return `        case ${places.map(text).join(' ')}\n            printf '%s\\n' ${lines.map(text).join(' ')}`;
+  });
+  return `# Completion of ${program} for fish.
+function ${own}_offer
+    switch $argv[1]
+${cases.join('\n')}
+        case '*'
+            return 1
+    end
+end
+
+function ${own}
+    set -l name ${program}
+    set -l flag
+    set -l count 1
+    for word in (commandline -opc)[2..]
+        if set -q flag[1]
+            set flag
+        else if string match -q -- '-*' $word
+            ${own}_offer "$name:$word" >/dev/null; and set flag $word
+        else if contains -- "$name $word" ${commands.map(text).join(' ')}
+            set name "$name $word"
+        else
+            set count (math $count + 1)
+        end
+    end
+    set -l word (commandline -ct)
+    set -l before ''
+    set -l places $count rest flags
+    if set -q flag[1]
+        set places $flag
+    else if string match -q -- '--*=*' "$word"
+        set -l parts (string split -m 1 = -- $word)
+        set places $parts[1]
+        set before $parts[1]=
+        set word $parts[2]
+    else if string match -q -- '-*' "$word"
+        set places flags
+    end
+    for place in $places
+        set -l offered (${own}_offer "$name:$place"); or continue
+        switch $offered[1]
+            case files
+                set offered files (__fish_complete_path "$word")
+            case folders
+                set offered folders (__fish_complete_directories "$word")
+        end
+        string join \\n -- $before$offered[2..]
+        return
+    end
+end
+
+complete -c ${program} -e
+complete -c ${program} -f -a '(${own})'
+`;
+}

@@ -1,0 +1,167 @@
+/** `service`, `completion` and `manual` of both programs, and what comes before each of their commands. */
+import { join, resolve } from 'node:path';
+import type { Command } from 'commander';
+import type { OptionSpecs } from '../../protocol/runtime/config.js';
+import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
+import { commandTree } from '../help/command-tree.js';
+import { completionScript, SHELLS, type Shell } from '../help/completion.js';
+import { manPage } from '../help/man-page.js';
+import { type OptionSource, printResult } from '../options.js';
+import { runCommand } from '../run.js';
+import { beforeCommand } from './before-command.js';
+import { findService, ROOT_VARIABLE } from './find-service.js';
+import type { Plan } from './service.js';
+import { placesOf, programOf, usualService } from './service-files.js';
+
+interface ServiceFlags {
+  data?: string;
+  user?: string;
+  root?: string;
+  print?: boolean;
+  json?: boolean;
+}
+
+interface Help {
+  manual(): string;
+  completion(shell: Shell): string;
+}
+
+const JSON_FLAG = ['--json', 'print one JSON object for scripts'] as const;
+
+export function addInstallCommands(program: Command, kind: FolderKind, source: OptionSource<OptionSpecs>): void {
+  // The tree is read when it is asked for, and so has the commands that are added after these.
+  const tree = () => commandTree(program, source.specs);
+  const { folder } = usualService(kind);
+  const files = {
+    [folder]: 'The data folder of the service.',
+    [join(folder, source.configName)]: 'Its options.',
+    [placesOf(kind, 'administrator').environment]: 'Its environment.',
+  };
+  const seeAlso = programOf(kind === 'node' ? 'coordinator' : 'node');
+  const help: Help = {
+    manual: () => manPage(tree(), { version: packageVersion(), source, files, seeAlso }),
+    completion: (shell) => completionScript(shell, tree()),
+  };
+  program.hook('preAction', (_program, command) => beforeCommand(command, kind, source));
+  addServiceCommands(program, kind, help);
+  addHelpCommands(program, help);
+}
+
+function addServiceCommands(program: Command, kind: FolderKind, help: Help): void {
+  const name = program.name();
+  const usual = usualService(kind);
+  const service = program
+    .command('service')
+    .description(`Run the ${kind} as a service of systemd.`)
+    .addHelpText('after', example(`sudo ${name} service install`));
+  const withFlags = (command: Command) =>
+    command
+      .option('--root <folder>', 'work on the system below this folder, and leave the running one alone')
+      .option('--print', 'say what would be done, and change nothing')
+      .option(...JSON_FLAG);
+  const rootOf = (flags: ServiceFlags) => resolve(flags.root ?? process.env[ROOT_VARIABLE] ?? '/');
+
+  withFlags(service.command('install'))
+    .description(
+      'Make the user, the data folder and the unit, with completion and the manual page. Nothing is started.',
+    )
+    .option('--data <folder>', `the data folder, new or existing (by default ${usual.folder})`)
+    .option('--user <name>', `who runs it (by default the owner of the data folder, else ${usual.user})`)
+    .addHelpText('after', example(`sudo ${name} service install --data /srv/${kind}`))
+    .action((flags: ServiceFlags) =>
+      runCommand(async () => {
+        const { installService, planService } = await import('./service.js');
+        const plan = planService({ ...flags, kind, root: rootOf(flags) }, { ...help, manual: help.manual() });
+        if (!flags.print) installService(plan);
+        const { user, folder, files } = plan;
+        const result = {
+          installed: !flags.print,
+          user,
+          folder,
+          files: files.map(({ path }) => path),
+          unit: files[0]?.text,
+        };
+        printResult(flags, result, () => (flags.print ? planText(plan) : installedText(plan)));
+        return 0;
+      }, flags),
+    );
+
+  withFlags(service.command('uninstall'))
+    .description('Stop the service and remove its unit. The data folder and the user stay.')
+    .addHelpText('after', example(`sudo ${name} service uninstall`))
+    .action((flags: ServiceFlags) =>
+      runCommand(async () => {
+        const { installedFiles, uninstallService } = await import('./service.js');
+        const root = rootOf(flags);
+        const files = installedFiles(kind, root);
+        const folder = findService(kind, root)?.folder ?? usual.folder;
+        if (!flags.print) uninstallService(kind, root, files);
+        printResult(flags, { removed: !flags.print, files, folder }, () => [
+          ...files.map((path) => `${flags.print ? 'Would remove' : 'Removed'} ${path}`),
+          `The data stays in ${folder}.`,
+        ]);
+        return 0;
+      }, flags),
+    );
+}
+
+/** A unit that can be saved as it is: all else is a comment. */
+function planText({ user, folder, files }: Plan): string[] {
+  return [
+    `# Nothing was changed. The folder ${folder} would be given to the user ${user}, and these files written:`,
+    ...files.map(({ path }) => `#   ${path}`),
+    '',
+    files[0]?.text.trimEnd() ?? '',
+  ];
+}
+
+function installedText({ kind, user, folder, root }: Plan): string[] {
+  const name = programOf(kind);
+  const there = DataFolder.exists(join(root, folder)) ? DataFolder.open(join(root, folder), kind) : undefined;
+  const init = `sudo ${name} init ${kind === 'node' ? '--name "YOUR INSTITUTION"' : '--network YOUR-NETWORK'}`;
+  const drains = kind === 'node' && there !== undefined && there.info.onTerminate === undefined;
+  return [
+    `The service ${name} is installed. It runs as ${user} on ${folder}.`,
+    ...(drains
+      ? [
+          `Unless its options say otherwise, this node drains when it is stopped: sudo ${name} config set network.onTerminate away`,
+        ]
+      : []),
+    ...(there === undefined ? [`Next: ${init}`] : []),
+    `${there === undefined ? 'Then' : 'Next'}: sudo systemctl enable --now ${name}`,
+  ];
+}
+
+function addHelpCommands(program: Command, help: Help): void {
+  const name = program.name();
+  const uses: Record<Shell, string> = {
+    bash: `source <(${name} completion bash)`,
+    zsh: `source <(${name} completion zsh)`,
+    fish: `${name} completion fish | source`,
+  };
+  const printing = (command: Command, text: () => string) =>
+    command.option(...JSON_FLAG).action((flags: { json?: boolean }) =>
+      runCommand(async () => {
+        const made = text();
+        printResult(flags, { text: made }, () => [made.trimEnd()]);
+        return 0;
+      }, flags),
+    );
+  const completion = program
+    .command('completion')
+    .description('Let a shell complete commands, flags and the names of options.')
+    .addHelpText('after', example(uses.bash));
+  for (const shell of SHELLS) {
+    printing(completion.command(shell), () => help.completion(shell))
+      .description(`Print the script for ${shell}.`)
+      .addHelpText('after', example(uses[shell]));
+  }
+  printing(program.command('manual'), help.manual)
+    .description('Print the manual page, in the format that man reads.')
+    .addHelpText('after', example(`${name} manual | man -l -`));
+}
+
+function example(line: string): string {
+  return `\nExample:\n  $ ${line}\n`;
+}

@@ -1,0 +1,50 @@
+/** What can go wrong when a program is made a service, and when root works in a service's folder. */
+import { defineErrors } from '../../protocol/runtime/errors.js';
+
+export const serviceErrors = defineErrors('service', {
+  'not-root': {
+    kind: 'forbidden',
+    say: 'Only root can add or remove a service.',
+    mend: 'Run the command with sudo, or see with --print what it would write.',
+  },
+  'bad-path': {
+    kind: 'bad-request',
+    say: 'The path {path} cannot stand in a systemd unit: it has a quote, a backslash, %, $ or a control character.',
+    mend: 'Choose a path without these.',
+  },
+  'bad-user': {
+    kind: 'bad-request',
+    say: '"{user}" cannot be the user of a service.',
+    mend: 'Give --user a name of at most 31 letters, digits, hyphens and underscores that is not root.',
+  },
+  'foreign-unit': {
+    kind: 'conflict',
+    say: '{file} was not written by `{program} service install`; nothing was changed.',
+    mend: 'Move that file away if this command is to take care of the service.',
+  },
+  'not-installed': {
+    kind: 'not-found',
+    say: 'There is no unit {file}.',
+    mend: 'A service that came with the Debian package is removed with that package.',
+  },
+  unusable: {
+    kind: 'bad-request',
+    say: 'The user {user} cannot run {path}: {reason}.',
+    mend: 'Install Node.js and this package where every user can read them, for example below /usr/local.',
+  },
+  'out-of-reach': {
+    kind: 'forbidden',
+    say: '{folder} belongs to {user}, so the process runs as that user, who cannot read {path}.',
+    mend: 'Let that user read it and enter the folders above it, or move it.',
+  },
+  'cannot-switch': {
+    kind: 'forbidden',
+    say: '{folder} belongs to {user}, and this process cannot become that user: {reason}.',
+    mend: 'Run the command as that user.',
+  },
+  failed: {
+    kind: 'unavailable',
+    say: '{what} failed: {reason}.',
+    mend: 'Mend that and run the command again; it goes on where it ended.',
+  },
+});

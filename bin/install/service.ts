@@ -1,0 +1,172 @@
+/**
+ * `service install` and `uninstall`: first a plan, which `--print` shows, then the plan carried out. Everything that can be refused is
+ * refused before anything is written, and both may be run again.
+ */
+import { chmodSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { dirname, join, resolve } from 'node:path';
+import { DataFolder, type FolderKind, folderErrors, refuseForeign } from '../../protocol/runtime/data-folder.js';
+import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import { KEY_FILES } from '../../protocol/trust/init-folder.js';
+import { SHELLS, type Shell } from '../help/completion.js';
+import { serviceErrors } from './errors.js';
+import { findService, textOf } from './find-service.js';
+import {
+  environmentText,
+  JOB_GROUPS,
+  JOB_GROUPS_FROM_SYSTEMD,
+  placesOf,
+  programOf,
+  SERVICE_PATH,
+  type Service,
+  type ServiceFile,
+  UNIT_MARK,
+  unitText,
+  userText,
+  usualService,
+} from './service-files.js';
+import { attempt, findAccount, run, systemdVersion } from './system.js';
+
+export interface Wishes {
+  kind: FolderKind;
+  root: string;
+  data?: string | undefined;
+  user?: string | undefined;
+}
+
+export interface Plan extends Service {
+  root: string;
+  files: ServiceFile[];
+}
+
+/** The user of a service that has none yet can do what this one can. */
+const NOBODY = 65_534;
+/** Longer than the unit's own TimeoutStopSec. */
+const STOP_MS = 180_000;
+const CHOWN_MS = 3_600_000;
+
+/** What is not wished for stays as an installed service has it. Errors: `service/bad-path`, `service/bad-user`. */
+export function planService(wishes: Wishes, help: { manual: string; completion(shell: Shell): string }): Plan {
+  const { kind, root } = wishes;
+  const before = findService(kind, root);
+  const usual = usualService(kind);
+  const folder = resolve(wishes.data ?? before?.folder ?? usual.folder);
+  const programs = dirname(process.execPath);
+  const service: Service = {
+    kind,
+    folder,
+    user: wishes.user ?? ownerOf(join(root, folder), root) ?? before?.user ?? usual.user,
+    // The link that npm made, not its target: it stays where it is from one version to the next.
+    command: [process.execPath, resolve(process.argv[1] ?? '')],
+    programsFolder: SERVICE_PATH.split(':').includes(programs) ? undefined : programs,
+  };
+  const places = placesOf(kind, 'administrator');
+  const file = (path: string, text: string, mode = 0o644): ServiceFile => ({ path, text, mode });
+  const hasJobGroups = kind === 'node' && (systemdVersion() ?? 0) >= JOB_GROUPS_FROM_SYSTEMD;
+  const user = userText(service);
+  const isUserNew = findAccount(service.user, root) === undefined;
+  const files = [
+    file(places.unit, unitText(service)),
+    ...(hasJobGroups ? [file(places.jobGroups, JOB_GROUPS)] : []),
+    ...(isUserNew ? [file(places.user, user)] : []),
+    ...(existsSync(join(root, places.environment)) ? [] : [file(places.environment, environmentText(kind), 0o600)]),
+    file(places.manual, help.manual),
+    ...SHELLS.map((shell) => file(places.completion[shell], help.completion(shell))),
+  ];
+  return { ...service, root, files };
+}
+
+function ownerOf(folder: string, root: string): string | undefined {
+  const uid = existsSync(folder) ? statSync(folder).uid : 0;
+  return uid === 0 ? undefined : findAccount(uid, root)?.name;
+}
+
+/** Errors: `service/…`, and `folder/…` for a folder that holds something else or is in use. */
+export function installService(plan: Plan): void {
+  const { kind, root, user, command, files } = plan;
+  const places = placesOf(kind, 'administrator');
+  const folder = join(root, plan.folder);
+  refuseOthers(kind, root);
+  const known = findAccount(user, root);
+  if (known?.uid === 0) throw serviceErrors('bad-user', { user });
+  // All that is in the folder is given away, so a mistyped one must not be taken.
+  if (DataFolder.exists(folder)) DataFolder.open(folder, kind);
+  else refuseForeign(folder, [KEY_FILES[kind], `${programOf(kind)}.yml`], kind);
+  const running = DataFolder.running(folder);
+  if (running !== undefined && statSync(folder).uid !== known?.uid) {
+    throw folderErrors('in-use', { folder, pid: running.pid, kind });
+  }
+  const { problem } = attempt([...command, '--version'], {
+    uid: known?.uid ?? NOBODY,
+    gid: known?.gid ?? NOBODY,
+    cwd: '/',
+  });
+  if (problem !== undefined) throw serviceErrors('unusable', { user, path: command.join(' '), reason: problem });
+
+  writing(() => {
+    // Whatever root's own mask is, systemd, man and the shells of all users must get through the folders.
+    process.umask(0o022);
+    for (const file of files) if (file.path === places.user) writeFile(root, file);
+    if (known === undefined)
+      run(['systemd-sysusers', ...(root === '/' ? [] : [`--root=${root}`]), join(root, places.user)]);
+    const account = findAccount(user, root);
+    if (account === undefined)
+      throw serviceErrors('failed', { what: `Making the user ${user}`, reason: 'it is not there' });
+    mkdirSync(dirname(folder), { recursive: true });
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+    // The folder itself may be a link to another disk; links in it are not followed.
+    run(['chown', '-R', '-P', '-h', `+${account.uid}:+${account.gid}`, '--', `${folder}/.`], { timeout: CHOWN_MS });
+    for (const file of files) writeFile(root, file);
+  });
+  if (isSystemdAt(root)) run(['systemctl', 'daemon-reload']);
+}
+
+/** What `uninstall` removes, as far as it is there. The data, the user and the file with the environment stay. */
+export function installedFiles(kind: FolderKind, root: string): string[] {
+  const { unit, jobGroups, user, manual, completion } = placesOf(kind, 'administrator');
+  if (!existsSync(join(root, unit))) throw serviceErrors('not-installed', { file: join(root, unit) });
+  // The unit goes last: as long as it is there, the command can be run again.
+  return [jobGroups, user, manual, ...Object.values(completion), unit].filter((path) => existsSync(join(root, path)));
+}
+
+export function uninstallService(kind: FolderKind, root: string, paths: readonly string[]): void {
+  refuseOthers(kind, root);
+  const unit = `${programOf(kind)}.service`;
+  if (isSystemdAt(root)) run(['systemctl', 'disable', '--now', unit], { timeout: STOP_MS });
+  writing(() => {
+    rmSync(join(root, 'etc/systemd/system/multi-user.target.wants', unit), { force: true });
+    for (const path of paths) rmSync(join(root, path));
+  });
+  if (isSystemdAt(root)) run(['systemctl', 'daemon-reload']);
+}
+
+/** Errors: `service/not-root`, `service/foreign-unit`. */
+function refuseOthers(kind: FolderKind, root: string): void {
+  if (process.getuid?.() !== 0) throw serviceErrors('not-root');
+  const file = join(root, placesOf(kind, 'administrator').unit);
+  if (textOf(file)?.startsWith(UNIT_MARK) === false)
+    throw serviceErrors('foreign-unit', { file, program: programOf(kind) });
+}
+
+function isSystemdAt(root: string): boolean {
+  return root === '/' && existsSync('/run/systemd/system');
+}
+
+export function writeFile(root: string, { path, text, mode }: ServiceFile): void {
+  const file = join(root, path);
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, text, { mode });
+  chmodSync(file, mode);
+}
+
+function writing(work: () => void): void {
+  try {
+    work();
+  } catch (cause) {
+    if (isDomainError(cause)) throw cause;
+    throw serviceErrors(
+      'failed',
+      { what: 'Changing the files of the service', reason: describeError(cause) },
+      { cause },
+    );
+  }
+}
