@@ -14,7 +14,7 @@ const STARTED = [
 ];
 /** Native code, and packages that find files or modules of their own at run time: the `dependencies` of package.json. */
 const APART =
-  /^(@duckdb|@napi-rs|@node-rs|@jitl|level|classic-level|pino|quickjs-emscripten-core|s3mini|write-excel-file)(\/|$)/;
+  /^(@duckdb\/node-bindings|@napi-rs|@node-rs|@jitl|level|classic-level|pino|quickjs-emscripten-core|s3mini|write-excel-file)(\/|$)/;
 
 const root = new URL('../../', import.meta.url).pathname;
 const folder = join(root, 'dist/bundled/program');

@@ -11,7 +11,7 @@ import { USAGE_FORMAT } from './tables.js';
 export const LOADED_MAX = { count: 500, bytes: 8 * 2 ** 20 };
 const TRIES_MAX = 3;
 /** It sorts after every day. */
-const NEVER = '9999';
+const NEVER = '9999-01-01';
 
 export interface Question {
   folder: string;

@@ -1,4 +1,5 @@
 /** What goes to the process of DuckDB and what comes back: one request, one answer. */
+import type { Horizon } from './layout.js';
 import type { Table } from './report.js';
 import type { TableName } from './tables.js';
 
@@ -12,14 +13,14 @@ export interface QueryWork {
   rowsMax: number;
 }
 
-export interface MergeWork extends Pick<QueryWork, 'folder' | 'batches' | 'from'> {
-  /** The new days are written below it, as they will lie below `folder`. */
+export interface MergeWork extends Pick<QueryWork, 'folder' | 'batches'>, Horizon {
+  /** The new files are written below it, as they will lie below `folder`. */
   work: string;
 }
 
-export interface MergedDay {
+export interface MergedFile {
   table: TableName;
-  day: string;
+  period: string;
   rows: number;
 }
 
@@ -30,4 +31,4 @@ export interface Refusal {
   reason: string;
 }
 
-export type EngineAnswer = { result: Table | MergedDay[] } | { refusal: Refusal };
+export type EngineAnswer = { result: Table | MergedFile[] } | { refusal: Refusal };

@@ -1,7 +1,7 @@
 /**
  * Inside the process of DuckDB: answers one query that a person wrote. Two guards stand around it, and each would hold alone for
  * reading. DuckDB's own parser must find one SELECT, which calls no table function but a few harmless ones. And DuckDB is
- * locked: it opens no file but the days of the tables, loads no extension, and changes no setting.
+ * locked: it opens no file but those of the tables, loads no extension, and changes no setting.
  */
 import { type DuckDBConnection, DuckDBDecimalValue, type DuckDBValue } from '@duckdb/node-api';
 import type { QueryWork, Refusal } from './engine-messages.js';
@@ -9,13 +9,13 @@ import {
   changedDays,
   changedIds,
   changedRows,
-  fromDays,
+  fromFiles,
   loadChanges,
   patternOf,
   quoted,
   unchangedRows,
 } from './engine-tables.js';
-import { dayPath, daysOf } from './layout.js';
+import { endsBefore, monthOf, periodPath, periodsOf } from './layout.js';
 import type { Cell, Table } from './report.js';
 import { TABLE_NAMES, type TableName } from './tables.js';
 
@@ -61,16 +61,18 @@ export async function runQuery(connection: DuckDBConnection, work: QueryWork): P
 /** Gives the files that the view reads. */
 async function makeView(connection: DuckDBConnection, table: TableName, { folder, from }: QueryWork) {
   const { days, hasMoved } = await changedDays(connection, table);
-  const stored = (await daysOf(folder, table)).filter((day) => day >= from);
-  const pathsOf = (some: string[]) => some.map((day) => dayPath(folder, table, day));
-  const changed = pathsOf(stored.filter((day) => hasMoved || days.has(day)));
-  const settled = pathsOf(stored.filter((day) => !hasMoved && !days.has(day)));
+  const touched = new Set([...days, ...Array.from(days, monthOf)]);
+  const stored = (await periodsOf(folder, table)).filter((period) => !endsBefore(period, from));
+  const pathsOf = (some: string[]) => some.map((period) => periodPath(folder, table, period));
+  const changed = pathsOf(stored.filter((period) => hasMoved || touched.has(period)));
+  const settled = pathsOf(stored.filter((period) => !hasMoved && !touched.has(period)));
   const parts = [
-    ...(settled.length > 0 ? [fromDays(table, settled)] : []),
+    ...(settled.length > 0 ? [fromFiles(table, settled)] : []),
     ...(changed.length > 0 ? [unchangedRows(table, changed, changedIds(table))] : []),
-    changedRows(table, `day::VARCHAR >= ${quoted(from)}`),
+    changedRows(table, 'true'),
   ];
-  await connection.run(`CREATE VIEW ${table} AS ${parts.join(' UNION ALL ')}`);
+  const kept = from === '' ? 'true' : `day >= DATE ${quoted(from)}`;
+  await connection.run(`CREATE VIEW ${table} AS FROM (${parts.join(' UNION ALL ')}) WHERE ${kept}`);
   return [...settled, ...changed];
 }
 

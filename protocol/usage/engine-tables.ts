@@ -25,7 +25,7 @@ export function columnList(table: TableName): string {
 }
 
 /** A folder above the data folder may be called like `day=1`, which DuckDB would take for a column. */
-export function fromDays(table: TableName, paths: readonly string[]): string {
+export function fromFiles(table: TableName, paths: readonly string[]): string {
   return `SELECT ${columnList(table)} FROM read_parquet(${pathList(paths)}, hive_partitioning = false)`;
 }
 
@@ -75,7 +75,7 @@ export function changedRows(table: TableName, where: string): string {
   return `SELECT ${columnList(table)} FROM ${CHANGES} WHERE "table" = '${table}' AND gone IS NOT TRUE AND ${where}`;
 }
 
-/** The rows of these days that none of `ids` replaces. */
+/** The rows of these files that none of `ids` replaces. */
 export function unchangedRows(table: TableName, paths: readonly string[], ids: string): string {
-  return `SELECT * FROM (${fromDays(table, paths)}) ANTI JOIN (${ids}) USING (id)`;
+  return `SELECT * FROM (${fromFiles(table, paths)}) ANTI JOIN (${ids}) USING (id)`;
 }

@@ -1,6 +1,6 @@
 /** Inside the process of DuckDB: a database in memory for one request, and its errors in one line. */
 import { DuckDBInstance } from '@duckdb/node-api';
-import { mergeDays } from './engine-merge.js';
+import { mergeBatches } from './engine-merge.js';
 import type { EngineAnswer, EngineRequest, Refusal } from './engine-messages.js';
 import { Refused, runQuery } from './engine-query.js';
 
@@ -27,7 +27,7 @@ async function work(request: EngineRequest) {
   });
   const connection = await instance.connect();
   try {
-    return await ('merge' in request ? mergeDays(connection, request.merge) : runQuery(connection, request.query));
+    return await ('merge' in request ? mergeBatches(connection, request.merge) : runQuery(connection, request.query));
   } finally {
     // A query that was cut still works on further rows.
     connection.interrupt();

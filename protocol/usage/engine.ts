@@ -6,7 +6,7 @@ import { fork } from 'node:child_process';
 import { availableParallelism, constants, setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import type { Clock } from '../runtime/clock.js';
-import type { EngineAnswer, EngineRequest, MergedDay, MergeWork, QueryWork } from './engine-messages.js';
+import type { EngineAnswer, EngineRequest, MergedFile, MergeWork, QueryWork } from './engine-messages.js';
 import { usageErrors } from './errors.js';
 import type { Table } from './report.js';
 
@@ -34,9 +34,9 @@ export class Engine {
     return this.ask({ query: { ...work, rowsMax }, memoryMb, threads }, timeMs, signal) as Promise<Table>;
   }
 
-  merge(merge: MergeWork, signal: AbortSignal): Promise<MergedDay[]> {
+  merge(merge: MergeWork, signal: AbortSignal): Promise<MergedFile[]> {
     const { timeMs, memoryMb } = MERGE_LIMITS;
-    return this.ask({ merge, memoryMb, threads: 1 }, timeMs, signal) as Promise<MergedDay[]>;
+    return this.ask({ merge, memoryMb, threads: 1 }, timeMs, signal) as Promise<MergedFile[]>;
   }
 
   private async ask(request: EngineRequest, timeMs: number, signal: AbortSignal | undefined): Promise<unknown> {

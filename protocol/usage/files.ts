@@ -7,21 +7,24 @@ import { z } from 'zod';
 import { makeFolders, syncPath } from '../runtime/folders.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import type { Engine } from './engine.js';
+import type { MergedFile } from './engine-messages.js';
 import {
   BATCHES,
   type Batch,
   batchesOf,
   batchName,
-  dayPath,
-  daysOf,
+  endsBefore,
+  filesOf,
   firstBatches,
+  type Horizon,
   ifMissing,
+  periodPath,
   STATE,
   WORK,
 } from './layout.js';
 import { type Change, TABLE_NAMES } from './tables.js';
 
-/** What one merge takes: about a million rows. */
+/** What one merge takes: some 700,000 rows. */
 export const MERGED_MAX = { count: 1000, bytes: 48 * 2 ** 20 };
 
 const stateFile = z.object({
@@ -78,7 +81,7 @@ export class UsageFiles {
       for (const { number, path } of all) if (number <= merged) await rm(path, { force: true });
       await rm(join(this.folder, WORK), { recursive: true, force: true });
       this.batches = all.filter(({ number }) => number > merged);
-      this.current = this.lastBatchIs(merged + this.batches.length) ? state : undefined;
+      this.current = this.batches.every(({ number }, index) => number === merged + index + 1) ? state : undefined;
     });
   }
 
@@ -116,8 +119,8 @@ export class UsageFiles {
     this.batches.push({ number, path: join(this.folder, name), bytes: bytes.length, writtenAt: nowMs });
   }
 
-  /** Merges the oldest batches into their days. Rows from before the day `from` are dropped. */
-  merge(from: string, signal: AbortSignal): Promise<void> {
+  /** Merges the oldest batches into their days, and the days of past months into one file each. */
+  merge(horizon: Horizon, signal: AbortSignal): Promise<void> {
     return this.days.run(async () => {
       const { folder } = this;
       const batches = firstBatches(this.batches, MERGED_MAX);
@@ -128,16 +131,10 @@ export class UsageFiles {
       const work = await mkdtemp(join(folder, WORK, 'merge-'));
       try {
         const paths = batches.map(({ path }) => path);
-        const days = await this.deps.engine.merge({ folder, work, batches: paths, from }, signal);
-        for (const table of new Set(days.map((one) => one.table))) {
-          await makeFolders(join(folder, table), 0o700);
-          for (const { day, rows } of days.filter((one) => one.table === table)) {
-            signal.throwIfAborted();
-            const [made, target] = [dayPath(work, table, day), dayPath(folder, table, day)];
-            if (rows === 0) await rm(target, { force: true });
-            else await syncPath(made).then(() => rename(made, target));
-          }
-          await syncPath(join(folder, table));
+        const merged = await this.deps.engine.merge({ folder, work, batches: paths, ...horizon }, signal);
+        for (const file of merged) {
+          signal.throwIfAborted();
+          await this.replace(file, work);
         }
         await this.save({ merged: last.number });
         this.batches = this.batches.filter(({ number }) => number > last.number);
@@ -148,19 +145,30 @@ export class UsageFiles {
     });
   }
 
-  /** Removes the days before `from`. */
+  /** Removes the files that hold only days before `from`. */
   expire(from: string): Promise<void> {
     return this.days.run(async () => {
       for (const table of TABLE_NAMES) {
-        for (const day of await daysOf(this.folder, table)) {
-          if (day < from) await rm(dayPath(this.folder, table, day), { force: true });
+        for (const period of await filesOf(this.folder, table)) {
+          if (endsBefore(period, from)) await rm(periodPath(this.folder, table, period), { force: true });
         }
       }
     });
   }
 
-  private lastBatchIs(number: number): boolean {
-    return (this.batches.at(-1)?.number ?? number) === number;
+  /** A month is on the disk before its days go, and goes after them. */
+  private async replace({ table, period, rows }: MergedFile, work: string): Promise<void> {
+    const { folder } = this;
+    await makeFolders(join(folder, table), 0o700);
+    if (rows > 0) {
+      await syncPath(periodPath(work, table, period));
+      await rename(periodPath(work, table, period), periodPath(folder, table, period));
+      await syncPath(join(folder, table));
+    }
+    for (const one of await filesOf(folder, table)) {
+      if (one.startsWith(period) && (one !== period || rows === 0)) await rm(periodPath(folder, table, one));
+    }
+    if (rows === 0) await syncPath(join(folder, table));
   }
 
   private async write(name: string, content: string | Uint8Array): Promise<void> {

@@ -43,9 +43,9 @@ const REPORTS: Report[] = [
   {
     name: 'tools',
     title: 'Most used tools',
-    about: 'Which 25 tools are run most often, and by how many users?',
+    about: 'Which 25 tools are run most often, and how much processor time do they take?',
     plot: bars('tool', 'count', 'jobs'),
-    sql: `SELECT tool, count(*) AS jobs, count(DISTINCT user_id) AS users, ${CORE_HOURS} AS core_hours
+    sql: `SELECT tool, count(*) AS jobs, ${CORE_HOURS} AS core_hours
       FROM jobs GROUP BY tool ORDER BY jobs DESC, tool ${TOP}`,
   },
   {
@@ -100,8 +100,9 @@ const REPORTS: Report[] = [
     title: 'Active and new users',
     about: 'How many users ran a job each day, and how many signed up?',
     plot: lines('count', 'active_users', 'new_accounts'),
+    // A short list for each day is faster than count(DISTINCT …), which fills one large table for all days.
     sql: everyDay(
-      `FROM (SELECT day, count(DISTINCT user_id) AS active_users FROM jobs GROUP BY day) FULL JOIN
+      `FROM (SELECT day, list_unique(list(hash(user_id))) AS active_users FROM jobs WHERE user_id IS NOT NULL GROUP BY day) FULL JOIN
         (SELECT day, count(*) AS new_accounts FROM accounts WHERE event = 'made' AND NOT is_visitor GROUP BY day) USING (day)`,
       ['active_users', 'new_accounts'],
     ),

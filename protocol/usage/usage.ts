@@ -21,11 +21,10 @@ import { Collector, type CollectorDeps } from './collector.js';
 import { Engine, inChildProcess, QUERY_LIMITS, type Runner } from './engine.js';
 import { usageErrors } from './errors.js';
 import { MERGED_MAX, UsageFiles } from './files.js';
-import { type Batch, USAGE_FOLDER } from './layout.js';
+import { type Batch, type Horizon, horizonOf, USAGE_FOLDER } from './layout.js';
 import { reportList, reportQuery } from './named-reports.js';
 import type { ReportInfo, Reports, Table } from './report.js';
 import { StoredLog } from './stored-log.js';
-import { firstDay } from './tables.js';
 
 export const COLLECT_AFTER_MS = 5000;
 export const MERGE_AFTER_MS = 600_000;
@@ -137,12 +136,12 @@ export class Usage implements Part, Reports {
   /** Merges all batches into the days without waiting until that is due. */
   merge(): Promise<void> {
     return this.tracked(async (signal) => {
-      while (this.files.batches.length > 0) await this.files.merge(this.firstKept, signal);
+      while (this.files.batches.length > 0) await this.files.merge(this.horizon, signal);
     });
   }
 
-  private get firstKept(): string {
-    return firstDay(this.deps.clock.now(), this.options.keepDays);
+  private get horizon(): Horizon {
+    return horizonOf(this.deps.clock.now(), this.options.keepDays);
   }
 
   private begin(): void {
@@ -165,9 +164,9 @@ export class Usage implements Part, Reports {
   private async mergeWhenDue(signal: AbortSignal): Promise<void> {
     const { files, isFilling } = this;
     const inMs = mergeInMs(files.batches, { ms: this.deps.clock.now(), isFilling });
-    if (inMs === 0) return files.merge(this.firstKept, signal);
+    if (inMs === 0) return files.merge(this.horizon, signal);
     if (this.options.keepDays === null) return this.merges.wait(signal, inMs);
-    await files.expire(this.firstKept);
+    await files.expire(this.horizon.from);
     await this.merges.wait(signal, inMs ?? EXPIRE_EVERY_MS);
   }
 

@@ -5,7 +5,7 @@ import { commandJson } from '../../bin/demo/network.js';
 import { systemClock as clock } from '../../protocol/runtime/clock.js';
 import { Engine, inChildProcess } from '../../protocol/usage/engine.js';
 import { MERGED_MAX, stateOf, UsageFiles } from '../../protocol/usage/files.js';
-import { USAGE_FOLDER } from '../../protocol/usage/layout.js';
+import { horizonOf, USAGE_FOLDER } from '../../protocol/usage/layout.js';
 import { reportList } from '../../protocol/usage/named-reports.js';
 import { TABLE_NAMES, USAGE_FORMAT } from '../../protocol/usage/tables.js';
 import { scratchFolder } from '../support/processes.js';
@@ -70,7 +70,7 @@ async function fill(folder: string, { records, days, say, signal }: UsageBenchOp
     const end = Math.min(records, first + BATCH_ROWS);
     await add(first, end);
     if (end < records && files.batches.reduce((sum, { bytes }) => sum + bytes, 0) < MERGED_MAX.bytes) continue;
-    do await files.merge('', signal);
+    do await files.merge(horizonOf(now, null), signal);
     while (end === records && files.batches.length > 0);
     say(`${end} of ${records} records`);
   }

@@ -108,6 +108,28 @@ describe('the files of the usage tables', () => {
     expect(readdirSync(join(files, 'work'))).toEqual([]);
   });
 
+  it('merge the days of a past month into one file, which late changes still reach', async () => {
+    const node = await openTestLog();
+    const { usage, rows, clock, files } = usageOn(node);
+    const open = idAt(NOW, 9);
+    await write(node, jobOn(1), submitted(open));
+    await usage.refresh();
+    await usage.merge();
+    cpSync(join(files, 'jobs'), `${files}.days`, { recursive: true });
+    clock.setBy(31 * DAY);
+    await write(node, jobOn(-31));
+    await usage.refresh();
+    await usage.merge();
+    expect(readdirSync(join(files, 'jobs'))).toEqual(['2025-10.parquet', '2025-11-09.parquet']);
+    // A crash has left the days beside their month.
+    cpSync(`${files}.days`, join(files, 'jobs'), { recursive: true });
+    await write(node, ended(open, 1));
+    expect(await rows(COUNT)).toEqual([[3, 3, 3]]);
+    await usage.merge();
+    expect(readdirSync(join(files, 'jobs'))).toHaveLength(2);
+    expect((await usage.run('tools', 32)).rows).toEqual([['cat', 2, 0]]);
+  });
+
   it('are made anew when they are removed, lack a batch, or the key changes', async () => {
     const node = await openTestLog();
     let key = 1;

@@ -42,7 +42,7 @@ beforeAll(async () => {
     ],
     NOW,
   );
-  await files.merge('', new AbortController().signal);
+  await files.merge({ from: '', openMonth: '' }, new AbortController().signal);
   await files.add([row('jobs', 0, { ...job, tool: 'sort', user_id: 'bob', wait_seconds: 5, run_seconds: 18 })], NOW);
   writeFileSync(outside, 'word\nsecret\n');
 });
@@ -117,8 +117,8 @@ describe('the reports', () => {
       [today, 1, 0],
     ],
     tools: [
-      ['cat', 2, 1, 2],
-      ['sort', 1, 1, 0.01],
+      ['cat', 2, 2],
+      ['sort', 1, 0.01],
     ],
     runtime: [
       ['cat', 2, 1800, 2610, 2700],
@@ -160,7 +160,7 @@ describe('the reports', () => {
   });
 
   it('cover the days that are asked for, and growth counts what came before them', async () => {
-    expect((await report('tools', 2)).rows).toEqual([['sort', 1, 1, 0.01]]);
+    expect((await report('tools', 2)).rows).toEqual([['sort', 1, 0.01]]);
     expect((await report('growth', 1)).rows).toEqual([[today, 700, 0]]);
     expect((await report('workflows', 1)).rows).toEqual([]);
     expect(() => report('tool', 1)).toThrow('There is no report "tool".');
