@@ -1,0 +1,80 @@
+/** Reads the commands of a page, and types them into one shell. */
+import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { dirname } from 'node:path';
+
+const STEP_DEADLINE_MS = 120_000;
+const DONE = 'the block has ended\n';
+
+export interface Step {
+  commands: string;
+  /** What the page shows as their output. It is empty when they print nothing. */
+  shown: string;
+}
+
+/** A block of another kind is refused, so that no command of the page goes untested. */
+export function stepsOf(page: string): Step[] {
+  const steps: Step[] = [];
+  for (const [, kind, text = ''] of page.matchAll(/^```(\w*)\n([\s\S]*?)^```$/gm)) {
+    const last = steps.at(-1);
+    if (kind === 'sh') steps.push({ commands: text, shown: '' });
+    else if (kind === 'text' && last?.shown === '') last.shown = text;
+    else throw new Error(`This block is neither commands nor their output:\n${text}`);
+  }
+  return steps;
+}
+
+/** `…` stands for a part of a line, or alone for some lines. The width of a gap between columns does not count. */
+export function matches(shown: string, printed: string): boolean {
+  const literal = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&').replace(/ +/g, ' +');
+  const lines = shown.split('\n').slice(0, -1);
+  const pattern = lines.map((line) =>
+    line === '…' ? '(?:.*\\n)*' : `${line.split('…').map(literal).join('.*')} *\\n`,
+  );
+  return new RegExp(`^${pattern.join('')}$`).test(printed);
+}
+
+/** A bash that ends at the first command that fails. All that it starts is in its process group. */
+export class Shell {
+  private readonly child: ChildProcessWithoutNullStreams;
+  private readonly exited: Promise<unknown>;
+  private printed = '';
+
+  constructor({ cwd, home, user }: { cwd: string; home: string; user: number | undefined }) {
+    // The clone and Node.js may lie in root's home, so the user keeps the one right to read them.
+    const reads = ['--inh-caps=+dac_read_search', '--ambient-caps=+dac_read_search'];
+    const asUser = user === undefined ? [] : [`--reuid=${user}`, `--regid=${user}`, '--clear-groups', ...reads];
+    const env = { HOME: home, PATH: `${dirname(process.execPath)}:/usr/local/bin:/usr/bin:/bin`, LC_ALL: 'C.UTF-8' };
+    this.child = spawn('setpriv', [...asUser, 'bash', '--norc', '-e', '-o', 'pipefail'], { cwd, env, detached: true });
+    this.exited = once(this.child, 'exit');
+    for (const stream of [this.child.stdout, this.child.stderr]) {
+      stream.setEncoding('utf8').on('data', (text: string) => {
+        this.printed += text;
+      });
+    }
+    this.child.stdin.write('exec 2>&1\n');
+  }
+
+  /** Returns what the commands print, on both streams. */
+  async run(commands: string): Promise<string> {
+    this.printed = '';
+    this.child.stdin.write(`{\n${commands}\n} < /dev/null\nprintf '${DONE}'\n`);
+    const signal = AbortSignal.timeout(STEP_DEADLINE_MS);
+    const failed = this.exited.then(() => 'failed');
+    while (!this.printed.endsWith(DONE)) {
+      const more = once(this.child.stdout, 'data', { signal }).catch(() => 'did not end');
+      const what = await Promise.race([more, failed]);
+      if (typeof what === 'string') throw new Error(`These commands ${what}:\n${commands}\n${this.printed}`);
+    }
+    return this.printed.slice(0, -DONE.length);
+  }
+
+  async end(): Promise<void> {
+    try {
+      if (this.child.pid !== undefined) process.kill(-this.child.pid, 'SIGKILL');
+    } catch {
+      // The whole group has ended already.
+    }
+    await this.exited;
+  }
+}
