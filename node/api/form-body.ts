@@ -15,7 +15,7 @@ export interface FormBody {
 
 export async function readForm(
   request: FastifyRequest,
-  uploads: Pick<Uploads, 'receive' | 'sizeMaxBytes'>,
+  uploads: Pick<Uploads, 'receive'> & Partial<Pick<Uploads, 'sizeMaxBytes'>>,
 ): Promise<FormBody> {
   const files = new Map<string, UploadedFile>();
   if (!request.isMultipart()) {
@@ -26,8 +26,9 @@ export async function readForm(
     return { fields: body as Record<string, unknown>, files };
   }
   const fields: Record<string, unknown> = Object.create(null) as Record<string, unknown>;
+  const limits = uploads.sizeMaxBytes === undefined ? {} : { fileSize: uploads.sizeMaxBytes };
   try {
-    for await (const part of request.parts({ limits: { fileSize: uploads.sizeMaxBytes } })) {
+    for await (const part of request.parts({ limits })) {
       if (part.type === 'field') fields[part.fieldname] = part.value;
       else {
         const file = await uploads.receive(part.filename ?? '', part.file);

@@ -13,7 +13,7 @@ import multipart from '@fastify/multipart';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { KEEP_ALIVE_MS, splitHostPort, webListenError } from '../../protocol/runtime/listen.js';
-import { redactUrl } from '../../protocol/runtime/logger.js';
+import { withoutSecrets } from '../../protocol/runtime/redaction.js';
 import { settleRequestId } from '../../protocol/runtime/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/rest-of-body.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
@@ -93,6 +93,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
       fields: 1000,
       files: 1000,
       parts: 4000,
+      // `readForm` puts the value in force in its place.
+      fileSize: deps.options['uploads.sizeMaxBytes'],
     },
   });
   readJsonBodies(app);
@@ -118,7 +120,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     const data = {
       request: request.id,
       method: request.method,
-      url: redactUrl(request.url).slice(0, 500),
+      url: withoutSecrets(request.url).slice(0, 500),
       status: reply.statusCode,
       ms: Math.round(reply.elapsedTime),
       account: request.caller?.account,
@@ -129,7 +131,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     const answer = answerOf(error);
     if (answer.internal) {
       log.error(
-        { request: request.id, method: request.method, url: redactUrl(request.url), err: error },
+        { request: request.id, method: request.method, url: withoutSecrets(request.url), err: error },
         'request failed',
       );
       answer.body.err_msg += ` Request id: ${request.id}`;

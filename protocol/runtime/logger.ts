@@ -7,7 +7,6 @@ import { pino } from 'pino';
 import { describeError, isDomainError } from './errors.js';
 import { fieldsOf } from './log-fields.js';
 import { type Level, LogFolding, type WriteLine } from './log-folding.js';
-import { withoutSecrets } from './redaction.js';
 
 export interface Logger {
   debug(data: object, message: string): void;
@@ -100,7 +99,7 @@ export const silentLogger: Logger = {
   child: () => silentLogger,
 };
 
-/** A URL without credentials and without the values of its query, but for those that are known to be harmless. */
+/** A URL without the values of this product's own secret parameters. The log hides more: see redaction.ts. */
 export function redactUrl(url: string): string {
-  return withoutSecrets(url);
+  return url.replace(/([?&](?:key|ticket|token|api_key|password)=)[^&#]*/gi, '$1[redacted]');
 }

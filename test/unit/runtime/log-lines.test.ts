@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { asError, describeError } from '../../../protocol/runtime/errors.js';
 import { FOLDING, LogFolding } from '../../../protocol/runtime/log-folding.js';
-import { createLogger, type LogLevel } from '../../../protocol/runtime/logger.js';
+import { createLogger, type LogLevel, redactUrl } from '../../../protocol/runtime/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { settleRequestId } from '../../../protocol/runtime/request-id.js';
 import { ManualClock } from '../../support/manual-clock.js';
@@ -91,6 +91,15 @@ describe('a line', () => {
     );
     expect(lines[0]).not.toMatch(/sesame|115,101,115/);
   });
+
+  it('stays short when the parts of a value refer to each other, and writes a thing as its toJSON says', () => {
+    const { log, lines } = logger();
+    const socket: Record<string, unknown> = {};
+    for (let index = 0; index < 8; index++) socket[index] = socket;
+    log.warn({ socket, address: { inner: 1, toJSON: () => 'https://example.org/?code=sesame' } }, 'x');
+    expect(lines[0]?.length).toBeLessThan(100_000);
+    expect(JSON.parse(lines[0] ?? '').address).toBe('https://example.org/?code=[redacted]');
+  });
 });
 
 it('whatever is thrown becomes a reason in words', async () => {
@@ -119,4 +128,8 @@ it("a caller's request id is kept only when it is well formed", () => {
   for (const bad of ['', 'short', 'a'.repeat(65), 'two words here', '<b>bold</b>', 'one-of-two, two-of-two']) {
     expect(settled(bad), bad).toMatch(/^[0-9a-f]{12}$/);
   }
+});
+
+it('redactUrl keeps the parameters that are no secrets', () => {
+  expect(redactUrl('/api/histories?q=name&key=sesame')).toBe('/api/histories?q=name&key=[redacted]');
 });
