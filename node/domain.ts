@@ -101,13 +101,20 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     live.follow(() => ({ who: options['tools.userTools'] })),
   );
   const dynamicTools = lifecycle.add('added tools', new DynamicTools({ store, ids, clock, toolbox }));
-  const tablesPlace = { folder: folder.file(TOOL_FOLDERS.tables), adopted: options['tools.dataTables'] };
+  const tablesPlace = live.follow(() => ({
+    folder: folder.file(TOOL_FOLDERS.tables),
+    adopted: options['tools.dataTables'],
+  }));
   const tables = createDataTables(tablesPlace);
   const sheds = lifecycle.add(
     'tool sheds',
     new ShedService(
       { clock, path: machine.path, datatypes, toolbox, log: logger },
-      { tools: folder.file(TOOL_FOLDERS.installed), tables: tablesPlace, sheds: options['tools.sheds'] },
+      live.follow(() => ({
+        tools: folder.file(TOOL_FOLDERS.installed),
+        tables: tablesPlace,
+        sheds: options['tools.sheds'],
+      })),
     ),
   );
   const dataManagers = new DataManagers(

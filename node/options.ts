@@ -212,12 +212,12 @@ export const NODE_OPTIONS = {
     [],
     'Folders with Galaxy tool wrappers (XML) besides the bundled ones.',
   ),
-  'tools.sheds': option(
+  'tools.sheds': liveOption(
     z.array(shedAddress).max(100),
     [],
     'Tool Sheds from which administrators may install by the API, as Ephemeris does; their tools run unconfined. Empty: none.\nThe first is also the one that `galaxy-node tool install` asks, instead of the main Tool Shed.',
   ),
-  'tools.dataTables': option(
+  'tools.dataTables': liveOption(
     z.array(absolutePath).max(100),
     [],
     'Paths of the tool_data_table_conf.xml files of another Galaxy or a shared folder. They are read where they are.',

@@ -76,7 +76,7 @@ export class ShedService implements Part {
   remove(one: Revision): Promise<void> {
     return this.inTurn(async () => {
       await this.installer.folder.remove(one);
-      this.ended.delete(idOf(one));
+      for (const [asked, { id }] of this.ended) if (id === idOf(one)) this.ended.delete(asked);
       await this.deps.toolbox.reload();
       this.deps.log.info({ repository: labelOf(one), shed: one.shed }, 'a repository of a Tool Shed was removed');
     });
@@ -91,6 +91,8 @@ export class ShedService implements Part {
   private async run(wish: Wish): Promise<Installation> {
     const { signal } = this.stopping;
     signal.throwIfAborted();
+    // The Tool Shed may have been taken off the list while this waited for its turn.
+    listedShed(wish.shed, this.options.sheds);
     const done = await this.installer.install(wish, { signal, say: () => {} });
     if (done.added.length > 0) await this.deps.toolbox.reload();
     for (const { shed, notes, ...one } of done.added) {

@@ -1,6 +1,6 @@
 /** The options that turn metrics on. Both programs have the same. */
 import { z } from 'zod';
-import { type OptionValues, option } from '../runtime/config.js';
+import { liveOption, type OptionValues, option } from '../runtime/config.js';
 
 /** A bare port is the usual mistake, and YAML reads it as a number. */
 const HOST_PORT = 'must be HOST:PORT, for example 127.0.0.1:9480';
@@ -14,13 +14,13 @@ export const METRICS_OPTIONS = {
     null,
     'A separate address and port for /metrics, /healthz and /readyz. Without metrics.token everybody who reaches it can read the\nmetrics. null: none.',
   ),
-  'metrics.token': option(
+  'metrics.token': liveOption(
     z
       .string()
       .regex(/^[\x21-\x7e]{16,200}$/, 'must be 16 to 200 ASCII characters without a space')
       .nullable(),
     null,
-    'The bearer token that Prometheus must send for /metrics. With it the metrics are served on the usual port too. null: none.',
+    'The bearer token that Prometheus must send for /metrics. With it the metrics are served on the usual port too. null: none.\nA program that started with neither this nor metrics.listen serves metrics only after a restart.',
     { secret: true },
   ),
 } as const;

@@ -18,6 +18,7 @@ import { openIdProvider } from '../../support/openid-provider.js';
 import { scratchFolder } from '../../support/processes.js';
 import { openSmtpServer } from '../../support/smtp-server.js';
 import { eventually } from '../../support/stand-alone.js';
+import { ToolShed } from '../../support/tool-shed.js';
 import { makeClientFolder } from '../web/client-folder.js';
 
 const scratch = scratchFolder();
@@ -49,6 +50,7 @@ beforeAll(async () => {
   const given = {
     ...{ dataFolder, listen: '127.0.0.1:0', requireLogin: true, 'storage.minFreeBytes': 0, 'jobs.slots': 1 },
     ...{ 'tools.folders': [wrapper('idle')], 'client.folder': await makeClientFolder(join(scratch.path, 'client')) },
+    'metrics.token': 'the-first-token-of-metrics',
     passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
   };
   await initFolder('node', dataFolder, { name: 'node.yml', text: JSON.stringify(given) }, new Date(0));
@@ -207,6 +209,25 @@ it('what users are offered', async () => {
   expect(mayAdd()).toBe(false);
   await set('tools.userTools', 'everyone');
   expect(mayAdd()).toBe(true);
+});
+
+it('Tool Sheds, the tables of another Galaxy, and the token of the metrics', async () => {
+  const { sheds, tables } = doors.domain;
+  const shed = await ToolShed.start();
+  onTestFinished(() => shed.stop());
+  const newest = async () => sheds.newest({ shed: shed.url, owner: 'ada', name: 'none', revision: '0123456789ab' });
+  await expect(newest()).rejects.toMatchObject({ code: 'shed/not-listed' });
+  await set('tools.sheds', [shed.url]);
+  await expect(newest()).rejects.toMatchObject({ code: 'shed/no-repository' });
+
+  const theirs = write('tables.xml', '<tables><table name="theirs"><columns>value</columns></table></tables>');
+  expect(tables.names()).not.toContain('theirs');
+  await set('tools.dataTables', [theirs]);
+  expect(tables.names()).toContain('theirs');
+
+  const scrape = (token: string) => statusOf('/metrics', { headers: { authorization: `Bearer ${token}` } });
+  await set('metrics.token', 'the-second-token-of-metrics');
+  expect([await scrape('the-first-token-of-metrics'), await scrape('the-second-token-of-metrics')]).toEqual([401, 200]);
 });
 
 it('how much is taken', async () => {
