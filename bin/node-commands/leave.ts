@@ -41,7 +41,9 @@ export function addLeaveCommands(program: Command, optionsOf: OptionsOf<NodeOpti
             cancel: flags.cancel ?? false,
           },
           (progress) => {
-            if (progress.step !== step && !flags.json)
+            // After its last step a drain has no step again, as before its first.
+            const isAfterLast = progress.step === 'begin' && step !== '';
+            if (progress.step !== step && !isAfterLast && !flags.json)
               process.stderr.write(`${String(progress.say ?? progress.step)}\n`);
             step = String(progress.step);
             if (typeof progress.bytesTotal === 'number')
