@@ -26,10 +26,10 @@ function everyDay(sql: string, columns: string[]): string {
 }
 
 /** The median and the 95th percentile of a column, from one sorting. */
-function spread(column: string, by: string, rest: string): string {
+function spread(column: string, by: string, where: string, order: string): string {
   return `SELECT ${by}, jobs, round(q[1], 2) AS median_seconds, round(q[2], 2) AS p95_seconds, round(longest, 2) AS longest_seconds
     FROM (SELECT ${by}, count(*) AS jobs, quantile_cont(${column}, [0.5, 0.95]) AS q, max(${column}) AS longest
-      FROM jobs WHERE ${column} IS NOT NULL GROUP BY ${by}) ${rest}`;
+      FROM jobs WHERE ${column} IS NOT NULL AND ${where} GROUP BY ${by}) ORDER BY ${order}`;
 }
 
 const REPORTS: Report[] = [
@@ -53,14 +53,19 @@ const REPORTS: Report[] = [
     title: 'Run time by tool',
     about: 'How long do the jobs of the 25 most used tools run?',
     plot: bars('tool', 'seconds', 'median_seconds', 'p95_seconds'),
-    sql: spread('run_seconds', 'tool', `ORDER BY jobs DESC, tool ${TOP}`),
+    sql: spread(
+      'run_seconds',
+      'tool',
+      `tool IN (SELECT tool FROM jobs GROUP BY tool ORDER BY count(*) DESC, tool ${TOP})`,
+      'jobs DESC, tool',
+    ),
   },
   {
     name: 'wait',
     title: 'Waiting time by day',
     about: 'How long did jobs wait before they started?',
     plot: lines('seconds', 'median_seconds', 'p95_seconds'),
-    sql: spread('wait_seconds', 'day', 'ORDER BY day'),
+    sql: spread('wait_seconds', 'day', 'true', 'day'),
   },
   {
     name: 'failures',
