@@ -69,6 +69,8 @@ interface Flags {
 }
 
 const BUILD_MS = 20 * 60_000;
+/** The libraries are copied by the lock, and the single modules are only for those who import them from npm's package. */
+const NOT_FOR_PROGRAMS = /node_modules\/|^dist\/(node|coordinator|protocol|bin(?!\/galaxy-\w+\.js$))\//;
 const source = packageRoot();
 const jsonIn = (file: string): unknown => JSON.parse(readFileSync(file, 'utf8'));
 const manifest = z
@@ -126,7 +128,7 @@ function addProgram(stage: string): void {
     run(['npm', 'pack', '--dry-run', '--json', '--ignore-scripts'], { cwd: source, timeout: BUILD_MS }),
   );
   for (const { path } of packed.parse(Object.values(said ?? {})[0]).files) {
-    if (!path.includes('node_modules/')) copy(join(source, path), join(stage, HOME, path));
+    if (!NOT_FOR_PROGRAMS.test(path)) copy(join(source, path), join(stage, HOME, path));
   }
   const locked = z.object({ version: z.string(), dev: z.boolean().optional(), optional: z.boolean().optional() });
   const lock = z.object({ packages: z.record(z.string(), locked) }).parse(jsonIn(join(source, 'package-lock.json')));

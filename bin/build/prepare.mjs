@@ -33,6 +33,8 @@ run('bin/build/protons.mjs');
 run(tools[0], '-p', 'tsconfig.build.json');
 run('bin/build/bundle.mjs');
 run('bin/build/dashboard.mjs');
+// The script `postpack` removes them again.
+if (isNpmClone(root) || ['pack', 'publish'].includes(process.env.npm_command)) run('bin/build/libraries.mjs');
 // The client is not packed, and npm's clone is deleted.
 if (isNpmClone(root)) process.exit(0);
 // Never fails an installation: `start` tries again and the API works without it.

@@ -35,6 +35,7 @@ function installFromGit(...flags: string[]): void {
     assert.ok(builtIn.includes(`\n${name} ${locked?.version} (`), `${name} is built in as it is locked`);
   }
   run([at('prefix/bin/galaxy-coordinator'), '--version']);
+  run([process.execPath, join(installed, 'dist/node/node.js')]);
   assert.match(run([at('prefix/bin/galaxy-node'), 'tool', 'list']).stdout, /\bjoin1\b/);
 }
 

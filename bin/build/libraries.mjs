@@ -1,0 +1,58 @@
+// Programs import the compiled modules of an installed package, and those import libraries that npm does not install with it. So a
+// packed package carries them in dist/node_modules, where Node.js looks first. They share chunks, so each library exists once.
+// A clone has that folder only while it is packed. See docs/decisions/039-installing.md.
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const PARTS = ['bin', 'node', 'coordinator', 'protocol'];
+const CHUNKS = 'shared-chunks';
+/** The compiler writes each import on one line. */
+const IMPORTED = /(?:^import |^(?:import|export) .* from |\bimport\()['"]([@\w][^'"]*)['"]/gm;
+
+const root = fileURLToPath(new URL('../../', import.meta.url));
+const folder = join(root, 'dist/node_modules');
+
+rmSync(folder, { recursive: true, force: true });
+if (!process.argv.includes('--remove')) await build();
+
+async function build() {
+  const { rolldown } = await import('rolldown');
+  const { APART, licenses } = await import('./packages.mjs');
+  const sources = new Map();
+  const input = {};
+  const manifests = new Map([[CHUNKS, {}]]);
+  for (const specifier of importedLibraries().filter((one) => !APART.test(one))) {
+    const [, name, subpath] = /^((?:@[^/]+\/)?[^/]+)(.*)$/.exec(specifier);
+    const file = `index${subpath.replace(/\W/g, '-')}`;
+    const id = join(root, `library-${sources.size}.mjs`);
+    // `export *` would pass on neither a default nor the names of a CommonJS module.
+    const names = Object.keys(await import(specifier)).filter((one) => /^(?!__esModule$)[\w$]+$/.test(one));
+    sources.set(id, `export { ${names.join(', ')} } from '${specifier}';`);
+    input[`${name}/${file}`] = id;
+    manifests.set(name, { ...manifests.get(name), [`.${subpath}`]: `./${file}.js` });
+  }
+  const entries = { name: 'entries', resolveId: (id) => (sources.has(id) ? id : null), load: (id) => sources.get(id) };
+  const bundle = await rolldown({ cwd: root, input, platform: 'node', external: APART, plugins: [entries] });
+  const { output } = await bundle.write({
+    dir: folder,
+    format: 'esm',
+    entryFileNames: '[name].js',
+    chunkFileNames: `${CHUNKS}/[hash].js`,
+    strictExecutionOrder: true,
+  });
+  await bundle.close();
+  for (const [name, exports] of manifests)
+    writeFileSync(join(folder, name, 'package.json'), `${JSON.stringify({ name, type: 'module', exports })}\n`);
+  writeFileSync(join(folder, CHUNKS, 'LICENSES.txt'), licenses(output));
+}
+
+function importedLibraries() {
+  const found = PARTS.flatMap((part) =>
+    readdirSync(join(root, 'dist', part), { recursive: true })
+      .filter((path) => path.endsWith('.js') && !path.startsWith('dashboard/app/'))
+      .flatMap((path) => [...readFileSync(join(root, 'dist', part, path), 'utf8').matchAll(IMPORTED)]),
+  );
+  return [...new Set(found.map(([, specifier]) => specifier))].filter((one) => !isBuiltin(one)).sort();
+}
