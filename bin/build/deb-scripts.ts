@@ -17,12 +17,31 @@ set -e
 has_systemd() { [ -z "$DPKG_ROOT" ] && [ -d /run/systemd/system ]; }
 `;
 
+/**
+ * SIGTERM drains a node of version 0.1.0, and one whose folder or options say so. A package must not take a node out of its network, so
+ * it ends the node with a command; 0.1.0 knows only `stop`. The function succeeds when the node ran and has ended.
+ */
+export const END_NODE = `end_node() {
+  systemctl is-active --quiet galaxy-node.service || return 1
+  [ ! -x "$2" ] || "$2" galaxy-node.service stop || [ $? = 104 ] || return 1
+  if timeout 150 "$1" away 2>/dev/null || timeout 30 "$1" stop; then
+    for _ in $(seq 150); do
+      systemctl is-active --quiet galaxy-node.service || return 0
+      sleep 1
+    done
+  fi
+  echo 'The node still runs. End it with "galaxy-node stop", because a signal may drain it.' >&2
+  return 1
+}
+`;
+const CALL_END_NODE = 'end_node /usr/bin/galaxy-node /usr/sbin/policy-rc.d';
+
 const makeServices = KINDS.map((kind) => {
   const { user, folder } = usualService(kind);
   return `make_service ${placesOf(kind, 'package').user} ${user} ${folder}`;
 });
 
-const postinst = `${HEAD}
+const postinst = `${HEAD}${END_NODE}
 make_service() {
   systemd-sysusers \${DPKG_ROOT:+"--root=$DPKG_ROOT"} "$DPKG_ROOT$1"
   # A folder that is there keeps the owner that it has.
@@ -41,7 +60,10 @@ fi
 if has_systemd; then
   systemctl daemon-reload || true
   # After an upgrade what runs is restarted, and what was stopped stays so.
-  [ -z "$2" ] || deb-systemd-invoke try-restart ${UNITS} || true
+  if [ -n "$2" ]; then
+    deb-systemd-invoke try-restart galaxy-coordinator.service || true
+    if ${CALL_END_NODE}; then systemctl start galaxy-node.service || true; fi
+  fi
 fi
 if [ -z "$2" ]; then
   echo 'To run a node:        galaxy-node init --name "YOUR INSTITUTION" && systemctl enable --now galaxy-node'
@@ -49,9 +71,12 @@ if [ -z "$2" ]; then
 fi
 `;
 
-const prerm = `${HEAD}
+const prerm = `${HEAD}${END_NODE}
 [ "$1" = remove ] || exit 0
-if has_systemd; then deb-systemd-invoke stop ${UNITS} || true; fi
+if has_systemd; then
+  ${CALL_END_NODE} || true
+  deb-systemd-invoke stop ${UNITS} || true
+fi
 rm -f "$DPKG_ROOT${LINK}"
 rmdir "$(dirname "$DPKG_ROOT${LINK}")" 2>/dev/null || true
 `;

@@ -54,7 +54,9 @@ done
 
 echo 'A=b' >> /etc/distributed-galaxy/galaxy-node.env
 dpkg -i /run/newer.deb
-grep 'try-restart.*galaxy-node.service' /run/told
+grep 'try-restart.*galaxy-coordinator.service' /run/told
+grep 'is-active.*galaxy-node.service' /run/told
+if grep 'restart.*galaxy-node.service' /run/told; then exit 1; fi
 grep A=b /etc/distributed-galaxy/galaxy-node.env
 dpkg --remove distributed-galaxy
 grep 'stop.*galaxy-node.service' /run/told

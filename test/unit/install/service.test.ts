@@ -1,6 +1,8 @@
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
+import { END_NODE, MAINTAINER_SCRIPTS } from '../../../bin/build/deb-scripts.js';
 import { meansService } from '../../../bin/install/before-command.js';
 import { findService } from '../../../bin/install/find-service.js';
 import { readUnit, unitText, userText, usualService } from '../../../bin/install/service-files.js';
@@ -63,4 +65,24 @@ it.each([
   ['init', false, false, false],
 ])('%s, with a folder of its own: %s, before init: %s, means the service: %s', (command, hasOwn, awaitsInit, means) => {
   expect(meansService({ command, hasOwn, awaitsInit })).toBe(means);
+});
+
+describe('the Debian package', () => {
+  it.each([
+    ['away', '', 'away\n', 0],
+    ['stop', '', 'away\nstop\n', 0],
+    ['nothing', '', 'away\nstop\n', 1],
+    ['away', '/bin/false', '', 1],
+  ])('ends a node that knows %s by a command, under the policy %j', (known, policy, asked, status) => {
+    const { path: cwd, remove } = scratchFolder();
+    onTestFinished(remove);
+    writeFileSync(join(cwd, 'node'), `#!/bin/sh\necho $1; [ $1 = ${known} ] && touch ended`, { mode: 0o755 });
+    const script = `systemctl() { [ ! -e ended ]; }\n${END_NODE}end_node ./node '${policy}'`;
+    expect(spawnSync('sh', ['-c', script], { cwd, encoding: 'utf8' })).toMatchObject({ stdout: asked, status });
+  });
+
+  it('restarts no node by a signal, and has scripts that the shell can read', () => {
+    expect(MAINTAINER_SCRIPTS.postinst).not.toMatch(/restart.*galaxy-node/);
+    for (const input of Object.values(MAINTAINER_SCRIPTS)) expect(spawnSync('sh', ['-n'], { input }).status).toBe(0);
+  });
 });
