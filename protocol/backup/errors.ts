@@ -66,6 +66,16 @@ export const backupErrors = defineErrors('backup', {
     say: 'Process {pid} uses {folder} and takes no commands yet.',
     mend: 'Run the backup again when it has started, or ended.',
   },
+  'half-a-store': {
+    kind: 'conflict',
+    say: 'The store of {folder} is only half there, because going back to its copy was interrupted.',
+    mend: 'Run `upgrade --undo --from-copy` again, and then the backup.',
+  },
+  'older-process': {
+    kind: 'conflict',
+    say: 'The process on {folder} runs an older version, which cannot be backed up while it runs.',
+    mend: 'Stop it with the command `stop`, not with a signal, and run the backup again.',
+  },
   'broken-off': {
     kind: 'unavailable',
     say: 'The backup of {folder} was broken off: {reason}.',

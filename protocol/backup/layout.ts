@@ -20,6 +20,10 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   ...['folder.json', 'store', 'blobs', ...UNDER_WAY],
   // These are made or fetched again. A job that ran begins again, so its folder is not needed.
   ...['cache', 'galaxy-client', 'visualizations', 'jobs'],
+  // A restored store has a new id, and the usage tables are then filled again from its logs.
+  'usage',
+  // The copies that an upgrade keeps are the way back for this store alone.
+  'upgrade',
   // These are true only of this process, this machine or this folder.
   ...['process.lock', CONTROL_SOCKET, SHARE_NOTE, 'lost+found'],
   ...[HOLD_FOLDER, RESTORE_FOLDER, LAST_BACKUP_FILE, RESTORED_FILE],

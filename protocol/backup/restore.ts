@@ -11,6 +11,7 @@ import { inBytes, inDate } from '../runtime/amounts.js';
 import { DataFolder, FOLDER_FORMAT, folderErrors, writeDurably } from '../runtime/data-folder.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
 import { syncPath } from '../runtime/folders.js';
+import { STORE, writeStoreFormat } from '../runtime/formats/store-format.js';
 import { randomHex } from '../runtime/random.js';
 import { createStoreFrom } from '../runtime/store.js';
 import { CHUNK_BYTES, CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
@@ -62,7 +63,7 @@ export interface Restored {
 
 export async function restore(deps: BackupDeps, target: Target, options: RestoreOptions): Promise<Restored> {
   const snapshot = await target.snapshot(await target.choose(options.snapshot));
-  const found = snapshot.folder.format;
+  const found = Math.max(snapshot.folder.format, snapshot.storeFormat ?? 0);
   if (found > FOLDER_FORMAT) {
     const what = `Snapshot ${snapshot.id} in ${target.path}, of version ${snapshot.version},`;
     throw backupErrors('newer', { what, found, format: FOLDER_FORMAT });
@@ -92,6 +93,16 @@ export async function restore(deps: BackupDeps, target: Target, options: Restore
 function refuseShareInside(sharedFolder: string, folder: string): void {
   if (`${resolve(sharedFolder)}/`.startsWith(`${resolve(folder)}/`)) {
     throw shareErrors('in-data-folder', { folder: sharedFolder });
+  }
+}
+
+/** The restore is done by then, and must not fail because the old folder is somebody else's. */
+function runningOn(folder: string) {
+  try {
+    return DataFolder.running(folder);
+  } catch (error) {
+    if (isDomainError(error, 'folder/no-permission')) return undefined;
+    throw error;
   }
 }
 
@@ -139,7 +150,9 @@ class Restore {
         onBytes(rows.reduce((sum, row) => sum + bytesOfRow(row), 0));
       }
     }
-    await createStoreFrom(join(this.folder.staging, 'store'), pages());
+    const store = join(this.folder.staging, STORE);
+    await createStoreFrom(store, pages());
+    if (snapshot.storeFormat !== undefined) writeStoreFormat(store, snapshot.storeFormat);
   }
 
   /** Gives the symbolic links. They are made when all else is there, so that nothing is written through one. */
@@ -266,7 +279,7 @@ class Restore {
     }
     if (bucket === 'skipped' || this.options.skipBucket)
       notes.push("Users' files were not restored: the bucket has them.");
-    const original = path === folder.path ? undefined : DataFolder.running(path);
+    const original = path === folder.path ? undefined : runningOn(path);
     if (original !== undefined) {
       notes.push(`The original still runs on ${path} (process ${original.pid}). Do not start this copy beside it.`);
     }

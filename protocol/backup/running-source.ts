@@ -22,14 +22,16 @@ const opened = z.object({ session: z.string(), hasBucket: z.boolean() });
 const bytes = z.string().transform((text) => Buffer.from(text, 'base64'));
 const unexpected = () => controlErrors('malformed', { reason: 'an unexpected answer' });
 
-/** Errors: `backup/under-way`, `backup/broken-off`. */
+/** Errors: `backup/under-way`, `backup/broken-off`, `backup/older-process`. */
 export async function runningSource(deps: Pick<BackupDeps, 'clock' | 'signal'>, folder: string): Promise<Source> {
   const { clock } = deps;
   const brokenOff = (reason: string) => backupErrors('broken-off', { folder, reason });
-  const explained = (error: unknown) =>
-    isDomainError(error, 'control/broken') || isDomainError(error, 'control/not-running')
-      ? brokenOff('its process has ended')
-      : error;
+  const explained = (error: unknown) => {
+    // The usual mend is a restart, which would drain such a node and upgrade its folder before the backup.
+    if (isDomainError(error, 'control/unknown-command')) return backupErrors('older-process', { folder });
+    const hasEnded = isDomainError(error, 'control/broken') || isDomainError(error, 'control/not-running');
+    return hasEnded ? brokenOff('its process has ended') : error;
+  };
   const inTime = <T>(ms: number, signal: AbortSignal | undefined, work: Promise<T>) =>
     within(clock, ms, signal, (limit) =>
       orAborted(work, limit, () => (signal?.aborted ? signal.reason : brokenOff('its process does not answer'))),

@@ -44,6 +44,8 @@ export const snapshotSchema = z.object({
   uid: count,
   /** `folder.json` with all its fields, those that this version does not know included. */
   folder: z.looseObject({ format: count }),
+  /** What `store/FORMAT` said, if it was there. It is below the folder's format while an upgrade has not ended. */
+  storeFormat: z.number().int().positive().optional(),
   /** Whether the blobs are in a bucket, and whether they were left out for that reason. */
   bucket: z.enum(['none', 'copied', 'skipped']),
   tables: z.object({ store: table, blobs: table, lacking: table, files: table }),

@@ -10,6 +10,8 @@ import type { Bucket } from '../blobs/offsite.js';
 import { blobFoldersOf } from '../blobs/shared-folder.js';
 import { DataFolder } from '../runtime/data-folder.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
+import { isPuttingBack } from '../runtime/formats/kept-copy.js';
+import { formatsOf, STORE, storeFormat } from '../runtime/formats/store-format.js';
 import { packageVersion } from '../runtime/package.js';
 import { placeOfRow, storeErrors } from '../runtime/store.js';
 import { damagedBlocks } from '../runtime/store-check.js';
@@ -91,6 +93,9 @@ async function withSource(deps: BackupDeps, target: Target, options: BackupOptio
   if (running !== undefined && running.control === undefined) {
     throw backupErrors('starting', { folder: folder.path, pid: running.pid });
   }
+  if (isPuttingBack(folder)) throw backupErrors('half-a-store', { folder: folder.path });
+  // This refuses a newer store, in which this program might not find the names of all files.
+  formatsOf(folder);
   const source = running
     ? await runningSource(deps, folder.path)
     : stoppedSource(deps, { folder, scratch: await target.scratch(), bucket: await options.openBucket?.() });
@@ -141,6 +146,7 @@ class Backup {
       path: folder.path,
       uid: (await stat(folder.path)).uid,
       folder: snapshotSchema.shape.folder.parse(jsonIn(await readFile(folder.file('folder.json')))),
+      storeFormat: storeFormat(folder.file(STORE)),
       bucket: source.fromBucket === undefined ? 'none' : skipBucket ? 'skipped' : 'copied',
       tables: { store: tables.store, blobs: tables.list, ...lists },
       blobs,
