@@ -1,5 +1,5 @@
 /** What is settled before any command that takes `--data`: which folder it works on when it names none, and as which user. */
-import { existsSync, statSync } from 'node:fs';
+import { chownSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
 import { environmentName, type OptionSpecs } from '../../protocol/runtime/config.js';
@@ -8,7 +8,7 @@ import { type CommonFlags, type OptionSource, readOptions } from '../options.js'
 import { runCommand } from '../run.js';
 import { findService, ROOT_VARIABLE } from './find-service.js';
 import { becomeOwner, ownerOf } from './folder-owner.js';
-import { findAccount } from './system.js';
+import { type Account, findAccount } from './system.js';
 
 export interface Circumstances {
   /** The command's words after the program's name. */
@@ -32,8 +32,14 @@ export async function beforeCommand(
   source: OptionSource<OptionSpecs>,
 ): Promise<void> {
   const words = wordsOf(command);
-  if (words[0] === 'service' || !command.options.some(({ long }) => long === '--data')) return;
   const root = resolve(process.env[ROOT_VARIABLE] ?? '/');
+  const target = words[0] === 'backup' && process.getuid?.() === 0 ? resolve(command.args[0] ?? '') : undefined;
+  if (words[0] === 'service') return;
+  if (!command.options.some(({ long }) => long === '--data')) {
+    // Only its owner may change a target.
+    if (target !== undefined) await workAs(ownerOf(target, root), target, command);
+    return;
+  }
   const service = findService(kind, root);
   const serviceFolder = service && join(root, service.folder);
   const flags = command.opts<CommonFlags>();
@@ -48,15 +54,34 @@ export async function beforeCommand(
     }
   }
   if (process.getuid?.() !== 0) return;
+  // A target of root's stays out of the service's reach. A backup writes one file into the data folder, and gives it to the owner.
+  if (target !== undefined && existsSync(target) && ownerOf(target, root) === undefined) return;
 
   const folder = folderOf(source, command.opts<CommonFlags>()) ?? resolve(named ?? usual);
+  const user = folder === serviceFolder ? findAccount(service?.user ?? 'root', root) : undefined;
+  if (user !== undefined && ['init', 'restore'].includes(words.join(' '))) giveIfEmpty(folder, user);
   // The service's folder is missing when it was moved away to make room for a backup.
-  const isToBeMade = folder === serviceFolder && service?.user !== undefined && !existsSync(folder);
-  const owner = isToBeMade ? findAccount(service.user ?? '', root) : ownerOf(folder, root);
+  await workAs(existsSync(folder) ? ownerOf(folder, root) : user, folder, command);
+}
+
+/** It does not return when the command has run in another process. */
+async function workAs(owner: Account | undefined, folder: string, command: Command): Promise<void> {
   if (owner === undefined || owner.uid === 0) return;
-  const work = { folder, owner, isStart: words.join(' ') === 'start', mayNamePlaces: mayNamePlaces(command) };
+  const flags = command.opts<CommonFlags>();
+  const isStart = wordsOf(command).join(' ') === 'start';
+  const work = { folder, owner, isStart, mayNamePlaces: mayNamePlaces(command) };
   const code = await becomeOwner(work).catch((error: unknown) => runCommand(() => Promise.reject(error), flags));
   if (code !== undefined) await runCommand(async () => code);
+}
+
+/** A new disk that is mounted on the service's folder belongs to root. */
+function giveIfEmpty(folder: string, { uid, gid }: Account): void {
+  try {
+    const isEmpty = readdirSync(folder).every((name) => name === 'lost+found');
+    if (isEmpty && statSync(folder).uid === 0) chownSync(folder, uid, gid);
+  } catch {
+    // The command itself says what is wrong with its folder.
+  }
 }
 
 function wordsOf(command: Command): string[] {

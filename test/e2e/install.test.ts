@@ -13,7 +13,9 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -30,6 +32,7 @@ import { eventually } from '../support/stand-alone.js';
 const canRun = process.getuid?.() === 0 && ['systemd-sysusers', 'systemd-analyze', 'setpriv'].every(programPath);
 /** Nobody of this machine. */
 const INSTALLER = { uid: 54_321, gid: 54_321 };
+const PACKED_FROM = /^(bin|coordinator|dist|docs|node|protocol|package\.json|\.(gitignore|npmrc)|[A-Z]+(\.md)?)$/;
 
 const WRAPPER = `<tool id="shout" name="Shout" version="1" profile="24.0">
   <command>tr a-z A-Z &lt; '$text' &gt; '$loud'; grep -E '^(Uid|CapEff)' /proc/self/status &gt;&gt; '$loud'</command>
@@ -90,9 +93,14 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     mkdirSync(at('roots-home'), { mode: 0o700 });
     mkdirSync(at('prefix'));
     chownSync(at('prefix'), INSTALLER.uid, INSTALLER.gid);
+    // Packing adds the libraries to dist/, and other tests use the checkout's meanwhile.
+    for (const name of readdirSync(packageRoot()).filter((one) => PACKED_FROM.test(one)))
+      cpSync(join(packageRoot(), name), at('clone', name), { recursive: true });
+    symlinkSync(join(packageRoot(), 'node_modules'), at('clone/node_modules'));
+    await output(run(process.execPath, [at('clone/bin/build/libraries.mjs')]));
     const pack = async (...what: string[]) => {
       const args = ['pack', ...what, '--offline', '--ignore-scripts', '--silent', '--pack-destination', scratch.path];
-      return at((await output(run('npm', args, { cwd: packageRoot(), env: process.env }))).trim());
+      return at((await output(run('npm', args, { cwd: at('clone'), env: process.env }))).trim());
     };
     // The client is in npm's cache since `npm ci` fetched it.
     const [archive, client] = await Promise.all([pack(), pack(`${CLIENT_ASSET.name}@${CLIENT_ASSET.version}`)]);
@@ -135,7 +143,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       (path) => !path.startsWith('node_modules'),
     );
     expect(files.filter((path) => /^(dist\/)?test\b|^\.|\.(ts|js\.map|log|tgz|deb)$/.test(path))).toEqual([]);
-    expect(readdirSync(installed('dist/bin'))).toEqual(['galaxy-coordinator.js', 'galaxy-node.js']);
+    expect(files).toContain('dist/dashboard/index.html');
     const code = files
       .filter((path) => /^dist\/bundled\/.*\.js$/.test(path))
       .map((path) => readFileSync(installed(path), 'utf8'));
@@ -146,6 +154,16 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     const there = new Set(RUNTIME.map(([path]) => nameOf(path)));
     const { builtinModules } = process.getBuiltinModule('node:module');
     expect([...names].filter((name) => !there.has(name) && !builtinModules.includes(name))).toEqual([]);
+  });
+
+  it('gives a program every module that the first release had, with libraries that work', async () => {
+    const lines = readFileSync(join(packageRoot(), 'test/data/exports.txt'), 'utf8').trim().split('\n');
+    const modules = lines.map((line) => line.replace(/\.ts .*/, '.js'));
+    const program = `const load = (path) => import('distributed-galaxy/dist/' + path);
+      for (const path of ${JSON.stringify(modules)}) await load(path);
+      console.log(String((await (await load('protocol/trust/identity.js')).NodeKey.generate()).peerId));`;
+    const args = ['--input-type=module', '--eval', program];
+    expect(await output(run(process.execPath, args, { cwd: at('prefix/lib') }))).toMatch(/^12D3KooW\w+\n$/);
   });
 
   it('shows its unit to everybody, and installs it for root alone', async () => {
@@ -221,9 +239,27 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     const isServed = async () => (await fetch(`${url}/static/dist/base.css`, { method: 'HEAD' })).ok;
     await eventually('the client is served', isServed, 90_000);
     expect(existsSync(folder('galaxy-client', CLIENT_ASSET.version, 'asset.json'))).toBe(true);
+    expect(await output(run(at('prefix/bin/galaxy-node'), ['query', '--csv', 'SELECT tool FROM jobs']))).toMatch(
+      /shout/,
+    );
+    mkdirSync(at('roots-home/backups'), { mode: 0o700 });
+    await output(node('backup backups'));
     await output(node('stop'));
     expect(await ended).toEqual([0, null]);
     expect(owners(folder())).toEqual([account('galaxy-node')]);
+  });
+
+  it('root keeps a target of her own, prunes that of the service, and restores for the service', async () => {
+    expect(owners(at('roots-home/backups'))).toEqual(['0:0']);
+    await output(node('backup new-backups'));
+    await output(node('backup prune new-backups --keep 1'));
+    expect(owners(at('roots-home/new-backups'))).toEqual([account('galaxy-node')]);
+    for (const disk of ['none', 'new']) {
+      renameSync(folder(), at(`lost-${disk}`));
+      if (disk === 'new') mkdirSync(folder());
+      await output(node(`restore backups --data ${folder()}`));
+      expect(owners(folder())).toEqual([account('galaxy-node')]);
+    }
   });
 
   it('a signal to root’s command reaches the process that does the work', async () => {
