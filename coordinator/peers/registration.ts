@@ -50,6 +50,8 @@ interface Line {
   isWelcome: boolean;
   /** Called at the next digest: proof that the process is alive. */
   digests: Listeners;
+  /** The date less the monotonic time when the two clocks were compared. It changes only when the date is set. */
+  dateOffsetMs: number;
 }
 
 export interface RegistrationsDeps {
@@ -87,6 +89,8 @@ const URL_RETRY_MS = 30_000;
 const MEMBERS_MS = 5000;
 /** Beyond so many nodes, changes that come close together go in one message: after a restart all of them come at once. */
 const LINES_AT_ONCE = 50;
+/** A date that has moved further ahead than this since a hello is not trusted with a credential. */
+const DATE_JUMP_MS = 5000;
 const TOKENS_PER_MESSAGE = 200;
 const STATUSES_PER_MESSAGE = 500;
 
@@ -211,6 +215,7 @@ export class Registrations {
       bootNonce: hello.bootNonce,
       isWelcome: false,
       digests: new Listeners(),
+      dateOffsetMs: this.deps.clock.now() - this.deps.clock.monotonic(),
     };
     if (admission.isNewStore) await this.deps.directory.renewHomes(channel.peer);
     await this.deps.registry.admitted(channel.peer, hello, admission.resumed);
@@ -451,8 +456,10 @@ export class Registrations {
     }
     // A line may stay open for longer than a credential lives. One a second, because every member is told of each.
     const due = this.welcomed().find(({ peer }) => this.isDue(peer));
-    if (due !== undefined)
-      this.background.run('renewing a credential', async () => void (await this.renewed(due.peer)));
+    if (due === undefined) return;
+    // A credential from the future would shut its node out until that day. A new hello compares the clocks first.
+    if (time - monotonic - due.dateOffsetMs > DATE_JUMP_MS) due.channel.abort(new Error('the date has jumped'));
+    else this.background.run('renewing a credential', async () => void (await this.renewed(due.peer)));
   }
 
   private isDue(peer: string): boolean {

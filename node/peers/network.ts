@@ -275,7 +275,11 @@ export class Network implements Part {
         },
         onClone: deps.onClone,
         askStanding: (signal) =>
-          askStanding({ key: deps.key, members, clock, log, createHost: deps.createHost }, this.record, signal),
+          askStanding(
+            { key: deps.key, members, clock, log, createHost: deps.createHost },
+            { ...this.record, credential: this.credential },
+            signal,
+          ),
         onCommand: deps.onCommand,
       },
       { heartbeatMs: options.heartbeatMs },
@@ -335,7 +339,7 @@ export class Network implements Part {
       addresses: host.addresses().slice(0, ADDRESSES_MAX),
       capacityBytes: options.capacityBytes,
       readsGuests: true,
-      credential: this.members.get(host.peerId)?.token ?? this.record.credential,
+      credential: this.credential,
     };
   }
 
@@ -408,6 +412,11 @@ export class Network implements Part {
       },
       stop: async () => release?.(),
     };
+  }
+
+  /** A credential that was renewed on an open line is in the member list only. */
+  private get credential(): string {
+    return this.members.get(this.host.peerId)?.token ?? this.record.credential;
   }
 
   private get meeting() {

@@ -20,3 +20,18 @@ it('members that stay registered for a year have their credentials renewed, and 
       await scene.untilSafe(user, first as NonNullable<typeof first>);
     },
   }));
+
+it('a coordinator whose date is wrong for a moment issues no credential from the future', () =>
+  playScript({
+    nodes: 2,
+    async play({ world }) {
+      const facts = () => world.nodes.map((node) => node.parts.neighbours.now.facts());
+      const before = facts().map((known) => known?.diagnosis?.credential);
+      world.coordinator.calendar.offsetMs += 31 * DAY_MS;
+      await world.pass(5000);
+      world.coordinator.calendar.offsetMs -= 31 * DAY_MS;
+      await world.pass(90_000);
+      expect(facts().map((known) => known?.diagnosis?.credential)).toEqual(before);
+      expect(facts().map((known) => known?.registered)).toEqual([true, true]);
+    },
+  }));
