@@ -40,6 +40,7 @@ export interface OperatorPage extends OperatorAccess {
   mount: HttpDeps['pages'];
   ways: Ways;
   feed: Feed;
+  gameDay: GameDay;
 }
 
 export interface OperatorPageDeps {
@@ -98,6 +99,7 @@ export function createOperatorPage({ core, facts, lifecycle, reports }: Operator
   return {
     ways,
     feed,
+    gameDay,
     mount: (app) => {
       if (!isOn || own !== undefined) return addRefusal(app, isOn ? 'elsewhere' : 'off');
       refuseRootWorkers(app);
@@ -147,7 +149,7 @@ function createGameDay(core: CoordinatorCore, events: EventLog): GameDay {
       repository: key.peerId,
       inflict: async (node, fault, signal) => (await call(host, node, faultCall, { fault }, signal)).isAgreed,
     },
-    {
+    core.live.follow(() => ({
       isAllowed: options['dashboard.gameDay'],
       copies: options.copies,
       startGraceMs: options['liveness.startGraceMs'],
@@ -157,6 +159,6 @@ function createGameDay(core: CoordinatorCore, events: EventLog): GameDay {
         catchUpMs: SLACK_MS.catchUp,
         repairMs: options['liveness.graceMinutes'] * 60_000 + SLACK_MS.repair,
       },
-    },
+    })),
   );
 }

@@ -51,6 +51,8 @@ interface Game {
   faultAtMs: number;
   seen: Seen;
   audit: Audit;
+  /** As they were at the beginning, so that a changed option changes no grade afterwards. */
+  limits: Limits;
 }
 
 export class GameDay implements Part {
@@ -73,8 +75,8 @@ export class GameDay implements Part {
   /** The one that runs, or the last one. */
   view(): GameView | null {
     if (this.game === undefined) return null;
-    const { about, seen } = this.game;
-    return { ...about, isOver: seen.isOver, grades: gradesOf(seen, this.options.limits) };
+    const { about, seen, limits } = this.game;
+    return { ...about, isOver: seen.isOver, grades: gradesOf(seen, limits) };
   }
 
   /** Errors: `dashboard/no-game-day`, `dashboard/no-game-now`, `dashboard/fault-refused`, `coordinator/no-such-peer`. */
@@ -106,6 +108,7 @@ export class GameDay implements Part {
       faultAtMs: clock.monotonic() + FAULT_DELAY_MS,
       seen: { nowMs: 0, isOver: false, cutMs, accounts: audit.accounts.size, files: audit.files.size, moved: 0 },
       audit,
+      limits: this.options.limits,
     };
     this.game = game;
     this.tell(game, 'warn', fault.kind === 'kill' ? `${name} is killed` : `${name} is cut off for ${seconds} s`);
@@ -128,7 +131,7 @@ export class GameDay implements Part {
     if (game === undefined || game.seen.isOver) return;
     this.notice(game);
     game.seen.isOver = true;
-    for (const { promise, verdict, seen } of gradesOf(game.seen, this.options.limits)) {
+    for (const { promise, verdict, seen } of gradesOf(game.seen, game.limits)) {
       const tone = verdict === 'kept' ? 'good' : verdict === 'broken' ? 'bad' : 'plain';
       this.tell(game, tone, `"${promise}" was ${verdict}`, seen);
     }
@@ -159,8 +162,7 @@ export class GameDay implements Part {
 
   /** What the coordinator knows without asking anybody. */
   private async look(game: Game): Promise<void> {
-    const { seen } = game;
-    const { limits } = this.options;
+    const { seen, limits } = game;
     this.notice(game);
     const isOut = seen.noticedMs !== undefined && seen.backMs === undefined;
     if (isOut && seen.rehomedMs === undefined) await this.askForHomes(game);

@@ -122,6 +122,24 @@ describe('users', () => {
   });
 });
 
+describe("the operator's page", () => {
+  it("gets a report of the member's jobs from the real usage tables, in the form that it draws", async () => {
+    const link = await runToEnd('galaxy-coordinator', ['dashboard', '--data', network.folderOf('coordinator')]);
+    const api = `${network.networkUrl}/operator/api`;
+    const signedIn = await fetch(`${api}/session`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json', 'x-operator-key': 'none' },
+      body: JSON.stringify({ secret: /#sign-in=(\w+)/.exec(link.stdout)?.[1] }),
+    });
+    const { key } = (await signedIn.json()) as { key: string };
+    const headers = { 'x-operator-key': key, cookie: signedIn.headers.get('set-cookie')?.split(';')[0] ?? '' };
+    await eventually('the report has a day with jobs', async () => {
+      const table = await (await fetch(`${api}/reports/jobs?days=7`, { headers })).text();
+      return /"columns":\["day","jobs","failed"\],"rows":\[\["\d{4}-\d\d-\d\d",[1-9]/.test(table);
+    });
+  });
+});
+
 describe('doctor', () => {
   it('checks a running member and its coordinator', async () => {
     const { healthy, findings } = await json('doctor');

@@ -122,4 +122,7 @@ it('figures that the parts read for each decision reach them', async () => {
   expect(core.scrub).toHaveProperty('options.withinMs', 2 * DAY_MS);
   expect(core.homes).toMatchObject({ options: { thresholds: { massWindowMs: 11, massHoldMs: 12, loopLateMs: 13 } } });
   expect(gateway).toHaveProperty('options.streamsPerClientMax', 5);
+  await set('copies', 3);
+  await set('liveness.graceMinutes', 1);
+  expect(doors.page.gameDay).toMatchObject({ options: { copies: 3, limits: { repairMs: 6 * 60_000 } } });
 });
