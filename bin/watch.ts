@@ -4,7 +4,7 @@ import { describeError, isDomainError } from '../protocol/runtime/errors.js';
 import { printResult } from './options.js';
 
 const EACH_MS = 1000;
-const AWAY = new Set(['control/not-running', 'control/starting', 'control/broken']);
+const AWAY = new Set(['control/not-running', 'control/starting', 'control/broken', 'control/silent']);
 
 /** A restart is what one watches for: once the process has answered, its absence is shown and waited out. */
 export async function watch<T extends object>(

@@ -3,33 +3,40 @@ import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinat
 import type { CoordinatorOptions } from '../../coordinator/options.js';
 import { publicUrlMend } from '../../node/public-url.js';
 import { counted } from '../../protocol/runtime/amounts.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { failed, ok, unknown, type Verdict, warning } from './findings.js';
-import { type Checks, checkClock, checkDisk, checkFolder, checkKey, checkPorts } from './machine.js';
+import { type Checks, checkClock, checkDisk, checkFolder, checkKey, checkPorts, Patient } from './machine.js';
 
 type PeerListing = ReturnType<Coordinator['peers']>;
 
 export async function coordinatorChecks(options: CoordinatorOptions, folder: DataFolder): Promise<Checks> {
-  const isRunning = DataFolder.running(folder.path) !== undefined;
-  const status = isRunning ? ((await callControl(folder.path, 'status', {})) as CoordinatorStatus) : undefined;
-  const listing = isRunning ? ((await callControl(folder.path, 'peers', {})) as PeerListing) : undefined;
+  const patient = new Patient(folder.path);
+  const { isRunning } = patient;
+  const status = await patient.ask<CoordinatorStatus>('status');
+  const listing = await patient.ask<PeerListing>('peers');
   const members = listing?.peers.filter(({ presence }) => presence !== 'left');
   const problem = listing?.repository.problem;
-  const { listen, 'lobby.listen': lobby, 'network.listen': network } = options;
+  const listens = {
+    listen: options.listen,
+    'lobby.listen': options['lobby.listen'],
+    'network.listen': options['network.listen'],
+    'metrics.listen': options['metrics.listen'],
+    'dashboard.listen': options['dashboard.enabled'] ? options['dashboard.listen'] : null,
+  };
   return {
+    process: () => patient.failure,
     clock: () => checkClock(folder, null),
     folder: () => checkFolder(folder, isRunning),
     disk: () => checkDisk(folder.path, options['repository.minFreeBytes']),
     ports: () =>
-      status === undefined
-        ? checkPorts({ listen, 'lobby.listen': lobby, 'network.listen': network })
-        : ok(`The coordinator listens, and is at ${status.networkUrl}.`),
+      isRunning ? status && ok(`The coordinator listens, and is at ${status.networkUrl}.`) : checkPorts(listens),
     key: () => checkKey(folder),
     repository: () =>
       listing && (problem ? failed(problem, 'Give it room, or mend its bucket.') : ok('It takes data.')),
     nodes: () =>
-      members ? judgeNodes(members) : unknown('Only a running coordinator knows them.', 'Start it, and ask again.'),
+      isRunning
+        ? members && judgeNodes(members)
+        : unknown('Only a running coordinator knows them.', 'Start it, and ask again.'),
     'public URLs': () => members && judgeUrls(members),
   };
 }

@@ -3,8 +3,9 @@ import { execFile } from 'node:child_process';
 import { accessSync, constants, lstatSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { systemClock } from '../../protocol/runtime/clock.js';
-import { type DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
+import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
+import { askControl } from '../../protocol/runtime/control.js';
+import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
 import { splitHostPort } from '../../protocol/runtime/listen.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
@@ -23,6 +24,30 @@ export async function runChecks(checks: Checks): Promise<Finding[]> {
     if (verdict !== undefined) findings.push({ check, ...verdict });
   }
   return findings;
+}
+
+/** The process of a data folder. One that hangs, is starting or is older is a finding, and the other checks still run. */
+export class Patient {
+  readonly isRunning: boolean;
+  /** Why a question got no answer. No further one is asked then. */
+  failure: Verdict | undefined;
+
+  constructor(
+    private readonly folder: string,
+    private readonly clock: Clock = systemClock,
+  ) {
+    this.isRunning = DataFolder.running(folder) !== undefined;
+  }
+
+  async ask<T>(command: string): Promise<T | undefined> {
+    if (!this.isRunning || this.failure !== undefined) return undefined;
+    try {
+      return (await askControl(this.folder, command, this.clock)) as T;
+    } catch (error) {
+      this.failure = failedBy(error);
+      return undefined;
+    }
+  }
 }
 
 export function tryProgram(
@@ -86,11 +111,11 @@ export async function checkKey(folder: DataFolder): Promise<Verdict> {
 
 const TCP_ADDRESS = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/;
 
-/** `listens` has, for the name of each option, its HOST:PORT or its multiaddrs. */
-export async function checkPorts(listens: Record<string, string | readonly string[]>): Promise<Verdict> {
+/** `listens` has, for the name of each option, its HOST:PORT, its multiaddrs, or null when it is off. */
+export async function checkPorts(listens: Record<string, string | readonly string[] | null>): Promise<Verdict> {
   const free: string[] = [];
   for (const [option, value] of Object.entries(listens)) {
-    for (const address of typeof value === 'string' ? [value] : value) {
+    for (const address of typeof value === 'string' ? [value] : (value ?? [])) {
       const [, host, port] = TCP_ADDRESS.exec(address) ?? [];
       const code = await tryToListen(host === undefined ? splitHostPort(address) : { host, port: Number(port) });
       if (code === 'EADDRINUSE') {

@@ -8,8 +8,7 @@ import { openToolbox } from '../../node/tool-admin/toolbox-offline.js';
 import { ownClientFolders } from '../../node/web/client-keeper.js';
 import { hasClient, requireClient } from '../../protocol/runtime/client-asset.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { callControl } from '../../protocol/runtime/control.js';
-import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../protocol/runtime/logger.js';
 import {
   judgeCoordinator,
@@ -22,25 +21,38 @@ import {
   type Verdict,
   warning,
 } from './findings.js';
-import { type Checks, checkClock, checkDisk, checkFolder, checkKey, checkPorts, tryProgram } from './machine.js';
+import {
+  type Checks,
+  checkClock,
+  checkDisk,
+  checkFolder,
+  checkKey,
+  checkPorts,
+  Patient,
+  tryProgram,
+} from './machine.js';
 
 export async function nodeChecks(options: NodeOptions, folder: DataFolder): Promise<Checks> {
-  const isRunning = DataFolder.running(folder.path) !== undefined;
-  const report = isRunning ? ((await callControl(folder.path, 'status', {})) as NodeReport) : undefined;
+  const patient = new Patient(folder.path);
+  const { isRunning } = patient;
+  const report = await patient.ask<NodeReport>('status');
   const network = report?.network ?? undefined;
-  const diagnosis = network && ((await callControl(folder.path, 'diagnosis', {})) as Diagnosis);
+  const diagnosis = network && (await patient.ask<Diagnosis>('diagnosis'));
+  const { listen, 'network.listen': peers, 'metrics.listen': metrics } = options;
   const shared = options['storage.sharedFolder'];
   const passwordFile = options['mail.passwordFile'];
   return {
+    process: () => patient.failure,
     clock: () => checkClock(folder, diagnosis?.clockAheadMs ?? null),
     folder: () => checkFolder(folder, isRunning),
     disk: () => checkDisk(folder.path, options['storage.minFreeBytes']),
     'shared disk': () => (shared === null ? undefined : checkDisk(shared, options['storage.minFreeBytes'])),
     ports: () =>
-      report === undefined
-        ? checkPorts({ listen: options.listen, 'network.listen': options['network.listen'] })
-        : ok(`The node listens, and is at ${report.node.url}.`),
+      isRunning
+        ? report && ok(`The node listens, and is at ${report.node.url}.`)
+        : checkPorts({ listen, 'network.listen': peers, 'metrics.listen': metrics }),
     coordinator: () => {
+      if (isRunning && report === undefined) return undefined;
       if (report === undefined) return unknown('Only a running node can try its network.', 'Start it, and ask again.');
       return network ? judgeCoordinator(network, diagnosis?.failure ?? null) : ok('This node stands alone.');
     },

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import type { OverviewReport } from '../../node/overview/overview.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { askControl, callControl } from '../../protocol/runtime/control.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text.js';
 import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../options.js';
 import { runCommand } from '../run.js';
@@ -20,15 +20,14 @@ export function addStatusCommand(program: Command, optionsOf: OptionsOf<NodeOpti
     .action((flags: CommonFlags & { watch?: boolean }) =>
       runCommand(async () => {
         const { folder } = optionsOf(flags);
-        const ask = async () => (await callControl(folder, 'status', {})) as NodeStatusText;
         if (flags.watch) {
           const both = async () => ({
-            ...(await ask()),
-            overview: (await callControl(folder, 'overview', {})) as OverviewReport,
+            ...((await askControl(folder, 'status')) as NodeStatusText),
+            overview: (await askControl(folder, 'overview')) as OverviewReport,
           });
           return watch(flags, both, ({ overview, text }) => [...overviewText(overview), '', ...text]);
         }
-        const status = await ask();
+        const status = (await callControl(folder, 'status', {})) as NodeStatusText;
         printResult(flags, status, () => status.text);
         return 0;
       }, flags),

@@ -46,8 +46,10 @@ export function addUserAdminCommands(user: Command, ask: Ask): void {
     .argument('<email>', LOGIN)
     .addHelpText('after', '\nExample:\n  $ galaxy-node user disable ada@example.org\n')
     .action((login: string, flags: CommonFlags) =>
-      run(flags, 'user-disable', { login, disabled: true }, ({ email }) => [
-        `${printable(email)} is disabled. All data is kept; \`galaxy-node user enable\` lets the user in again.`,
+      run(flags, 'user-disable', { login, disabled: true }, ({ email, state }) => [
+        state === 'deleted'
+          ? `${printable(email)} was deleted before.`
+          : `${printable(email)} is disabled. All data is kept; \`galaxy-node user enable\` lets the user in again.`,
       ]),
     );
 

@@ -15,7 +15,9 @@ import { DomainError, defineErrors, describeError, type ErrorData, toldError } f
 import type { Part } from './lifecycle.js';
 import type { Logger } from './logger.js';
 import { check, sentenceOf } from './schema-words.js';
-import { waitAtMost } from './waiting/deadline.js';
+import { waitAtMost, within } from './waiting/deadline.js';
+
+const QUESTION_MS = 20_000;
 
 export const controlErrors = defineErrors('control', {
   'not-running': {
@@ -27,6 +29,11 @@ export const controlErrors = defineErrors('control', {
     kind: 'unavailable',
     say: 'Process {pid} uses {folder} and takes no commands yet: it is starting, or is another command.',
     mend: 'Try again in a moment.',
+  },
+  silent: {
+    kind: 'timeout',
+    say: 'The process that runs on {folder} has not answered for {seconds} s.',
+    mend: 'See whether the machine swaps or its disk hangs, and read the log.',
   },
   'unknown-command': {
     kind: 'bad-request',
@@ -192,6 +199,7 @@ export async function callControl(
   command: string,
   args: Record<string, unknown>,
   onProgress: Progress = () => {},
+  signal?: AbortSignal,
 ): Promise<unknown> {
   const lock = DataFolder.running(folder);
   if (lock?.control === undefined) {
@@ -202,7 +210,7 @@ export async function callControl(
   }
   const path = lock.control;
   return new Promise((resolve, reject) => {
-    const socket = createConnection(path);
+    const socket = createConnection({ path, signal });
     let connected = false;
     let settled = false;
     const settle = (act: () => void) => {
@@ -251,6 +259,15 @@ export async function callControl(
         settle(() => reject(controlErrors('malformed', { reason: 'an answer without end' })));
     });
   });
+}
+
+/** For a question that a sound process answers at once. Errors: `control/silent`, and those of `callControl`. */
+export function askControl(folder: string, command: string, clock: Clock = systemClock): Promise<unknown> {
+  return within(clock, QUESTION_MS, undefined, (limit) =>
+    callControl(folder, command, {}, undefined, limit).catch((error: unknown) => {
+      throw limit.aborted ? controlErrors('silent', { folder, seconds: QUESTION_MS / 1000 }) : error;
+    }),
+  );
 }
 
 /** Only the folder's owner may connect: the socket is made with its final permissions, not changed afterwards. */

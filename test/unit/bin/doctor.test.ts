@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { createServer } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import {
   judgeClock,
@@ -7,8 +9,10 @@ import {
   judgePeers,
   judgePrograms,
 } from '../../../bin/doctor/findings.js';
-import { runChecks } from '../../../bin/doctor/machine.js';
-import { folderErrors } from '../../../protocol/runtime/data-folder.js';
+import { Patient, runChecks } from '../../../bin/doctor/machine.js';
+import { DataFolder, folderErrors } from '../../../protocol/runtime/data-folder.js';
+import { scratchFolder } from '../../support/processes.js';
+import { ManualClock } from '../coordinator/support.js';
 
 const DAY_MS = 86_400_000;
 const now = Date.UTC(2026, 0, 1);
@@ -67,6 +71,26 @@ describe('doctor', () => {
     expect(judgePeers(peers).found).toBe('There is no connection to Lund.');
     const tools = [{ missing: [] }, { missing: ['bwa'] }, { missing: ['bwa', 'samtools'] }];
     expect(judgePrograms(tools, 0).found).toBe('2 of 3 tools cannot run without bwa, samtools.');
+  });
+
+  it('makes a finding of a process that does not answer', async () => {
+    const scratch = scratchFolder();
+    const about = { kind: 'node', peerId: 'a', storeId: 'a'.repeat(32), createdAt: '2026-01-01T00:00:00Z' } as const;
+    const folder = DataFolder.create(scratch.path, about);
+    const silent = createServer((socket) => socket.resume()).listen(folder.file('control.sock'));
+    try {
+      folder.announceControl(folder.file('control.sock'));
+      const clock = new ManualClock();
+      const patient = new Patient(folder.path, clock);
+      const asked = patient.ask('status');
+      await once(silent, 'connection');
+      await clock.advance(20_000);
+      expect(await asked).toBeUndefined();
+      expect(patient.failure).toMatchObject({ level: 'failed', found: expect.stringContaining('has not answered') });
+    } finally {
+      silent.close();
+      scratch.remove();
+    }
   });
 
   it('goes on after a check that throws, and keeps its mend', async () => {
