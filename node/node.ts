@@ -266,7 +266,13 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
     report: () => status.report({ admin: true }),
     jobs: jobs.watched.keeper,
     onlyHere: () => leftText(leftHere(here)),
-    unloadedTools: () => toolbox.problems().length,
+    facts: () => ({
+      unready: monitor.readiness().reasons.map(({ code }) => code),
+      roomBytes: blobs.room(),
+      unloadedTools: toolbox.problems().length,
+      areJobsLocked: jobs.isLocked,
+      lagMs: replication.lagMs(),
+    }),
     options,
   });
   const api = await entries.createDoors({

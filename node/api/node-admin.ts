@@ -1,6 +1,7 @@
 /** /api/node/admin: what the page /node shows to an administrator, and the switches that it has. */
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import type { OptionSet } from '../../protocol/runtime/live-options.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import type { UserSummary } from '../accounts/user-summary.js';
 import { type Overview, SWITCHES } from '../overview/overview.js';
@@ -15,7 +16,7 @@ export interface NodeAdminDeps {
   clock: Clock;
   users: () => Promise<UserSummary[]>;
   /** Checks the value, keeps it in the configuration file and applies it. */
-  setOption: (name: (typeof SWITCHES)[number], value: unknown, by: string) => Promise<unknown>;
+  setOption: (name: (typeof SWITCHES)[number], value: unknown, by: string) => Promise<Pick<OptionSet, 'overruledBy'>>;
 }
 
 const switchBody = z.object({
@@ -46,8 +47,9 @@ export function nodeAdminRoutes({ overview, canStop, users, setOption, clock }: 
     app.put('/api/node/admin/switches', async (request) => {
       requireAdmin(request);
       const { option, value } = parse(switchBody, request.body);
-      await setOption(option, value, `the page /node, as ${request.caller.account ?? 'the master key'}`);
-      return overview.report().switches;
+      const by = `the page /node, as ${request.caller.account ?? 'the master key'}`;
+      const { overruledBy = null } = await setOption(option, value, by);
+      return { switches: overview.report().switches, overruledBy };
     });
   };
 }

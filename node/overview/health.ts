@@ -1,4 +1,5 @@
 /** Is all well? What an administrator has to know of a node's report, the worst first, each with what to do. Pure. */
+import type { Reason } from '../../protocol/monitor/readiness.js';
 import { counted, inBytes, inTime } from '../../protocol/runtime/amounts.js';
 import type { NodeReport } from '../node-status.js';
 import { publicUrlMend } from '../public-url.js';
@@ -13,13 +14,42 @@ export interface Concern {
 /** New data is at risk for a moment as a matter of course. */
 const AT_RISK_USUAL_MS = 10 * 60_000;
 
-export function concernsOf(report: NodeReport, more: { minFreeBytes: number; unloadedTools: number }): Concern[] {
-  const { network, copies, disk, scrub, peers } = report;
+/** With `replication.hours`, further copies may wait for a day. */
+const AT_RISK_WITH_HOURS_MS = 24 * 3_600_000;
+
+/** What the report does not say. Its `disk.freeBytes` is the room for copies of others, and not that of the disk. */
+export interface HealthFacts {
+  /** Why /readyz says no. */
+  unready: readonly Reason[];
+  /** What users may still write, above `minFreeBytes`. */
+  roomBytes: number;
+  minFreeBytes: number;
+  unloadedTools: number;
+  areJobsLocked: boolean;
+  hasHours: boolean;
+  /** The age of the oldest file that nobody else has. */
+  lagMs: number;
+}
+
+const CHECK_DISK = 'Check that the disk is mounted and can be written, and read the log.';
+const FAULTS: Partial<Record<Reason, [what: string, mend: string]>> = {
+  'disk-full': ['The disk is full, so new data is refused.', 'Free some space.'],
+  'store-not-writable': ['The last write to the store failed, so changes are refused.', CHECK_DISK],
+  'store-stalled': ['A write to the store hangs, so changes wait.', CHECK_DISK],
+};
+
+export function concernsOf(
+  report: Pick<NodeReport, 'network' | 'copies' | 'scrub' | 'peers'>,
+  more: HealthFacts,
+): Concern[] {
+  const { network, copies, scrub, peers } = report;
   const found: Concern[] = [];
   const note = (level: Concern['level'], what: string, mend: string) => found.push({ level, what, mend });
-  const free = `The disk has ${inBytes(disk.freeBytes)} left`;
-  if (disk.freeBytes < more.minFreeBytes) note('problem', `${free}, so new data is refused.`, 'Free some space.');
-  else if (disk.freeBytes < 4 * more.minFreeBytes) note('notice', `${free}.`, 'Free some space soon.');
+  for (const fault of more.unready.map((reason) => FAULTS[reason])) if (fault) note('problem', ...fault);
+  if (more.roomBytes > 0 && more.roomBytes < 3 * more.minFreeBytes) {
+    note('notice', `The disk has room for only ${inBytes(more.roomBytes)} more.`, 'Free some space soon.');
+  }
+  if (more.areJobsLocked) note('notice', 'Jobs are locked, so none starts.', "Unlock them in Galaxy's admin pages.");
   const bad = (scrub?.damaged.objects ?? 0) + (scrub?.unreadable ?? 0);
   if (bad > 0) {
     const mend = network ? 'Other nodes send them again. Check the disk.' : 'Check the disk, and restore a backup.';
@@ -35,7 +65,9 @@ export function concernsOf(report: NodeReport, more: { minFreeBytes: number; unl
       note('problem', 'The coordinator does not answer. Users of this node work on.', 'Run `galaxy-node doctor`.');
     }
     if (copies.paused) note('notice', 'Copying is switched off, so new data is only here.', 'Switch it on again.');
-    if (copies.atRisk.objects > 0 && copies.atRisk.oldestAgeMs > AT_RISK_USUAL_MS) {
+    if (network.isBehind) note('notice', 'The coordinator runs a newer version than this node.', 'Upgrade this node.');
+    const usualMs = more.hasHours && more.lagMs <= AT_RISK_USUAL_MS ? AT_RISK_WITH_HOURS_MS : AT_RISK_USUAL_MS;
+    if (copies.atRisk.objects > 0 && copies.atRisk.oldestAgeMs > usualMs) {
       note(
         'problem',
         `${inBytes(copies.atRisk.bytes)} have had too few copies for up to ${inTime(copies.atRisk.oldestAgeMs)}.`,

@@ -2,11 +2,12 @@
  * What a node's administrator sees at a glance, on the page /node and in `status --watch`. It is asked every few seconds,
  * so it reads no account and no list of files.
  */
+import { counted } from '../../protocol/runtime/amounts.js';
 import type { JobChange } from '../jobs/keeper.js';
 import { stateOf, type TrackedJob } from '../jobs/tracked.js';
 import type { NodeReport } from '../node-status.js';
 import type { NodeOptions } from '../options.js';
-import { type Concern, concernsOf, healthText } from './health.js';
+import { type Concern, concernsOf, type HealthFacts, healthText } from './health.js';
 
 /** The options that the page may change. */
 export const SWITCHES = [
@@ -22,7 +23,7 @@ export interface OverviewDeps {
   jobs: { all(): Iterable<TrackedJob>; onChange(listener: (change: JobChange) => void): unknown };
   /** In words, what nobody else has; empty when the machine may be switched off. */
   onlyHere: () => string;
-  unloadedTools: () => number;
+  facts: () => Omit<HealthFacts, 'minFreeBytes' | 'hasHours'>;
   options: Pick<NodeOptions, (typeof SWITCHES)[number] | 'storage.minFreeBytes'>;
 }
 
@@ -48,16 +49,19 @@ export class Overview {
     const report = this.deps.report();
     const concerns = concernsOf(report, {
       minFreeBytes: options['storage.minFreeBytes'],
-      unloadedTools: this.deps.unloadedTools(),
+      hasHours: options['replication.hours'] !== null,
+      ...this.deps.facts(),
     });
     const jobs = { waiting: 0, paused: 0, queued: 0, running: 0, ...this.ended };
     for (const { phase, lender } of this.deps.jobs.all()) {
       const state = stateOf(phase, lender);
       jobs[state === 'new' ? 'waiting' : state] += 1;
     }
+    const { may, say } = this.stop(report.network === null);
+    const running = ` Still running: ${counted(jobs.running, 'job')}. Those on this machine would begin again.`;
     return {
       health: { say: healthText(concerns), concerns },
-      stop: this.stop(report.network === null),
+      stop: { may, say: jobs.running === 0 ? say : say + running },
       jobs,
       switches: Object.fromEntries(SWITCHES.map((name) => [name, options[name]])),
     };

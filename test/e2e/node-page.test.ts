@@ -15,7 +15,7 @@ const AXE = readFileSync(createRequire(import.meta.url).resolve('axe-core/axe.mi
 const scratch = scratchFolder('galaxy-node-page-');
 const network = new DemoNetwork({
   ...{ folder: scratch.path, logLevel: 'warn', port: 0 },
-  nodeArguments: ['--set', CHEAP_PASSWORDS, '--set', 'replication.copies=1'],
+  nodeArguments: ['--set', CHEAP_PASSWORDS, '--set', 'replication.copies=1', '--set', 'jobs.slots=2'],
 });
 const data = network.folderOf('uppsala');
 
@@ -84,6 +84,18 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     const file = readFileSync(join(data, 'galaxy-node.yml'), 'utf8');
     expect(file).toMatch(/^replication.maxBytesPerSecond: 12500000$/m);
     expect(file).toMatch(/^replication.hours: "?22:00-06:00/m);
+  });
+
+  it('does not take a node without room for others for a full one, and names a flag that overrules a switch', async () => {
+    const { page } = browser;
+    await page.getByLabel('Room for others, GB').fill('0');
+    await page.getByLabel('Job slots').fill('3');
+    await page.keyboard.press('Enter');
+    await shows('#switches-say', 'A flag of the start command sets jobs.slots back');
+    expect(await callControl(data, 'overview', {})).toMatchObject({
+      health: { concerns: [] },
+      switches: { 'storage.capacityBytes': 0, 'jobs.slots': 3 },
+    });
   });
 
   it.each([

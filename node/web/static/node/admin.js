@@ -18,6 +18,10 @@ const FIELDS = [
   { option: 'storage.capacityBytes', label: 'Room for others, GB', hint: 'Empty: all that is free', unit: 1e9 },
 ];
 
+const OVERRULERS = { flag: 'A flag of the start command', environment: 'An environment variable' };
+/** The node itself gives up after a minute. */
+const SLOW_MS = 90_000;
+
 /** Option → its input, and the text that the node's value gave it last. */
 const inputs = new Map();
 let isSwitching = false;
@@ -90,9 +94,13 @@ async function save(changes) {
   isSwitching = true;
   say('switches-say', '');
   try {
-    for (const [option, value] of changes)
-      drawSwitches(await ask('/api/node/admin/switches', { option, value }), option);
-    say('switches-say', changes.length === 0 ? 'Nothing was changed.' : 'Saved, and in force.');
+    const sentences = [changes.length === 0 ? 'Nothing was changed.' : 'Saved, and in force.'];
+    for (const [option, value] of changes) {
+      const { switches, overruledBy } = await ask('/api/node/admin/switches', { option, value });
+      drawSwitches(switches, option);
+      if (overruledBy) sentences.push(`${OVERRULERS[overruledBy]} sets ${option} back at the next reload or start.`);
+    }
+    say('switches-say', sentences.join(' '));
   } catch (error) {
     say('switches-say', `Not saved. ${error.message}`);
   } finally {
@@ -101,7 +109,7 @@ async function save(changes) {
 }
 
 async function drawLeaving() {
-  const lines = await ask('/api/node/admin/can-stop').then(
+  const lines = await ask('/api/node/admin/can-stop', undefined, SLOW_MS).then(
     ({ text }) => text.slice(1),
     (error) => [`The node could not say: ${error.message}`],
   );
@@ -112,7 +120,7 @@ async function drawLeaving() {
 async function drawUsers() {
   say('users-say', 'Counting…');
   try {
-    const { largest, total } = await ask('/api/node/admin/users');
+    const { largest, total } = await ask('/api/node/admin/users', undefined, SLOW_MS);
     const some = total > largest.length ? `; these ${largest.length} keep the most` : '';
     say('users-say', `${counted(total, 'user')} at home here at ${new Date().toLocaleTimeString()}${some}.`);
     fill('users-rows', largest, () => largest.map((user) => userRow(user, largest[0].bytes)));

@@ -218,8 +218,8 @@ async function renew() {
         make('a', 'Sign in', { href: '/login/start?redirect=/node' }),
         ' to see this node and the copies of your data.',
       ]);
-    } else if (misses > 1) {
-      const failed = error instanceof TypeError ? 'it does not answer' : error.message;
+    } else if (misses > 1 || error.name === 'TimeoutError') {
+      const failed = error instanceof TypeError || error.name === 'TimeoutError' ? 'it does not answer' : error.message;
       say('notice', `What you see may be old: ${failed}. It is asked again.`);
     }
   }

@@ -50,11 +50,11 @@ export const show = (id, is) => {
   byId(id).hidden = !is;
 };
 
-/** With a body it is a PUT. */
-export async function ask(path, body) {
+/** With a body it is a PUT. Without the deadline, a node that hangs would leave "All is well." on the page. */
+export async function ask(path, body, withinMs = 20_000) {
   const sent = body === undefined ? {} : { method: 'PUT', body: JSON.stringify(body) };
   const headers = { accept: 'application/json', ...(body === undefined ? {} : { 'content-type': 'application/json' }) };
-  const answer = await fetch(path, { headers, cache: 'no-store', ...sent });
+  const answer = await fetch(path, { headers, cache: 'no-store', signal: AbortSignal.timeout(withinMs), ...sent });
   if (answer.status === 401 || answer.status === 403) throw new Error('signed-out');
   if (!answer.ok) throw new Error((await answer.json().catch(() => ({}))).err_msg ?? `status ${answer.status}`);
   return answer.json();
