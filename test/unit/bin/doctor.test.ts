@@ -76,7 +76,7 @@ describe('doctor', () => {
   it('makes a finding of a process that does not answer', async () => {
     const scratch = scratchFolder();
     const about = { kind: 'node', peerId: 'a', storeId: 'a'.repeat(32), createdAt: '2026-01-01T00:00:00Z' } as const;
-    const folder = DataFolder.create(scratch.path, about);
+    const folder = DataFolder.create(scratch.path, about).lock(about.createdAt);
     const silent = createServer((socket) => socket.resume()).listen(folder.file('control.sock'));
     try {
       folder.announceControl(folder.file('control.sock'));
@@ -84,7 +84,7 @@ describe('doctor', () => {
       const patient = new Patient(folder.path, clock);
       const asked = patient.ask('status');
       await once(silent, 'connection');
-      await clock.advance(20_000);
+      clock.advance(20_000);
       expect(await asked).toBeUndefined();
       expect(patient.failure).toMatchObject({ level: 'failed', found: expect.stringContaining('has not answered') });
     } finally {
