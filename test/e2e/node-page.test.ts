@@ -110,6 +110,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     const violations = await page.evaluate('axe.run().then((r) => r.violations.map((v) => v.id + v.nodes[0].html))');
     expect(violations).toEqual([]);
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
+    await page.evaluate('scrollTo(0, 0)');
     await browser.screenshot(`${colorScheme}-${width}`);
   });
 
