@@ -68,15 +68,15 @@ describe('the backup of a running process', () => {
   it('takes other files as they are at the moment, not as they were when the long copying began', async () => {
     const site = new Site();
     await site.start();
-    site.write('usage/part-1.parquet', 'one');
+    site.write('tool-data/part-1.loc', 'one');
     site.during('keys, tools and other files', () => {
-      site.write('usage/day.parquet', 'merged');
-      rmSync(join(site.data, 'usage/part-1.parquet'));
+      site.write('tool-data/whole.loc', 'merged');
+      rmSync(join(site.data, 'tool-data/part-1.loc'));
       site.write('added-at-the-top', 'late');
     });
     await site.backup();
     await site.restore();
-    expect(readdirSync(join(site.restored, 'usage'))).toEqual(['day.parquet']);
+    expect(readdirSync(join(site.restored, 'tool-data'))).toEqual(['whole.loc']);
     expect(existsSync(join(site.restored, 'added-at-the-top'))).toBe(true);
   });
 
@@ -114,13 +114,14 @@ describe('the backup of a stopped process', () => {
     await process.stop();
     // The second start turns the first one's log into a table.
     await (await site.start()).stop();
-    const kept = ['tools/x/run.sh', 'usage/2025/01.parquet', 'of-a-later-version', 'tool-data/empty'];
+    const kept = ['tools/x/run.sh', 'tool-data/managed/genome.fa', 'of-a-later-version', 'tool-data/empty'];
     site.write('tools/x/run.sh', 'exit 0', 0o755);
-    site.write('usage/2025/01.parquet', bytesOf('two pieces', 5_000_000));
+    site.write('tool-data/managed/genome.fa', bytesOf('two pieces', 5_000_000));
     site.write('of-a-later-version', 'unknown');
     site.write('tool-data/empty', '');
     symlinkSync('/srv/references', join(site.data, 'tool-data/genomes'));
-    for (const path of ['cache/tools', 'jobs/1-1/output', 'galaxy-client/1/index.html']) site.write(path, 'not needed');
+    for (const path of ['cache/tools', 'usage/01.parquet', 'jobs/1-1/output', 'galaxy-client/1/index.html'])
+      site.write(path, 'not needed');
     const identity = { ...jsonOf(join(site.data, 'folder.json')), ofALaterVersion: { store: 7 } };
     site.write('folder.json', JSON.stringify(identity));
     const config = join(site.root, 'elsewhere.yml');
@@ -137,7 +138,7 @@ describe('the backup of a stopped process', () => {
     await site.restore();
     const restored = folderHash(site.restored);
     for (const path of [...kept, 'node.key']) expect(restored[path], path).toBe(before[path]);
-    expect(Object.keys(restored).filter((path) => /^(cache|jobs|galaxy-client|restore-)/.test(path))).toEqual([]);
+    expect(Object.keys(restored).filter((path) => /^(cache|usage|jobs|galaxy-client|restore-)/.test(path))).toEqual([]);
     expect(statSync(join(site.restored, 'tools/x/run.sh')).mode & 0o777).toBe(0o755);
     expect(statSync(site.restored).mode & 0o777).toBe(0o700);
     expect(readlinkSync(join(site.restored, 'tool-data/genomes'))).toBe('/srv/references');
