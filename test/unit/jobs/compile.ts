@@ -1,12 +1,14 @@
 /**
- * A forked process cannot run TypeScript on Node 20: this writes an entry and all it imports as JavaScript below
- * .cache/, where packages are found, without checking types (that is done elsewhere). Once per test file.
+ * A forked process cannot run TypeScript on Node 20: this bundles an entry and all it imports into one file below .cache/,
+ * where packages are found, without checking types (that is done elsewhere). Once per test file. A bundle starts in half
+ * the time of its modules, and tests start hundreds of job handlers.
  */
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname, join, relative, resolve } from 'node:path';
-import ts from 'typescript';
+import { execFileSync } from 'node:child_process';
+import { rmSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 
 const root = resolve(import.meta.dirname, '../../..');
+const BUNDLE_MS = 50_000;
 
 export interface Compiled {
   entry: string;
@@ -15,25 +17,8 @@ export interface Compiled {
 
 export function compileEntry(source: string): Compiled {
   const target = join(root, '.cache', `compiled-${process.pid}-${Buffer.from(source).toString('hex').slice(-12)}`);
-  const done = new Set<string>();
-  const compile = (file: string) => {
-    if (done.has(file)) return;
-    done.add(file);
-    const text = readFileSync(file, 'utf8');
-    const { outputText } = ts.transpileModule(text, {
-      fileName: file,
-      compilerOptions: { module: ts.ModuleKind.ESNext, target: ts.ScriptTarget.ES2023, verbatimModuleSyntax: false },
-    });
-    const output = join(target, relative(root, file)).replace(/\.ts$/, '.js');
-    mkdirSync(dirname(output), { recursive: true });
-    writeFileSync(output, outputText);
-    for (const [, name] of outputText.matchAll(/(?:from|import)\s*['"](\.[^'"]+)['"]/g)) {
-      compile(resolve(dirname(file), (name as string).replace(/\.js$/, '.ts')));
-    }
-  };
-  compile(resolve(root, source));
-  return {
-    entry: join(target, source.replace(/\.ts$/, '.js')),
-    remove: () => rmSync(target, { recursive: true, force: true }),
-  };
+  const entry = join(target, source.replace(/\.ts$/, '.js'));
+  const bundler = join(import.meta.dirname, 'bundle-entry.mjs');
+  execFileSync(process.execPath, [bundler, resolve(root, source), entry], { cwd: root, timeout: BUNDLE_MS });
+  return { entry, remove: () => rmSync(target, { recursive: true, force: true }) };
 }
