@@ -122,7 +122,7 @@ function run(stage: Stage, isBeside: boolean): Promise<number> {
       env: { ...process.env, [MARK]: mark, ...(process.stdout.isTTY ? { FORCE_COLOR: '1' } : {}) },
       detached: true,
     });
-    if (isBeside) stepBack(child);
+    if (isBeside && !stage.mostlyWaits) stepBack(child);
     const file = createWriteStream(logOf(stage));
     for (const stream of [child.stdout, child.stderr]) {
       stream?.on('data', (chunk: Buffer) => {

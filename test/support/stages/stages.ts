@@ -12,6 +12,8 @@ export interface Stage {
   deadlineMinutes: number;
   /** Runs with CI=true, or when it is asked for by name. */
   ciOnly?: boolean;
+  /** Beside others it keeps its priority, because it asks for little and has deadlines of its own. */
+  mostlyWaits?: boolean;
   /** Reads the stage's own count; without it the stage counts as one check. */
   count?: (exitCode: number) => StageCount;
 }
@@ -59,16 +61,17 @@ export function phasesOf(scratch: string): Phase[] {
           count: () => countIn(tools),
         },
         {
-          name: 'BioBlend conformance',
-          command: [node, 'dist/test/conformance/bioblend.js', `--count=${conformance}`],
-          deadlineMinutes: 4,
-          count: () => countIn(conformance),
+          name: 'types',
+          command: [node, 'node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.json', '--noEmit'],
+          deadlineMinutes: 2,
         },
       ],
       beside: {
-        name: 'types',
-        command: [node, 'node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.json', '--noEmit'],
-        deadlineMinutes: 5,
+        name: 'BioBlend conformance',
+        command: [node, 'dist/test/conformance/bioblend.js', `--count=${conformance}`],
+        deadlineMinutes: 4,
+        mostlyWaits: true,
+        count: () => countIn(conformance),
       },
     },
     { stages: [vitest(scratch, 'unit', 12), vitest(scratch, 'e2e', 16)] },
