@@ -294,7 +294,7 @@ export const NODE_OPTIONS = {
   'client.folder': option(
     z.string().nullable(),
     null,
-    "The unpacked Galaxy web client. null: the node's own copy, fetched at installation or at the first start.",
+    "The unpacked Galaxy web client: the folder that contains dist/. null: the node's own copy, fetched at installation or at the first start.",
   ),
   'tours.folder': liveOption(
     z.string().min(1).nullable(),

@@ -5,7 +5,16 @@ import { publicUrlMend } from '../../node/public-url.js';
 import { counted } from '../../protocol/runtime/amounts.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { failed, ok, unknown, type Verdict, warning } from './findings.js';
-import { type Checks, checkClock, checkDisk, checkFolder, checkKey, checkPorts, Patient } from './machine.js';
+import {
+  type Checks,
+  checkCertificate,
+  checkClock,
+  checkDisk,
+  checkFolder,
+  checkKey,
+  checkPorts,
+  Patient,
+} from './machine.js';
 
 type PeerListing = ReturnType<Coordinator['peers']>;
 
@@ -30,6 +39,7 @@ export async function coordinatorChecks(options: CoordinatorOptions, folder: Dat
     disk: () => checkDisk(folder.path, options['repository.minFreeBytes']),
     ports: () =>
       isRunning ? status && ok(`The coordinator listens, and is at ${status.networkUrl}.`) : checkPorts(listens),
+    certificate: () => status && checkCertificate(status.networkUrl),
     key: () => checkKey(folder),
     repository: () =>
       listing && (problem ? failed(problem, 'Give it room, or mend its bucket.') : ok('It takes data.')),

@@ -3,10 +3,13 @@ import { execFile } from 'node:child_process';
 import { accessSync, constants, lstatSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
+import { publicUrlMend } from '../../node/public-url.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import { askControl } from '../../protocol/runtime/control.js';
 import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
+import { describeError } from '../../protocol/runtime/errors.js';
 import { splitHostPort } from '../../protocol/runtime/listen.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { type Finding, failed, failedBy, judgeClock, judgeDisk, ok, type Verdict, warning } from './findings.js';
@@ -107,6 +110,28 @@ export async function checkKey(folder: DataFolder): Promise<Verdict> {
   }
   if ((statSync(file).mode & 0o077) !== 0) return warning(`Other users may read ${file}.`, `chmod 600 ${file}`);
   return ok(`It is that of ${peerId}.`);
+}
+
+/**
+ * Tries an https address at this moment, as a browser would: the coordinator's check of a node may be five minutes old,
+ * and nobody checks the coordinator. A failure is only a warning, because some networks do not let a machine reach its own name.
+ */
+export async function checkCertificate(url: string): Promise<Verdict | undefined> {
+  if (!url.startsWith('https:')) return undefined;
+  try {
+    const health = `${url.replace(/\/$/, '')}/healthz`;
+    const { status } = await within(systemClock, PROGRAM_MS, undefined, (signal) =>
+      fetch(health, { method: 'HEAD', redirect: 'manual', signal }),
+    );
+    if (status < 500) return ok(`${url} answers, and this machine trusts its certificate.`);
+    return warning(
+      `${url} answers with status ${status}.`,
+      'Check that the proxy passes requests on to the option listen.',
+    );
+  } catch (error) {
+    const reason = describeError(error instanceof TypeError && error.cause ? error.cause : error);
+    return warning(`This machine cannot use ${url}: ${reason}.`, publicUrlMend(reason));
+  }
 }
 
 const TCP_ADDRESS = /^\/ip[46]\/([^/]+)\/tcp\/(\d+)/;

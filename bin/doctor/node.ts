@@ -23,6 +23,7 @@ import {
 } from './findings.js';
 import {
   type Checks,
+  checkCertificate,
   checkClock,
   checkDisk,
   checkFolder,
@@ -58,6 +59,7 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
     },
     peers: () => network && judgePeers(report?.peers ?? []),
     'public URL': () => network && judgePublicUrl(network.reachable, options.publicUrl !== null),
+    certificate: () => report && checkCertificate(report.node.url),
     key: () => checkKey(folder),
     credential: () => diagnosis && judgeCredential(diagnosis.credential, systemClock.now()),
     'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),

@@ -416,7 +416,8 @@ export class Registration implements Part {
   private setRegistered(registered: boolean): void {
     if (this.isRegistered === registered) return;
     this.isRegistered = registered;
-    this.deps.log.info({ registered }, registered ? 'registered with the coordinator' : 'the coordinator is away');
+    const lost = this.background.signal.aborted ? 'no longer registered: this node stops' : 'the coordinator is away';
+    this.deps.log.info({ registered }, registered ? 'registered with the coordinator' : lost);
     this.listeners.tell(registered);
   }
 }

@@ -26,7 +26,7 @@ export const clientErrors = defineErrors('client', {
   'not-fetched': {
     kind: 'unavailable',
     say: 'The Galaxy web client could not be fetched: {reason}.',
-    mend: 'Check that this machine reaches the npm registry (proxy, ~/.npmrc). The API works meanwhile; `start` tries again.',
+    mend: 'Check that this machine reaches the npm registry (HTTPS_PROXY, npm_config_registry). The API works meanwhile; `start` tries again.',
   },
   'too-slow': {
     kind: 'timeout',
@@ -41,7 +41,7 @@ export const clientErrors = defineErrors('client', {
   incomplete: {
     kind: 'corrupt',
     say: 'The folder {folder} does not hold a whole Galaxy web client: {reason}.',
-    mend: 'Set the option client.folder to a folder with the dist/ of @galaxyproject/galaxy-client, or to null.',
+    mend: 'Set the option client.folder to the unpacked @galaxyproject/galaxy-client (the folder that contains dist/), or to null.',
   },
   unwritable: {
     kind: 'unavailable',

@@ -18,7 +18,7 @@ export const visualizationErrors = defineErrors('visualizations', {
   'not-fetched': {
     kind: 'unavailable',
     say: 'The visualisations could not be fetched: {reason}.',
-    mend: 'Check that this machine reaches the npm registry (proxy, ~/.npmrc). Everything else works meanwhile; `start` tries again.',
+    mend: 'Check that this machine reaches the npm registry (HTTPS_PROXY, npm_config_registry). Everything else works meanwhile; `start` tries again.',
   },
   'too-slow': {
     kind: 'timeout',

@@ -146,6 +146,7 @@ describe('doctor', () => {
     expect(healthy).toBe(true);
     expect(byCheck(findings)).toMatchObject({
       ...{ folder: { level: 'ok' }, coordinator: { level: 'ok' }, key: { level: 'ok' }, credential: { level: 'ok' } },
+      certificate: { level: 'warning', found: expect.stringMatching(/cannot use https.*self.signed/) },
       'public URL': { level: 'warning', mend: expect.stringContaining('certificate') },
     });
     const other = await runToEnd('galaxy-coordinator', ['doctor', '--data', network.folderOf('coordinator')]);
