@@ -26,6 +26,7 @@ const OWN: Record<string, string> = {
   'coordinator/location.ts#parseLocationTable': 'options of its operator',
   'protocol/backup/verify.ts#verify': 'files of its operator, each held against its hash',
   'coordinator/location.ts#openGeoDatabase': 'a file of its operator',
+  'coordinator/location.ts#openLocator': 'options and a file of its operator',
 };
 /** Read by everything below: fuzzed with each of them. */
 const WITHIN = [

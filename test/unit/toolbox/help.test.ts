@@ -163,14 +163,16 @@ describe('whatever is written', () => {
     /^(?: class="(?:infomark|warningmark|errormark|table|footnote|admonition [a-z]+)"| start="\d+"| type="[1aAiI]"| colspan="\d+"| href="(?:https?:\/\/|mailto:|HTTPS?:\/\/|[^"]*)" target="_blank" rel="noopener noreferrer")*$/;
   /** Every < begins one of our tags, and every tag has only our attributes. */
   const check = (html: string) => {
-    for (const found of html.matchAll(/<(\/?)([^\s>]*)([^>]*)>?/g)) {
-      expect(TAGS).toContain(found[2]);
-      expect(found[0].endsWith('>')).toBe(true);
-      expect(found[3]).toMatch(ATTRIBUTE);
-    }
-    for (const [, address = ''] of html.matchAll(/href="([^"]*)"/g)) {
-      expect(address).toMatch(/^(?:https?:\/\/|mailto:)[^\s<>"'`]+$/i);
-    }
+    // One assertion for each would take seconds where there are a hundred thousand tags.
+    const known = new Set<string>(TAGS);
+    const tags = [...html.matchAll(/<(\/?)([^\s>]*)([^>]*)>?/g)].filter(
+      ([whole, , name = '', attributes = '']) =>
+        !known.has(name) || !whole.endsWith('>') || !ATTRIBUTE.test(attributes),
+    );
+    const links = [...html.matchAll(/href="([^"]*)"/g)].filter(
+      ([, address = '']) => !/^(?:https?:\/\/|mailto:)[^\s<>"'`]+$/i.test(address),
+    );
+    expect([...tags, ...links].map(([whole]) => whole)).toEqual([]);
   };
   const piece = fc.constantFrom(
     ...[
