@@ -24,15 +24,18 @@ export function hasFirstRelease(): boolean {
 export function firstRelease(): string {
   if (!hasFirstRelease()) throw new Error(`this clone lacks commit ${FIRST_RELEASE}: run git fetch --unshallow`);
   if (!existsSync(folder)) build();
-  const [then, now] = [dependenciesOf(folder), dependenciesOf(root)];
+  const [then, now] = [
+    packageOf(folder).dependencies,
+    { ...packageOf(root).dependencies, ...packageOf(root).devDependencies },
+  ];
   const moved = Object.keys(then).filter((name) => then[name] !== now[name]);
   if (moved.length > 0) throw new Error(`version 0.1.0 needs its own copy of ${moved.join(', ')}`);
   return folder;
 }
 
-function dependenciesOf(path: string): Record<string, string> {
-  const text = readFileSync(join(path, 'package.json'), 'utf8');
-  return (JSON.parse(text) as { dependencies: Record<string, string> }).dependencies;
+/** What is bundled into today's programs stands among the development packages. */
+function packageOf(path: string): Record<'dependencies' | 'devDependencies', Record<string, string>> {
+  return JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'));
 }
 
 function build(): void {
