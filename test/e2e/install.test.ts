@@ -13,9 +13,9 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  realpathSync,
   renameSync,
   statSync,
-  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { basename, join } from 'node:path';
@@ -96,7 +96,9 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     // Packing adds the libraries to dist/, and other tests use the checkout's meanwhile.
     for (const name of readdirSync(packageRoot()).filter((one) => PACKED_FROM.test(one)))
       cpSync(join(packageRoot(), name), at('clone', name), { recursive: true });
-    symlinkSync(join(packageRoot(), 'node_modules'), at('clone/node_modules'));
+    // Through a symbolic link npm would pack the bundled packages without what they need. Hard links need one file system.
+    const modules = [realpathSync(join(packageRoot(), 'node_modules')), at('clone/node_modules')];
+    if ((await run('cp', ['-alT', ...modules])).code !== 0) await output(run('cp', ['-aT', ...modules]));
     await output(run(process.execPath, [at('clone/bin/build/libraries.mjs')]));
     const pack = async (...what: string[]) => {
       const args = ['pack', ...what, '--offline', '--ignore-scripts', '--silent', '--pack-destination', scratch.path];
