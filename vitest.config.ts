@@ -10,9 +10,11 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['test/unit/**/*.test.ts'],
-          maxWorkers: 2,
+          maxWorkers: 3,
           // A file leaves nothing behind it: modules are loaded once for each worker, which saves a third of the time.
           isolate: false,
+          // Tests make much short-lived garbage, which a larger young generation collects less often.
+          execArgv: ['--min-semi-space-size=32'],
           testTimeout: 60_000,
           hookTimeout: 60_000,
         },
@@ -22,8 +24,8 @@ export default defineConfig({
         test: {
           name: 'e2e',
           include: ['test/e2e/**/*.test.ts'],
-          // While one waits for a page or a node, the other works.
-          maxWorkers: 2,
+          // While one waits for a page or a node, the others work.
+          maxWorkers: 3,
           testTimeout: 180_000,
           hookTimeout: 120_000,
         },

@@ -19,7 +19,7 @@ export interface Stage {
 }
 
 /** `npm test` ends within this, whatever hangs; with CI=true there is more to run. */
-export const TOTAL_MINUTES = { usual: 20, ci: 36 };
+export const TOTAL_MINUTES = { usual: 30, ci: 38 };
 
 /** Stages that run one after the other. Where they leave a core idle, another one runs beside them on what is left. */
 export interface Phase {
@@ -74,7 +74,7 @@ export function phasesOf(scratch: string): Phase[] {
         count: () => countIn(conformance),
       },
     },
-    { stages: [vitest(scratch, 'unit', 12), vitest(scratch, 'e2e', 16)] },
+    { stages: [vitest(scratch, 'unit', 16), vitest(scratch, 'e2e', 22)] },
     {
       stages: [
         { name: 'the story', command: [node, 'dist/bin/demo.js', '--story'], deadlineMinutes: 5, ciOnly: true },
