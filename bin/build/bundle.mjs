@@ -12,6 +12,7 @@ const STARTED = [
   'node/toolbox/user-tool/isolate-main',
   'node/datasets/look-main',
   'protocol/usage/engine-main',
+  'bin/build/read-tools',
 ];
 
 const root = new URL('../../', import.meta.url).pathname;

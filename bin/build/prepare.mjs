@@ -37,5 +37,7 @@ run('bin/build/dashboard.mjs');
 if (isNpmClone(root) || ['pack', 'publish'].includes(process.env.npm_command)) run('bin/build/libraries.mjs');
 // The client is not packed, and npm's clone is deleted.
 if (isNpmClone(root)) process.exit(0);
+// It only saves time, so its failure is none of the installation.
+spawnSync(process.execPath, ['dist/bundled/program/read-tools.js'], { cwd: root, stdio: 'inherit' });
 // Never fails an installation: `start` tries again and the API works without it.
 spawnSync(process.execPath, ['dist/bin/build/fetch-client.js'], { cwd: root, stdio: 'inherit' });

@@ -82,6 +82,8 @@ interface Stock {
 const PROBLEMS_MAX = 1000;
 /** Beside the sources and not beside the compiled code: XML is not compiled. */
 export const BUNDLED_TOOLS = join(packageRoot(), 'node', 'toolbox', 'tools');
+/** What `npm ci` has found out about them. */
+export const BUNDLED_VERDICTS = join(packageRoot(), '.cache', 'bundled-tools');
 
 export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions): Promise<Toolbox> {
   const { log } = deps;
@@ -96,7 +98,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   let stock = installed;
   let loading: Promise<void> | undefined;
   const loadDeps: LoadDeps = {
-    cache: await VerdictCache.open(log, options.cache, { writes: options.keepsCache ?? true }),
+    cache: await VerdictCache.open(log, options.cache, { writes: options.keepsCache ?? true, seed: BUNDLED_VERDICTS }),
     bodies: new Bodies(),
   };
 

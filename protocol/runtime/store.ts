@@ -15,7 +15,7 @@
  */
 import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Level } from 'level';
+import type { Level } from 'level';
 import { BatchMarks, isInLog, MARK } from './batch-mark.js';
 import { nextTurn } from './clock.js';
 import { DomainError, defineErrors, describeError, reasonText } from './errors.js';
@@ -396,7 +396,9 @@ async function tryDisk(folder: string): Promise<void> {
 export async function openLevel(folder: string): Promise<Db> {
   // Also when it is opened again: LevelDB makes a new, empty database when its CURRENT file is lost.
   refuseDamaged(folder, { tables: false });
-  const db: Db = new Level(folder, { keyEncoding: 'utf8', valueEncoding: 'view' });
+  // Loaded here, because commands and job handlers use this file's types and errors and open no store.
+  const level = await import('level');
+  const db: Db = new level.Level(folder, { keyEncoding: 'utf8', valueEncoding: 'view' });
   try {
     await db.open();
     return db;

@@ -10,7 +10,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import type { Logger } from '../../../protocol/runtime/logger.js';
+import { type Logger, silentLogger } from '../../../protocol/runtime/logger.js';
 import { packageVersion } from '../../../protocol/runtime/package.js';
 import type { ToolHead } from '../loaded.js';
 import { importKey, type SourceFile, type SourceLibrary, type WrapperSources } from './sources.js';
@@ -67,15 +67,20 @@ export class VerdictCache {
     private readonly records: Map<string, VerdictRecord>,
   ) {}
 
-  /** Without a file it remembers only as long as the process lives. */
+  /**
+   * Without a file it remembers only as long as the process lives. `seed` is another such file, with which it begins while
+   * its own has nothing.
+   */
   static async open(
     log: Pick<Logger, 'info' | 'warn'>,
     file: string | undefined,
-    { writes }: { writes: boolean } = { writes: true },
+    { writes, seed }: { writes: boolean; seed?: string } = { writes: true },
   ): Promise<VerdictCache> {
     if (file === undefined) return new VerdictCache(undefined, false, '', log, new Map());
     const fingerprint = await programFingerprint();
-    return new VerdictCache(file, writes, fingerprint, log, await read(file, fingerprint, log));
+    const own = await read(file, fingerprint, log);
+    const records = own.size > 0 || seed === undefined ? own : await read(seed, fingerprint, silentLogger);
+    return new VerdictCache(file, writes, fingerprint, log, records);
   }
 
   /** What was found out about these very bytes, with the imports read again; undefined when anything has changed. */

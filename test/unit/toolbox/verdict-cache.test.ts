@@ -4,7 +4,8 @@ import { join, relative } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
-import { programFiles } from '../../../node/toolbox/wrapper/verdict-cache.js';
+import { SourceLibrary } from '../../../node/toolbox/wrapper/sources.js';
+import { programFiles, VerdictCache } from '../../../node/toolbox/wrapper/verdict-cache.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
 import { runTool, temporaryFolder } from './run-tool.js';
 
@@ -180,6 +181,19 @@ describe('a cache that is odd is thrown away and made again', () => {
     await writeFile(cache(), good.replace(/"fingerprint":"[^"]*"/, '"fingerprint":"other"'));
     expect((await start()).tool('a')?.name).toBe('Own');
     expect(said).toContain('the tool cache is of another version, and is made again');
+  });
+
+  it('that is not there yet begins with its seed, and with nothing where another program made that', async () => {
+    await writeFile(file('a.xml'), wrapper('a'));
+    await start();
+    const library = new SourceLibrary();
+    const find = async () => {
+      const seeded = await VerdictCache.open(log, join(folder.path, 'own'), { writes: false, seed: cache() });
+      return seeded.find(await library.read(file('a.xml')), join(folder.path, 'tools'), library);
+    };
+    expect((await find())?.verdict).toMatchObject({ head: { id: 'a' } });
+    await writeFile(cache(), (await readFile(cache(), 'utf8')).replace(/"fingerprint":"[^"]*"/, '"fingerprint":"x"'));
+    expect(await find()).toBeUndefined();
   });
 
   it('where it cannot be written the tools are there all the same', async () => {
