@@ -85,9 +85,10 @@ describe('the operator of a real network', () => {
     scratch.remove();
   });
 
-  it('comes from /peers, signs in by the link of the command, and sees nodes and ways', async () => {
+  it('learns the command at /peers, signs in by the link of the command, and sees nodes and ways', async () => {
     await page.goto(`${network.networkUrl}/peers`);
-    await page.getByRole('link', { name: "The operator's page" }).click();
+    await shows('galaxy-coordinator dashboard');
+    await page.goto(`${network.networkUrl}/operator/`);
     await shows('Sign in as the operator');
     expect(await faultsOfView(browser, 'sign-in')).toEqual([]);
     link = String((await command('dashboard')).url);

@@ -140,10 +140,13 @@ describe('a node that is told to stop', () => {
     const first = await start(folder);
     const children = await eventually('its handler runs', () => {
       const found = descendantsOf(first.program.child.pid as number);
-      return found.length > 0 && found;
+      return found.some(isHandler) && found;
     });
+    const handlers = children.filter(isHandler);
     expect(await first.program.stop('SIGINT')).toEqual({ code: 0, signal: null });
-    expect(children.filter(isAlive)).toEqual([]);
+    expect(handlers.filter(isAlive)).toEqual([]);
+    // A shell that waited for a job ends when its handler has gone, and the system reaps it in its own time.
+    await eventually('nothing of it is left', () => !children.some(isAlive));
     expect(existsSync(join(folder, 'process.lock'))).toBe(false);
 
     const second = await start(folder);

@@ -99,7 +99,7 @@ export const key = defineKind<KeyRecord, KeyCreated>()({
       blobs: 'none',
     }),
     'key.revoked': entry({
-      said: 'it is no key any more',
+      said: 'the key is revoked',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'key', id, once: ['revoked'] }],
       thing: 'settings',

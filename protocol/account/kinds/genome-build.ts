@@ -31,7 +31,7 @@ export const genomeBuild = defineKind<GenomeBuildRecord, Created>()({
       blobs: ({ lengths }) => [lengths],
     }),
     'genome_build.deleted': entry({
-      said: 'it is offered no more',
+      said: 'the genome is no longer offered',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'genomeBuild', id, once: ['deleted'] }],
       thing: 'settings',

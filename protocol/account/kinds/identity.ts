@@ -29,7 +29,7 @@ export const identity = defineKind<IdentityRecord, Linked>()({
       blobs: 'none',
     }),
     'identity.unlinked': entry({
-      said: 'it does not any more',
+      said: 'the identity no longer opens the account',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'identity', id, once: ['revoked'] }],
       thing: 'settings',

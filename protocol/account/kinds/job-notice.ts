@@ -27,7 +27,7 @@ export const jobNotice = defineKind<JobNoticeRecord, Asked>()({
       blobs: 'none',
     }),
     'notice.sent': entry({
-      said: 'it is on its way',
+      said: 'the e-mail is on its way',
       schema: z.object({ id: entityId }),
       patches: ({ id }) => [{ kind: 'jobNotice', id, once: ['sent'] }],
       thing: 'nothing',

@@ -26,7 +26,7 @@ export function shownTo({ deleted, purged, published, sharedWith }: Shown): stri
 /** The entry `KIND.shared`. */
 export function sharedEntry(kind: string, thing: ThingKind) {
   return entry({
-    said: 'who may read it, by account; null: not any more',
+    said: 'who may read it, by account; null takes that right away',
     schema: z.object({ id: entityId, with: z.record(entityId, z.string().max(255).nullable()) }),
     patches: ({ id, with: sharedWith }): Patch[] => [{ kind, id, keys: { sharedWith } }],
     thing,

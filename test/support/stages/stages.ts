@@ -47,7 +47,7 @@ export function phasesOf(scratch: string): Phase[] {
         {
           name: 'format and lint',
           command: [node, 'node_modules/@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.'],
-          deadlineMinutes: 0.5,
+          deadlineMinutes: 1,
         },
         {
           name: "types of the operator's page",

@@ -99,16 +99,16 @@ const VALIDATORS: Record<string, string> = {
   empty_field: 'something was typed',
   no_options: 'there is something to choose',
   value_in_data_table: 'the value is in a data table',
-  value_not_in_data_table: 'it is not',
+  value_not_in_data_table: 'the value is not in a data table',
   unspecified_build: 'the dataset has a genome build',
   dataset_ok_validator: 'the dataset is ok',
   empty_dataset: 'the dataset is not empty',
   empty_extra_files_path: 'it has further files',
   metadata: 'the metadata in `check` are set',
-  dataset_metadata_equal: 'one metadatum has a value',
-  dataset_metadata_in_range: 'one is between `min` and `max`',
-  dataset_metadata_in_data_table: 'one is in a data table',
-  dataset_metadata_not_in_data_table: 'one is not',
+  dataset_metadata_equal: 'a metadata field has a given value',
+  dataset_metadata_in_range: 'a metadata field is between `min` and `max`',
+  dataset_metadata_in_data_table: 'a metadata field is in a data table',
+  dataset_metadata_not_in_data_table: 'a metadata field is not in a data table',
 };
 
 describe('validators', () => {
@@ -125,8 +125,8 @@ const FILTERS: Record<string, string> = {
   unique_value: 'each value of a column once',
   multiple_splitter: 'one row for each part of a column',
   attribute_value_splitter: 'one row for each name in `name "value"; …`',
-  add_value: 'a row more',
-  remove_value: 'rows less',
+  add_value: 'adds a row',
+  remove_value: 'removes rows',
   sort_by: 'order by a column',
   data_table: 'rows that a data table has, or has not',
 };
