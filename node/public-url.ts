@@ -3,7 +3,7 @@
 const MENDS: readonly [RegExp, string][] = [
   [
     /self.signed|unable to (verify|get)|local issuer/i,
-    'Use a certificate that browsers trust, and send its whole chain. For an authority of your own, start the coordinator with NODE_EXTRA_CA_CERTS=FILE.',
+    'Use a certificate that browsers trust, and send its whole chain. For an authority of your own, the coordinator and `doctor` each need NODE_EXTRA_CA_CERTS=FILE.',
   ],
   [/expired|not yet valid/i, 'Renew the certificate.'],
   [/altnames|hostname/i, 'The certificate must name the host of the option publicUrl.'],
