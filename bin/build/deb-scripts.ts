@@ -58,11 +58,12 @@ if [ "\${version:-0}" -ge ${JOB_GROUPS_FROM_SYSTEMD} ]; then
   ln -sf ${JOB_GROUPS_FILE} "$DPKG_ROOT${LINK}"
 fi
 if has_systemd; then
-  systemctl daemon-reload || true
+  # A service that fails must not leave the package half installed, so it is only said.
+  systemctl daemon-reload || echo 'systemd did not read the units. Run: systemctl daemon-reload' >&2
   # After an upgrade what runs is restarted, and what was stopped stays so.
   if [ -n "$2" ]; then
-    deb-systemd-invoke try-restart galaxy-coordinator.service || true
-    if ${CALL_END_NODE}; then systemctl start galaxy-node.service || true; fi
+    deb-systemd-invoke try-restart galaxy-coordinator.service || echo 'The coordinator did not restart. See: journalctl -u galaxy-coordinator' >&2
+    if ${CALL_END_NODE}; then systemctl start galaxy-node.service || echo 'The node did not start. See: journalctl -u galaxy-node' >&2; fi
   fi
 fi
 if [ -z "$2" ]; then
@@ -75,7 +76,7 @@ const prerm = `${HEAD}${END_NODE}
 [ "$1" = remove ] || exit 0
 if has_systemd; then
   ${CALL_END_NODE} || true
-  deb-systemd-invoke stop ${UNITS} || true
+  deb-systemd-invoke stop ${UNITS} || echo 'A service did not stop, and may still run.' >&2
 fi
 rm -f "$DPKG_ROOT${LINK}"
 rmdir "$(dirname "$DPKG_ROOT${LINK}")" 2>/dev/null || true
