@@ -13,7 +13,7 @@ import { describeError, isDomainError } from '../runtime/errors.js';
 import { syncPath } from '../runtime/folders.js';
 import { STORE, writeStoreFormat } from '../runtime/formats/store-format.js';
 import { randomHex } from '../runtime/random.js';
-import { createStoreFrom } from '../runtime/store.js';
+import { createStoreFrom } from '../runtime/store-snapshots.js';
 import { CHUNK_BYTES, CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 import {
   type BackupDeps,

@@ -1,5 +1,5 @@
 /**
- * The one key-value store of a process, on level. Only importer of level.
+ * The one key-value store of a process, on level (level-db.ts).
  *
  * Group commit: one synchronous batch is in flight; what arrives meanwhile goes into the next. So each caller gets
  * "fsynced" as an answer at a cost shared by all who wait (0.56 ms at the median, 30,000 a second on two cores, against
@@ -13,49 +13,19 @@
  * log is looked at instead: a batch that is not in it was not saved, of another nobody knows. Reads that meet the moment
  * of reopening wait for it and go on.
  */
-import { open, readdir, rm } from 'node:fs/promises';
+import { open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Level } from 'level';
 import { BatchMarks, isInLog, MARK } from './batch-mark.js';
 import { nextTurn } from './clock.js';
-import { DomainError, defineErrors, describeError, reasonText } from './errors.js';
-import { syncPath } from './folders.js';
+import { describeError } from './errors.js';
+import { type Db, type LevelOp, openLevel, refuseDamaged, SEPARATOR } from './level-db.js';
 import { systemRandom } from './random.js';
-import { damagedTables, type FindOptions, findDamage, sealStore, unsealStore } from './store-check.js';
+import { damagedTables, type FindOptions, sealStore, unsealStore } from './store-check.js';
+import { codeOf, innermost, storeErrors, writeError } from './store-errors.js';
+import { type StoreSnapshot, snapshotOf } from './store-snapshots.js';
 import { Listeners } from './waiting/listeners.js';
 
-export const storeErrors = defineErrors('store', {
-  corrupt: {
-    kind: 'corrupt',
-    say: 'The store in {folder} is damaged and was not opened: {reason}.',
-    mend: 'Nothing was changed. Restore the folder from a backup, or start with an empty data folder and rejoin.',
-  },
-  damaged: {
-    kind: 'corrupt',
-    say: 'A part of the store in {folder} cannot be read: {reason}.',
-    mend: 'Stop the program and restore the folder from a backup; in a network, start with an empty data folder and rejoin.',
-  },
-  locked: {
-    kind: 'conflict',
-    say: 'The store in {folder} is open in another process.',
-    mend: 'Stop the other process, or choose another data folder.',
-  },
-  full: {
-    kind: 'no-space',
-    say: 'The disk that holds {folder} is full; the change was not saved.',
-    mend: 'Free some space; the node goes on by itself.',
-  },
-  failed: {
-    kind: 'unavailable',
-    say: 'The store in {folder} could not be written: {reason}.',
-    mend: 'Check the disk; the change was not saved and can be repeated.',
-  },
-  unknown: {
-    kind: 'doubtful',
-    say: 'The disk that holds {folder} failed while a change was being saved ({reason}); whether it was saved is not known.',
-    mend: 'Check the disk. Look whether the change is there before you repeat it.',
-  },
-});
+export { type Db, openLevel, refuseDamaged, storeErrors };
 
 export type StoreOp =
   | { ns: string; key: string; value: Uint8Array | string }
@@ -96,16 +66,6 @@ export interface Store {
   close(): Promise<void>;
 }
 
-/** A row as the database has it, with its namespace in the key. */
-export type StoreRow = readonly [key: Uint8Array, value: Uint8Array];
-
-export interface StoreSnapshot {
-  /** The next rows, in order of their keys; none when all were given. One call at a time. */
-  next(): Promise<StoreRow[]>;
-  close(): Promise<void>;
-}
-
-const SEPARATOR = '\u0000';
 /** Sorts above every key of a namespace, whatever characters it has. */
 const AFTER_SEPARATOR = '\u0001';
 
@@ -114,8 +74,6 @@ interface Waiting {
   resolve: () => void;
   reject: (error: unknown) => void;
 }
-
-export type Db = Level<string, Uint8Array>;
 
 /** Each piece of a range takes a turn of the event loop, which is long on a busy node. */
 const READ_AHEAD = { highWaterMarkBytes: 64 * 1024 };
@@ -128,15 +86,6 @@ export interface StoreDeps {
   openDb: (folder: string) => Promise<Db>;
   /** Throws while the disk takes no bytes. */
   tryDisk: (folder: string) => Promise<void>;
-}
-
-/**
- * Refuses a store that LevelDB would open by leaving something out. Changes nothing. Errors: `store/corrupt`.
- * `mustExist`: a folder without a store would look like an empty Galaxy.
- */
-export function refuseDamaged(folder: string, options: FindOptions = {}): void {
-  const reason = findDamage(folder, options);
-  if (reason !== undefined) throw storeErrors('corrupt', { folder, reason });
 }
 
 export async function openStore(folder: string, deps: Partial<StoreDeps> = {}): Promise<Store> {
@@ -262,7 +211,7 @@ class LevelStore implements Store {
       const group = this.waiting;
       this.waiting = [];
       this.batches.tell({ is: 'begun' });
-      const failure = await this.write(group.flatMap(({ ops }) => ops));
+      const failure = await this.write(group);
       this.batches.tell({ is: 'ended', commits: group.length, failure });
       if (failure === undefined) {
         for (const waiting of group) waiting.resolve();
@@ -279,7 +228,7 @@ class LevelStore implements Store {
   }
 
   /** Undefined: it is saved. */
-  private async write(ops: readonly StoreOp[]): Promise<Error | undefined> {
+  private async write(group: readonly Waiting[]): Promise<Error | undefined> {
     const mark = this.marks.next();
     try {
       if (this.broken) await this.reopen();
@@ -287,7 +236,10 @@ class LevelStore implements Store {
       return writeError(this.folder, cause);
     }
     try {
-      await this.db.batch([...ops, { ...MARK, value: mark }].map(toLevelOp), { sync: true });
+      const batch: LevelOp[] = [];
+      for (const { ops } of group) for (const op of ops) batch.push(toLevelOp(op));
+      batch.push(toLevelOp({ ns: MARK.ns, key: MARK.key, value: mark }));
+      await this.db.batch<string, Uint8Array | string>(batch, { sync: true });
       return undefined;
     } catch (cause) {
       this.broken = true;
@@ -370,12 +322,6 @@ async function nameDamage(folder: string): Promise<string | undefined> {
   return undefined;
 }
 
-/** The code of the database's own error, which may be wrapped. */
-function codeOf(error: unknown): unknown {
-  const { code, cause } = error as { code?: unknown; cause?: { code?: unknown } };
-  return cause?.code ?? code;
-}
-
 /** A full disk is better found out with a file of our own than with the database closed. */
 async function tryDisk(folder: string): Promise<void> {
   const path = join(folder, 'room.tmp');
@@ -392,89 +338,9 @@ async function tryDisk(folder: string): Promise<void> {
   }
 }
 
-/** Exported for tests that wrap it. */
-export async function openLevel(folder: string): Promise<Db> {
-  // Also when it is opened again: LevelDB makes a new, empty database when its CURRENT file is lost.
-  refuseDamaged(folder, { tables: false });
-  // Loaded here, because commands and job handlers use this file's types and errors and open no store.
-  const level = await import('level');
-  const db: Db = new level.Level(folder, { keyEncoding: 'utf8', valueEncoding: 'view' });
-  try {
-    await db.open();
-    return db;
-  } catch (error) {
-    const cause = (error as { cause?: { code?: string; message?: string } }).cause;
-    const reason = cause?.message ?? (error as Error).message;
-    if (cause?.code === 'LEVEL_LOCKED') throw storeErrors('locked', { folder }, { cause: error });
-    throw storeErrors('corrupt', { folder, reason }, { cause: error });
-  }
-}
-
-/** One page of a snapshot is made in one turn of the event loop, which users' requests wait for. */
-const SNAPSHOT_PAGE = { rows: 2000, highWaterMarkBytes: 512 * 1024 };
-
-/** An iterator of LevelDB sees the database as it was when the iterator was made. */
-function snapshotOf(db: Db, folder: string): StoreSnapshot {
-  const { rows, ...readAhead } = SNAPSHOT_PAGE;
-  const iterator = db.iterator<Uint8Array, Uint8Array>({ keyEncoding: 'view', ...readAhead });
-  return {
-    next: () =>
-      iterator.nextv(rows).catch((cause: unknown) => {
-        // Otherwise the database was closed under it: the process stops, or a write has failed.
-        const code = codeOf(cause) === 'LEVEL_CORRUPTION' ? 'damaged' : 'failed';
-        throw storeErrors(code, { folder, reason: describeError(innermost(cause)) }, { cause });
-      }),
-    close: () => iterator.close(),
-  };
-}
-
-/** The rows of a store that no process has open, whatever they mean. */
-export async function snapshotOfFolder(folder: string): Promise<StoreSnapshot> {
-  const db = await openLevel(folder);
-  return { next: snapshotOf(db, folder).next, close: () => db.close() };
-}
-
-/** A new store with exactly these rows, on the disk and sealed when it resolves. */
-export async function createStoreFrom(folder: string, pages: AsyncIterable<readonly StoreRow[]>): Promise<void> {
-  const db = await openLevel(folder);
-  try {
-    for await (const rows of pages) {
-      const ops = rows.map(([key, value]) => ({ type: 'put' as const, key, value }));
-      await db.batch<Uint8Array, Uint8Array>(ops, { keyEncoding: 'view' }).catch((cause: unknown) => {
-        throw writeError(folder, cause);
-      });
-    }
-  } finally {
-    await db.close();
-  }
-  for (const name of await readdir(folder)) await syncPath(join(folder, name));
-  sealStore(folder);
-}
-
-export function placeOfRow([key]: StoreRow): { ns: string; key: string } {
-  const text = Buffer.from(key.buffer, key.byteOffset, key.length).toString('utf8');
-  const at = text.indexOf(SEPARATOR);
-  return { ns: text.slice(0, Math.max(0, at)), key: text.slice(at + 1) };
-}
-
-function toLevelOp(op: StoreOp) {
+function toLevelOp(op: StoreOp): LevelOp {
   const key = op.ns + SEPARATOR + op.key;
-  if ('delete' in op) return { type: 'del' as const, key };
-  return { type: 'put' as const, key, value: typeof op.value === 'string' ? Buffer.from(op.value) : op.value };
-}
-
-function writeError(folder: string, cause: unknown) {
-  // The opening failed, and says why in the words of `openLevel`: its cause is the disk's own word.
-  if (cause instanceof DomainError && cause.cause !== undefined) return writeError(folder, innermost(cause));
-  const reason = reasonText(cause);
-  if (/no space left|ENOSPC|disk quota/i.test(reason)) return storeErrors('full', { folder }, { cause });
-  return storeErrors('failed', { folder, reason }, { cause });
-}
-
-function innermost(error: unknown): unknown {
-  let inner: unknown = error;
-  while (inner instanceof Error && inner.cause instanceof Error) inner = inner.cause;
-  return inner;
+  return 'delete' in op ? { type: 'del', key } : { type: 'put', key, value: op.value };
 }
 
 /** JSON values under one namespace. The caller's schema has seen each value before it was written. */

@@ -129,7 +129,7 @@ export const MENDS: readonly Mend[] = [
       file: 'test/unit/log/crash.test.ts',
       title: 'has everything that it acknowledged, in its entries and in its views',
     },
-    edits: [['protocol/runtime/store.ts', '.map(toLevelOp), { sync: true }', '.map(toLevelOp), { sync: false }']],
+    edits: [['protocol/runtime/store.ts', '(batch, { sync: true })', '(batch, { sync: false })']],
   },
   {
     name: 'stop-a-copy',

@@ -56,7 +56,7 @@ const PROTOCOL: Record<string, string[]> = {
 
 /** A library that is a world of its own, its subpaths included, and the places that import it. `*` stands for a name's rest. */
 const WORLDS: [name: string, places: string[]][] = [
-  ['level', ['protocol/runtime/store.ts']],
+  ['level', ['protocol/runtime/level-db.ts']],
   ['@libp2p/crypto', ['protocol/trust/identity.ts']],
   ['@libp2p/peer-id', ['protocol/runtime/libp2p-', 'protocol/trust/identity.ts']],
   ['@libp2p/interface', ['protocol/runtime/libp2p-', 'protocol/trust/identity.ts']],
