@@ -195,13 +195,19 @@ export function fitOutcome(outcome: JobOutcome, bytesMax = OUTCOME_BYTES_MAX): J
 
 /** What is left of an outcome that gave up all it could: the file of each output. */
 export function leastOutcomeBytes(outputs: readonly { name: string; extension: string }[]): number {
-  const size = 10 ** 12;
-  const held = heldIn({ blob: '0'.repeat(64), size });
-  const least = { state: 'failed_metadata', ...held, peek: '', blurb: '', info: '', metadata: {} };
-  return (
-    REST_BYTES + jsonBytes(Object.fromEntries(outputs.map(({ name, extension }) => [name, { ...least, extension }])))
+  return outputs.reduce(
+    (bytes, { name, extension }) => bytes + jsonBytes([name, extension]) + LEAST_OUTPUT_BYTES,
+    REST_BYTES,
   );
 }
+
+const LEAST_OUTPUT_BYTES =
+  jsonBytes({
+    ...heldIn({ blob: '0'.repeat(64), size: 10 ** 12 }),
+    ...{ state: 'failed_metadata', peek: '', blurb: '', info: '', metadata: {}, extension: '' },
+  }) -
+  jsonBytes('') -
+  1;
 
 export function jsonBytes(value: unknown): number {
   return Buffer.byteLength(JSON.stringify(value));

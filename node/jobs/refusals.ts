@@ -17,7 +17,9 @@ export function refuseUnrunnable(
   submissions: readonly Submission[],
   { peerId, now }: { peerId: string; now: number },
 ): void {
-  const asked = submissions.map(({ state: params, ...one }) => ({ ...one, params, createdAt: now }));
+  const asked = submissions.map(({ tool, toolVersion, history, state: params, inputs }) => {
+    return { tool, toolVersion, history, params, inputs, createdAt: now };
+  });
   const { programs } = deps;
   if (programs) {
     const known = new Set<Tool>();

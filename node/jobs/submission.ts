@@ -276,10 +276,11 @@ function plan(
   for (const [index, fields] of datasets.entries()) {
     const id = identity.output(fields.output);
     outputs[fields.output] = id;
-    const place = { id, history, hid: hid + index, uuid: uuidOf(id), createdAt: now, job: identity.job };
-    drafts.push({ type: 'dataset.created', payload: { ...place, ...fields } });
+    const payload = { id, history, hid: hid + index, uuid: uuidOf(id), createdAt: now, job: identity.job };
+    drafts.push({ type: 'dataset.created', payload: Object.assign(payload, fields) });
   }
-  drafts.unshift({ type: 'job.submitted', payload: { id: identity.job, history, outputs, createdAt: now, ...job } });
+  const payload = Object.assign({ id: identity.job, history, outputs, createdAt: now }, job);
+  drafts.unshift({ type: 'job.submitted', payload });
   return { submitted: { job: identity.job, outputs: { ...outputs } }, drafts, hids: datasets.length };
 }
 

@@ -6,7 +6,7 @@
  *
  * Not here: anything derived (sizes, counts, dataset states), anything local to a node (queue state, admins).
  */
-import type { z } from 'zod';
+import { z } from 'zod';
 import type { Draft, Entry, JsonObject } from '../log/entry.js';
 import type { Patch } from '../log/patch.js';
 import type { EntryDefinition, NamedBlob } from './kind.js';
@@ -52,11 +52,23 @@ export function isEntryType(type: string): type is EntryType {
   return Object.hasOwn(ENTRIES, type);
 }
 
+const compiled = new Map<EntryType, z.ZodObject>();
+
+/** A type's schema, compiled when it is first needed: that makes it several times as fast, and a start does not pay for all types. */
+export function compiledSchemaOf(type: EntryType): z.ZodObject {
+  let schema = compiled.get(type);
+  if (schema === undefined) {
+    schema = z.compile((ENTRIES[type] as EntryDefinition).schema);
+    compiled.set(type, schema);
+  }
+  return schema;
+}
+
 /** What an entry changes. An unknown type, or a payload that its schema refuses, changes nothing. */
 export function patchesOf(type: string, payload: JsonObject): Patch[] {
-  const definition = definitionOf(type);
-  const parsed = definition?.schema.safeParse(payload);
-  return definition && parsed?.success ? definition.patches(parsed.data) : [];
+  if (!isEntryType(type)) return [];
+  const parsed = compiledSchemaOf(type).safeParse(payload);
+  return parsed.success ? (ENTRIES[type] as EntryDefinition).patches(parsed.data) : [];
 }
 
 /** Every blob an entry names. Entries that only change names and flags name none. */

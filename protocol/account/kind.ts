@@ -4,6 +4,7 @@
  * The compiler names what a new one lacks.
  */
 import { z } from 'zod';
+import { copyOfJson, isJson } from '../log/canonical.js';
 import type { JsonObject, JsonValue } from '../log/entry.js';
 import type { Patch } from '../log/patch.js';
 
@@ -13,9 +14,8 @@ export const time = z.number().int().nonnegative();
 export const name = z.string().max(1024);
 export const annotation = z.string().max(65535).nullable();
 export const tags = z.array(z.string().max(255)).max(200);
-export const json: z.ZodType<JsonValue> = z.lazy(() =>
-  z.union([z.string(), z.number(), z.boolean(), z.null(), z.array(json), z.record(z.string(), json)]),
-);
+/** Checked by hand: zod cannot compile a schema that holds itself, and every entry with such a field would pay for that. */
+export const json: z.ZodType<JsonValue> = z.custom<JsonValue>(isJson, 'it is no JSON value').overwrite(copyOfJson);
 export const jsonObject: z.ZodType<JsonObject> = z.record(z.string(), json);
 /** Ids of roles: a user's own is that of her account. */
 export const roles = z.array(entityId).max(100);
@@ -112,9 +112,9 @@ export function upsert(
   options: { creates?: boolean; omit?: string[] } = {},
 ): Patch {
   const last: JsonObject = {};
-  for (const [field, value] of Object.entries(payload)) {
-    if (field === 'id' || value === undefined || options.omit?.includes(field)) continue;
-    last[field] = value as JsonValue;
+  for (const field of Object.keys(payload)) {
+    const value = (payload as JsonObject)[field];
+    if (field !== 'id' && value !== undefined && !options.omit?.includes(field)) last[field] = value;
   }
-  return { kind, id: payload.id, last, ...(options.creates ? { creates: true } : {}) };
+  return options.creates ? { kind, id: payload.id, last, creates: true } : { kind, id: payload.id, last };
 }

@@ -1,4 +1,5 @@
 /** Every kind of record that an account's log makes. A new kind is a file under `kinds/` and a line here. */
+import { copyOfJson } from '../log/canonical.js';
 import type { JsonObject } from '../log/entry.js';
 import type { Folded, KindDefinition } from './kind.js';
 import { account, key, session } from './kinds/account.js';
@@ -63,5 +64,5 @@ export function kindOf(kind: string): KindDefinition<Folded> | undefined {
 
 /** The fields that a record has although no entry named them. */
 export function defaultsOf(kind: string): JsonObject {
-  return structuredClone(kindOf(kind)?.defaults ?? {}) as JsonObject;
+  return copyOfJson((kindOf(kind)?.defaults ?? {}) as JsonObject) as JsonObject;
 }

@@ -1,6 +1,32 @@
-/** One text per JSON value: keys sorted, no spaces. For ties between equal stamps and for comparing views. */
-import type { JsonValue } from './entry.js';
+/** JSON values as the fold needs them: checked, copied, frozen and compared. */
+import type { JsonObject, JsonValue } from './entry.js';
 
+/** The one name that an assignment would not store but obey. */
+export const UNNAMEABLE = '__proto__';
+
+export function isJson(value: unknown): value is JsonValue {
+  if (typeof value !== 'object')
+    return typeof value === 'string' || typeof value === 'boolean' || Number.isFinite(value);
+  if (value === null) return true;
+  if (Array.isArray(value)) {
+    for (const one of value) if (!isJson(one)) return false;
+    return true;
+  }
+  const prototype = Object.getPrototypeOf(value);
+  // The prototype of a plain object has none, whichever realm made it.
+  return (prototype === null || Object.getPrototypeOf(prototype) === null) && Object.values(value).every(isJson);
+}
+
+/** The copy lacks the field `__proto__`, at every depth. */
+export function copyOfJson(value: JsonValue): JsonValue {
+  if (typeof value !== 'object' || value === null) return value;
+  if (Array.isArray(value)) return value.map(copyOfJson);
+  const copy: JsonObject = {};
+  for (const field of Object.keys(value)) if (field !== UNNAMEABLE) copy[field] = copyOfJson(value[field] as JsonValue);
+  return copy;
+}
+
+/** One text per JSON value: keys sorted, no spaces. For ties between equal stamps and for comparing views. */
 export function canonicalJson(value: JsonValue): string {
   if (value === null || typeof value !== 'object') return JSON.stringify(value);
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(',')}]`;
@@ -13,6 +39,7 @@ export function canonicalJson(value: JsonValue): string {
 /** Values of the fold are shared between records, views and callers: a caller that writes into one must fail, not corrupt. */
 export function deepFreeze<T>(value: T): T {
   if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
-  for (const inner of Object.values(value)) deepFreeze(inner);
+  for (const inner of Array.isArray(value) ? value : Object.values(value))
+    if (typeof inner === 'object') deepFreeze(inner);
   return Object.freeze(value);
 }

@@ -1,5 +1,5 @@
 /** Whether a draft may become an entry. Once written it is everybody's for ever, so it is checked before. */
-import { entrySchemas, isEntryType } from '../account/entries.js';
+import { compiledSchemaOf, isEntryType } from '../account/entries.js';
 import { printable } from '../runtime/errors.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
 import type { Draft, JsonObject } from './entry.js';
@@ -18,7 +18,7 @@ export function checkDraft({ type, payload }: Draft): CheckedDraft {
   if (!isShallow(payload)) {
     throw logErrors('invalid-entry', { type, reason: `it is nested deeper than ${PAYLOAD_DEPTH_MAX}` });
   }
-  const parsed = entrySchemas[type].safeParse(payload);
+  const parsed = compiledSchemaOf(type).safeParse(payload);
   if (!parsed.success) {
     const issue = parsed.error.issues[0];
     const where = issue && issue.path.length > 0 ? `${issue.path.join('.')}: ` : '';

@@ -4,7 +4,7 @@
  * account unless a writer is broken; then the canonical JSON decides, so that even broken entries fold alike everywhere.
  */
 import { defaultsOf } from '../account/kinds.js';
-import { canonicalJson } from './canonical.js';
+import { canonicalJson, UNNAMEABLE } from './canonical.js';
 import { type JsonObject, type JsonValue, type Stamp, timeOf } from './entry.js';
 import { parseHybridTime } from './hybrid-clock.js';
 import type { Patch, StoredRecord } from './patch.js';
@@ -52,9 +52,6 @@ export function mergePatch(record: StoredRecord | undefined, patch: Patch, stamp
   return changed ? next : (record as StoredRecord);
 }
 
-/** The one name that an assignment would not store but obey. */
-const UNNAMEABLE = '__proto__';
-
 /** Users name keys: `constructor` is a name like any other. */
 function own<T>(fields: { [field: string]: T }, field: string): T | undefined {
   return Object.hasOwn(fields, field) ? fields[field] : undefined;
@@ -64,11 +61,12 @@ type Stamped = { [field: string]: [Stamp, JsonValue] };
 
 function mergeLast(held: Stamped, offered: JsonObject, stamp: Stamp): Stamped {
   let merged: Stamped | undefined;
-  for (const [field, value] of Object.entries(offered)) {
+  for (const field of Object.keys(offered)) {
+    const value = offered[field];
     if (value === undefined || field === UNNAMEABLE) continue;
     const before = own(held, field);
     if (before && !isLater(stamp, value, before)) continue;
-    merged ??= { ...held };
+    merged ??= Object.assign({}, held);
     merged[field] = [stamp, value];
   }
   return merged ?? held;
@@ -122,15 +120,20 @@ export function toPlain(record: StoredRecord): JsonObject | undefined {
 /** Also of a record whose creation has not arrived. */
 export function asFarAsKnown(record: StoredRecord): JsonObject {
   const plain: JsonObject = defaultsOf(record.kind);
-  for (const [field, [, value]] of Object.entries(record.last)) plain[field] = value;
+  const { last } = record;
+  for (const field of Object.keys(last)) plain[field] = (last[field] as Stamped[string])[1];
   for (const [field, entries] of Object.entries(record.keys)) {
     const values: JsonObject = {};
     for (const [key, [, value]] of Object.entries(entries)) if (value !== null) values[key] = value;
     plain[field] = values;
   }
   for (const field of Object.keys(record.once)) plain[field] = true;
-  for (const [field, best] of Object.entries(record.best)) if (!PART.test(field)) plain[field] = best.value;
-  for (const [field, { rank, items }] of Object.entries(listsOf(record))) {
+  let hasParts = false;
+  for (const [field, best] of Object.entries(record.best)) {
+    if (PART.test(field)) hasParts = true;
+    else plain[field] = best.value;
+  }
+  for (const [field, { rank, items }] of hasParts ? Object.entries(listsOf(record)) : []) {
     const before = plain[field];
     plain[field] = [...(Array.isArray(before) ? before : []), ...items];
     plain[`${field}Rank`] = rank;
@@ -143,10 +146,15 @@ export function asFarAsKnown(record: StoredRecord): JsonObject {
 
 function writtenAt({ created, last, keys, best }: StoredRecord): number {
   let newest = created ?? '';
-  const take = (stamp: Stamp) => {
-    if (stamp > newest) newest = stamp;
-  };
-  for (const fields of [last, ...Object.values(keys)]) for (const [stamp] of Object.values(fields)) take(stamp);
-  for (const { stamp } of Object.values(best)) take(stamp);
+  newest = newestIn(last, newest);
+  for (const fields of Object.values(keys)) newest = newestIn(fields, newest);
+  for (const { stamp } of Object.values(best)) if (stamp > newest) newest = stamp;
   return parseHybridTime(timeOf(newest))?.ms ?? 0;
+}
+
+function newestIn(fields: Stamped, known: Stamp): Stamp {
+  let newest = known;
+  // Most fields have the very same stamp, which is seen without comparing letters.
+  for (const field of Object.values(fields)) if (field[0] !== newest && field[0] > newest) newest = field[0];
+  return newest;
 }

@@ -83,7 +83,23 @@ export function payloadBytes(payload: JsonObject): Uint8Array {
   return Buffer.from(JSON.stringify(payload));
 }
 
-export function encodeEntry(entry: Omit<Entry, keyof SegmentKey | 'payload'>, payload: Uint8Array): Uint8Array {
+export function payloadOf(bytes: Uint8Array): unknown {
+  const buffer = bytes instanceof Buffer ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return JSON.parse(buffer.toString());
+}
+
+type Place = Omit<Entry, keyof SegmentKey | 'payload'>;
+
+/** Field by field, because Node 20 takes ten times as long to spread two objects into one. */
+export function entryOf(
+  { account, epoch, writer }: SegmentKey,
+  { seq, time, type, version }: Place,
+  payload: JsonObject,
+): Entry {
+  return { account, epoch, writer, seq, time, type, version, payload };
+}
+
+export function encodeEntry(entry: Place, payload: Uint8Array): Uint8Array {
   return LogEntry.encode({
     seq: entry.seq,
     time: entry.time,
@@ -100,10 +116,10 @@ export function decodeEntry(key: SegmentKey, bytes: Uint8Array): Entry {
   if (!Number.isSafeInteger(seq) || seq < 1) throw new Error('its seq is not a positive number');
   if (parseHybridTime(time) === undefined) throw new Error('its time is not a hybrid time');
   if (type.length === 0 || type.length > TYPE_LENGTH_MAX) throw new Error('its type is empty or too long');
-  const value: unknown = JSON.parse(Buffer.from(payload).toString('utf8'));
+  const value = payloadOf(payload);
   if (typeof value !== 'object' || value === null || Array.isArray(value)) throw new Error('its payload is no object');
   if (!isShallow(value)) throw new Error(`its payload is nested deeper than ${PAYLOAD_DEPTH_MAX}`);
-  return { ...key, seq, time, type, version, payload: value as JsonObject };
+  return entryOf(key, { seq, time, type, version }, value as JsonObject);
 }
 
 /** Folding walks values recursively: a payload of nothing but brackets must not end the stack. */

@@ -40,7 +40,7 @@ import { OwnJournal } from './own-journal.js';
 import { Refolding } from './refolding.js';
 import { RowReader } from './rows.js';
 import { checkRun, type OfferedRun, settleRun } from './run-check.js';
-import { type ChainedEntry, chainHash, encodeEntry, reduceBase, toHex } from './segment.js';
+import { type ChainedEntry, chainHash, encodeEntry, entryOf, payloadOf, reduceBase, toHex } from './segment.js';
 import { type Listed, ShareableIndex } from './shareable.js';
 import type { SegmentTrust } from './trust.js';
 import { WorkingMemory } from './working-memory.js';
@@ -141,7 +141,7 @@ class StoreAccountLog implements AccountLog {
       }
       const { entries, segment, ops, needed } = this.memory.whole(() => this.stageOwn(state, lease, payloads));
       this.needs.tell(needed);
-      await this.memory.commit(state, segment, [...ops, ...also]);
+      await this.memory.commit(state, segment, ops.concat(also));
       this.emit({ account, entries, own: true });
       return { entries, view: state.view };
     });
@@ -252,20 +252,18 @@ class StoreAccountLog implements AccountLog {
     const segment = state.segments.get(segmentKeyText(key)) ?? this.openSegment(state, key, lease);
     const chained: ChainedEntry[] = [];
     let { seq, hash } = segment.chain;
-    for (const { type, bytes: payload } of payloads) {
-      seq++;
-      const place = { seq, time: state.clock.tick(), type, version: ENTRY_VERSION };
-      const bytes = encodeEntry(place, payload);
+    for (const draft of payloads) {
+      const place = { seq: ++seq, time: state.clock.tick(), type: draft.type, version: ENTRY_VERSION };
+      const bytes = encodeEntry(place, draft.bytes);
       hash = chainHash(hash, bytes);
       // Read back from the bytes: this node folds exactly what every other will.
-      const parsed = JSON.parse(Buffer.from(payload).toString('utf8')) as JsonObject;
-      chained.push({ entry: { ...key, ...place, payload: parsed }, bytes, hash });
+      chained.push({ entry: entryOf(key, place, payloadOf(draft.bytes) as JsonObject), bytes, hash });
     }
     const entries = chained.map(({ entry }) => entry);
     const applied = this.memory.nextApplied(state);
     const journal = this.ownJournal.add(entries, applied);
     const { ops, needed } = stage(state, segment, chained, applied);
-    return { segment, entries, ops: [...ops, ...journal], needed };
+    return { segment, entries, ops: ops.concat(journal), needed };
   }
 
   private openSegment(state: AccountState, key: SegmentKey, lease: WriteLease): SegmentState {

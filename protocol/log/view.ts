@@ -159,10 +159,11 @@ export class FoldedView implements AccountView {
     const before = this.storedOf(patch.kind, patch.id);
     const merged = mergePatch(before, patch, stamp);
     if (merged === before) return undefined;
-    const record = { ...merged, applied };
-    this.put(deepFreeze(record));
-    this.touch(record.kind, record.id, applied, new Set());
-    return record;
+    // It is a new object. Its values are frozen when they are shown.
+    merged.applied = applied;
+    this.put(merged);
+    this.touch(merged.kind, merged.id, applied, new Set());
+    return merged;
   }
 
   /** As if everything that is shown of a kind had changed now. */

@@ -7,7 +7,7 @@
  * the background once half of it is used, and also while nobody asks: the first id after a quiet hour carries its own
  * time and not that of the last one before. Rejected: UUIDs, because Galaxy's clients and tools expect 16 hex digits.
  */
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
 import { Background } from '../runtime/lifecycle.js';
@@ -165,10 +165,7 @@ export class IdSource {
 
 /** The id of a thing that follows from another: the same parent and position give the same id, on every node. */
 export function derivedId(parent: EntityId, ...position: (string | number)[]): EntityId {
-  return createHash('sha256')
-    .update(JSON.stringify([parent, ...position]))
-    .digest('hex')
-    .slice(0, 16);
+  return hash('sha256', JSON.stringify([parent, ...position])).slice(0, 16);
 }
 
 function formatId(ms: number, nodeNumber: number, sequence: number): EntityId {

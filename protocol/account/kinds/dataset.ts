@@ -93,15 +93,15 @@ export const dataset = defineKind<DatasetRecord, Created>()({
     'dataset.created': entry({
       said: 'a dataset of a history; with its content when it is a copy or was found after a run',
       schema: created,
-      patches: ({ made, ...payload }) => {
-        const { content, ...rest } = payload;
+      patches: (payload) => {
+        const { made, content } = payload;
         if (made === undefined) return [upsert('dataset', payload, { creates: true })];
         const rank: Rank = [made.epoch, made.attempt];
         const best = {
           made: { rank, value: made },
           ...(content ? { content: { rank, value: content as JsonObject } } : {}),
         };
-        return [{ ...upsert('dataset', rest, { creates: true }), best }];
+        return [{ ...upsert('dataset', payload, { creates: true, omit: ['made', 'content'] }), best }];
       },
       thing: 'dataset',
       blobs: ({ content }) => blobsOfFiles(content?.files),
