@@ -1,20 +1,21 @@
 /**
- * How long from submitting a job until a handler has started it, and how many jobs a second are accepted (fsynced).
+ * How long from submitting a job until a handler has picked it up and until its script says its first word, what such a job
+ * costs in CPU, and how many jobs a second are accepted (fsynced). The script writes its word to a named pipe that is read here.
  *
  * `local` is the product as it is: real store, log, queue and handler process. The polling cases are the same but for
  * one thing: the dispatcher learns of new jobs only when a timer of 0.5 or 1 s has read the queue in the store, as
  * Galaxy's handlers read their database.
  */
-import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { HANDLER_DEFAULTS, HandlerPool } from '../../node/jobs/handler-pool.js';
 import type { Submission } from '../../node/jobs/job.js';
 import { JOB_DEFAULTS, JobManager } from '../../node/jobs/manager.js';
 import { JOB_NAMESPACES } from '../../node/jobs/namespaces.js';
 import { noOtherHome } from '../../node/jobs/outbox.js';
 import type { Executor, RunEvents, RunSpec } from '../../node/jobs/run-spec.js';
+import { quoted } from '../../node/jobs/runners/enclosed.js';
 import type { Tool, Toolbox } from '../../node/toolbox/tool.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import type { LeaseSource } from '../../protocol/log/account-log.js';
@@ -24,11 +25,12 @@ import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { silentLogger } from '../../protocol/runtime/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
 import { openStore, type Store } from '../../protocol/runtime/store.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { derivedId } from '../../protocol/wire/ids.js';
+import { listenAt, Moments } from './moments.js';
 import { type Probe, probesOf } from './probes.js';
+import { cpuMsOfTrees } from './process-tree.js';
 import { Figures, percentile, type Row } from './rows.js';
 
 export interface DispatchOptions {
@@ -56,7 +58,8 @@ const WARM_UP = 10;
 /** Galaxy's `job_handler_monitor_sleep`. */
 const GALAXY_POLL_MS = 1000;
 const PROBED_JOBS = 5;
-const PICK_UP_MS = 30_000;
+/** About what the entries and the note of one job take. */
+const COMMIT_BYTES = 2048;
 
 export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[]> {
   const { runs = 3, samples = 300, pollingSamples = 29, acceptedJobs = 10_000 } = options;
@@ -70,9 +73,10 @@ export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[
     figures.add({ case: name, metric, value, unit });
   for (let run = 0; run < runs; run++) {
     for (const it of cases) {
-      const latencies = await withJobs(it, options, (bench) => measureLatency(bench, it));
-      note(it.name, 'p50', 'ms', percentile(latencies, 0.5));
-      note(it.name, 'p99', 'ms', percentile(latencies, 0.99));
+      const measure = it.pollMs === undefined ? measurePushed : measurePolled;
+      for (const [metric, ms] of await withJobs(it, options, (bench) => measure(bench, it))) {
+        note(it.name, metric, 'ms', ms);
+      }
       const acceptedMs = await withJobs(it, options, (bench) => measureAcceptance(bench, acceptedJobs));
       note(it.name, 'rate', '1/s', acceptedJobs / (acceptedMs / 1000));
     }
@@ -105,31 +109,87 @@ export async function probeDispatch(options: DispatchOptions = {}): Promise<Prob
 async function probe(bench: Bench): Promise<{ submitted: number; pickedUp: number }> {
   const submitted = systemClock.monotonic();
   const [one] = await bench.jobs.submit(ACCOUNT, [trivialJob()]);
-  const pickedUp = await within(systemClock, PICK_UP_MS, undefined, (limit) => {
-    const late = once(limit, 'abort').then(() => Promise.reject(new Error('no handler picked the job up')));
-    return Promise.race([bench.started(one?.job ?? ''), late]);
-  });
-  return { submitted, pickedUp };
+  return { submitted, pickedUp: await bench.picked.of(one?.job ?? '') };
 }
 
 interface Bench {
   jobs: JobManager;
-  /** Resolves with the time at which the job had been started. */
-  started(job: string): Promise<number>;
+  store: Store;
+  picked: Moments;
+  spoke: Moments;
+  ended: Moments;
+  /** What this process, the handler and all its children have used so far. */
+  cpuMs(): number | undefined;
 }
 
-async function measureLatency(bench: Bench, { samples, gapMs }: Case): Promise<number[]> {
+type Measured = [metric: string, ms: number][];
+
+/** Resolves when the job's outcome is stored and its files are gone. */
+async function runOne(bench: Bench): Promise<{ picked: number; spoke: number }> {
+  const from = systemClock.monotonic();
+  const [{ job = '' } = {}] = await bench.jobs.submit(ACCOUNT, [trivialJob()]);
+  await bench.ended.of(job);
+  await bench.jobs.idle(new AbortController().signal);
+  return { picked: (await bench.picked.of(job)) - from, spoke: (await bench.spoke.of(job)) - from };
+}
+
+/** Jobs and bare commits take turns on an idle node, each after the same pause: a disk that has rested answers later. */
+async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<Measured> {
+  const times: { commit: number; picked: number; spoke: number }[] = [];
+  for (let count = -WARM_UP; count < samples; count++) {
+    await sleep(systemClock, gapMs);
+    const from = systemClock.monotonic();
+    await bench.store.commit([{ ns: 'bench', key: String(count), value: 'x'.repeat(COMMIT_BYTES) }]);
+    const commit = systemClock.monotonic() - from;
+    await sleep(systemClock, gapMs);
+    const job = await runOne(bench);
+    if (count >= 0) times.push({ commit, ...job });
+  }
+  const at = (name: 'commit' | 'picked' | 'spoke', share: number) =>
+    percentile(
+      times.map((one) => one[name]),
+      share,
+    );
+  const oneByOne = async () => {
+    for (let count = 0; count < samples; count++) {
+      await runOne(bench);
+      await sleep(systemClock, gapMs);
+    }
+  };
+  const stream = async () => {
+    const submitted = await bench.jobs.submit(ACCOUNT, Array.from({ length: samples }, trivialJob));
+    for (const { job } of submitted) await bench.ended.of(job);
+    await bench.jobs.idle(new AbortController().signal);
+  };
+  const measured: Measured = [
+    ['commit_p50', at('commit', 0.5)],
+    ['picked_p50', at('picked', 0.5)],
+    ['p50', at('spoke', 0.5)],
+    ['p99', at('spoke', 0.99)],
+  ];
+  for (const [metric, work] of Object.entries({ cpu: oneByOne, cpu_stream: stream })) {
+    const before = bench.cpuMs();
+    if (before === undefined) break;
+    await work();
+    measured.push([metric, ((bench.cpuMs() ?? before) - before) / samples]);
+  }
+  return measured;
+}
+
+/** No job waits for the one before it, which would tie each to the same phase of the timer. */
+async function measurePolled(bench: Bench, { samples, gapMs }: Case): Promise<Measured> {
   const waiting: Promise<number>[] = [];
   for (let count = 0; count < samples + WARM_UP; count++) {
     const from = systemClock.monotonic();
     const [submitted] = await bench.jobs.submit(ACCOUNT, [trivialJob()]);
-    waiting.push(bench.started(submitted?.job ?? '').then((at) => at - from));
-    // One job at a time where nothing waits for a timer: the latency of an idle node.
-    if (gapMs < 100) await waiting.at(-1);
+    waiting.push(bench.spoke.of(submitted?.job ?? '').then((at) => at - from));
     await sleep(systemClock, gapMs);
   }
-  const latencies = await Promise.all(waiting);
-  return latencies.slice(WARM_UP);
+  const latencies = (await Promise.all(waiting)).slice(WARM_UP);
+  return [
+    ['p50', percentile(latencies, 0.5)],
+    ['p99', percentile(latencies, 0.99)],
+  ];
 }
 
 async function measureAcceptance(bench: Bench, count: number): Promise<number> {
@@ -166,6 +226,7 @@ async function withJobs<T>(
     { ...HANDLER_DEFAULTS, handlers: 1, slots: 32, logLevel: 'silent', ...(entry === undefined ? {} : { entry }) },
   );
   const polling = it.pollMs === undefined ? undefined : new PollingExecutor(pool, store, it.pollMs);
+  const pipe = join(folder, 'words');
   let lastId = 0;
   const jobs = new JobManager(
     {
@@ -173,7 +234,7 @@ async function withJobs<T>(
       store,
       leases,
       blobs,
-      toolbox: new TrivialToolbox(),
+      toolbox: new TrivialToolbox(pipe),
       tables: { table: () => undefined },
       executor: polling ?? pool,
       home: noOtherHome,
@@ -192,29 +253,27 @@ async function withJobs<T>(
       fetchBytesMax: 2 ** 30,
     },
   );
-  const startedAt = new Map<string, number>();
-  const waiting = new Map<string, (at: number) => void>();
+  const [picked, spoke, ended] = [new Moments('was picked up'), new Moments('spoke'), new Moments('ended')];
+  const stopListening = listenAt(pipe, (job) => spoke.note(job));
   jobs.onChange(({ job, state }) => {
-    if (state !== 'running' || startedAt.has(job)) return;
-    const at = clock.monotonic();
-    startedAt.set(job, at);
-    waiting.get(job)?.(at);
+    if (state === 'running') picked.note(job);
+    else if (state === 'ok') ended.note(job);
   });
-  const started = (job: string) =>
-    new Promise<number>((resolve) => {
-      const at = startedAt.get(job);
-      if (at === undefined) waiting.set(job, resolve);
-      else resolve(at);
-    });
+  const cpuMs = () => {
+    const { user, system } = process.cpuUsage();
+    const below = cpuMsOfTrees(pool.pids());
+    return below === undefined ? undefined : below + (user + system) / 1000;
+  };
   try {
     await pool.start();
     await jobs.start();
     polling?.start();
-    return await measure({ jobs, started });
+    return await measure({ jobs, store, picked, spoke, ended, cpuMs });
   } finally {
     await polling?.stop();
     await jobs.stop();
     await pool.stop();
+    stopListening();
     await blobs.stop?.();
     await accountLog.stop?.();
     await store.close();
@@ -281,6 +340,8 @@ class PollingExecutor implements Executor {
 }
 
 class TrivialToolbox implements Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare'> {
+  constructor(private readonly pipe: string) {}
+
   tool(id: string): Tool | undefined {
     return { id, version: '1' } as Tool;
   }
@@ -289,8 +350,9 @@ class TrivialToolbox implements Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare'>
     return { outputs: [], collections: [] };
   }
 
-  prepare() {
-    return { script: ':', configFiles: [], environment: {}, failureRules: [] };
+  prepare(...[, , , { workFolder }]: Parameters<Toolbox['prepare']>) {
+    const [job] = basename(dirname(workFolder)).split('-');
+    return { script: `echo ${job} >${quoted(this.pipe)}`, configFiles: [], environment: {}, failureRules: [] };
   }
 }
 

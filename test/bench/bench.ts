@@ -87,7 +87,7 @@ const program = new Command('bench')
 
 program
   .command('dispatch')
-  .description('From submitting a job until a handler has started it, and jobs accepted a second.')
+  .description('From submitting a job until its script speaks, its CPU, and jobs accepted a second.')
   .option('--json', 'print one JSON object')
   .option('--runs <count>', 'each figure is the median of so many runs', whole, 3)
   .addHelpText('after', '\nExample:\n  npm run bench -- dispatch')
