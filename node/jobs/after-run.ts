@@ -152,7 +152,7 @@ export class AfterRun {
   }
 
   /** An attempt that is in the log and was no crash. What cannot be written now is in the next such note. */
-  private async forgive(item: TrackedJob): Promise<void> {
+  async forgive(item: TrackedJob): Promise<void> {
     item.note = { ...item.note, forgiven: item.note.forgiven + 1 };
     await this.deps.store.commit([this.deps.queue.record(item.note)]).catch((error: unknown) => {
       this.deps.logger.info({ job: item.job, reason: describeError(error) }, 'an attempt could not be forgiven yet');

@@ -5,12 +5,14 @@
  * A job's run is decided by the log as it is at that moment: inputs, parameters, cancellation. The start is in the log
  * (`job.started`, fsynced under this home's lease) before any process is: a home that takes over meanwhile either finds
  * it, and leaves the run to this node, or has refused it, and nothing runs here. A crash in between costs one attempt.
+ * That entry may be in the batch that accepts the job (early-start.ts).
  */
 
 import { join } from 'node:path';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
+import type { Draft } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Background } from '../../protocol/runtime/lifecycle.js';
@@ -25,7 +27,7 @@ import { RunTimes } from './estimate.js';
 import { HeldJobs } from './held-jobs.js';
 import { Intake } from './intake.js';
 import { viewOfLoan } from './lending/loan.js';
-import { needsStartRecord, next, type StartRecord } from './next.js';
+import { needsStartRecord, next, type StartRecord, type Step } from './next.js';
 import type { Outbox } from './outbox.js';
 import type { EndWithout } from './outcome.js';
 import { isLacking, prepareRun } from './prepared-run.js';
@@ -84,6 +86,7 @@ export interface DispatcherEvents extends HeldEvents {
 }
 
 export const BATCH_SLOTS = 200;
+const RECORDING = 'its start is recorded';
 
 export class Dispatcher {
   readonly intake: Intake;
@@ -119,10 +122,33 @@ export class Dispatcher {
     while (!this.stopped) {
       const item = this.slots.take(this.intake.takes);
       if (item === undefined) return;
-      this.held.add(item);
-      item.takenAt = this.deps.clock.now();
-      this.deps.background.run('starting a job', () => this.begin(item));
+      this.hold(item);
     }
+  }
+
+  /** Whether a slot is free that no job in the queue wants. */
+  get isWaitingForWork(): boolean {
+    return !this.stopped && this.deps.queue.size === 0 && this.slots.free > 0;
+  }
+
+  /**
+   * Takes a job that is being accepted, while `isWaitingForWork`. Gives the entry of its start, for the same batch; undefined
+   * when it has to wait. `accepted`: whether that batch was synced. If not, the job is to be withdrawn.
+   */
+  takeEarly(item: TrackedJob, accepted: Promise<boolean>): Draft | undefined {
+    this.deps.queue.push(item);
+    if (this.slots.take(this.intake.takes) === undefined) {
+      this.deps.queue.remove(item.job);
+      return undefined;
+    }
+    this.hold(item, accepted);
+    return this.startOf(item, item.attempt + 1);
+  }
+
+  withdraw(item: TrackedJob): void {
+    this.slots.prepared(item);
+    this.held.release(item);
+    this.pump();
   }
 
   /** Takes up a run that an earlier start of the node has left: it is this node's again, whoever is its account's home. */
@@ -190,7 +216,14 @@ export class Dispatcher {
     return this.afterRun.endWithout(item, end, message, ran);
   }
 
-  private async begin(item: TrackedJob): Promise<void> {
+  private hold(item: TrackedJob, accepted?: Promise<boolean>): void {
+    this.held.add(item);
+    item.takenAt = this.deps.clock.now();
+    this.deps.background.run('starting a job', () => this.begin(item, accepted));
+  }
+
+  /** With `accepted`, its start is being written already, and it is prepared meanwhile. */
+  private async begin(item: TrackedJob, accepted: Promise<boolean> | undefined): Promise<void> {
     let isPreparing = true;
     // Once: it may have been taken again by the time this ends.
     const prepared = () => {
@@ -198,31 +231,18 @@ export class Dispatcher {
       isPreparing = false;
     };
     try {
-      const view = viewOfLoan(item.note) ?? (await this.deps.log.view(item.account));
-      const job = view.get('job', item.job);
-      if (this.stopped) return;
-      const first = next(item, { is: 'taken', isKnown: job !== undefined, mayRun: this.events.mayRun(item, view) });
-      if (first.do !== 'prepare' || job === undefined) {
+      const ready = await this.prepare(item, accepted !== undefined);
+      if (ready === undefined || this.stopped) return;
+      if ('do' in ready) {
+        if ((await accepted) === false || this.stopped) return;
         prepared();
-        await this.afterRun.leave(item, first);
+        if (accepted !== undefined && ready.do === 'put back') await this.afterRun.forgive(item);
+        await this.afterRun.leave(item, ready);
         return;
       }
-      item.attempt = first.attempt;
-      let ready: ReadyRun;
-      try {
-        const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
-        const sharedHome = join(this.options.jobsFolder, 'home');
-        const asked = { job, view, fetch: item.note.fetch, run, sharedHome, destination: item.destination };
-        ready = { ...(await prepareRun(this.deps, asked)), epoch: this.runEnd.epochOf(item) };
-      } catch (error) {
-        prepared();
-        if (isNoRoom(error)) await this.afterRun.leave(item, next(item, { is: 'noted', start: 'failed' }));
-        else await this.endWithout(item, isLacking(error) ? 'unable' : 'error', describeError(error));
-        return;
-      }
-      if (this.stopped) return;
-      this.events.moved(item, 'starting', 'its start is recorded');
-      const start = await this.recordStart(item, ready);
+      if (accepted === undefined) this.events.moved(item, 'starting', RECORDING);
+      else if (!(await accepted)) return;
+      const start = accepted === undefined ? await this.recordStart(item) : 'recorded';
       prepared();
       if (this.stopped) return;
       const step = next(item, { is: 'noted', start });
@@ -231,6 +251,29 @@ export class Dispatcher {
     } finally {
       prepared();
       this.pump();
+    }
+  }
+
+  /** Its run, or the step that it takes in place of one. Undefined: it is held no more, or the node stops. */
+  private async prepare(item: TrackedJob, isEarly: boolean): Promise<ReadyRun | Step | undefined> {
+    // The log shows a job that is being accepted only when the step that took it is over.
+    if (isEarly) await Promise.resolve();
+    const view = viewOfLoan(item.note) ?? (await this.deps.log.view(item.account));
+    const job = view.get('job', item.job);
+    if (this.stopped || !this.held.holds(item)) return undefined;
+    const first = next(item, { is: 'taken', isKnown: job !== undefined, mayRun: this.events.mayRun(item, view) });
+    if (first.do !== 'prepare' || job === undefined) return first;
+    item.attempt = first.attempt;
+    // A stop of the node forgives the attempts of jobs in this phase.
+    if (isEarly) this.events.moved(item, 'starting', RECORDING);
+    try {
+      const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
+      const sharedHome = join(this.options.jobsFolder, 'home');
+      const asked = { job, view, fetch: item.note.fetch, run, sharedHome, destination: item.destination };
+      return { ...(await prepareRun(this.deps, asked)), epoch: this.runEnd.epochOf(item) };
+    } catch (error) {
+      if (isNoRoom(error)) return next(item, { is: 'noted', start: 'failed' });
+      return { do: 'end', as: isLacking(error) ? 'unable' : 'error', why: describeError(error) };
     }
   }
 
@@ -245,13 +288,17 @@ export class Dispatcher {
     if (!this.deps.executor.run(spec, this.afterRun.eventsOf(item, { ...ready, spec }))) this.afterRun.notTaken(item);
   }
 
-  private async recordStart(item: TrackedJob, { spec }: ReadyRun): Promise<StartRecord> {
+  private startOf({ job }: TrackedJob, attempt: number): Draft {
+    const payload = { id: job, attempt, executor: this.options.executor, startedAt: this.deps.clock.now() };
+    return { type: 'job.started', payload };
+  }
+
+  private async recordStart(item: TrackedJob): Promise<StartRecord> {
     if (!needsStartRecord(item, this.deps.leases.current(item.account) !== undefined)) return 'recorded';
-    const startedAt = this.deps.clock.now();
-    const payload = { id: item.job, attempt: spec.attempt, executor: this.options.executor, startedAt };
+    const start = this.startOf(item, item.attempt);
     try {
       const { entries } = await this.deps.log.append(item.account, (view) =>
-        this.events.mayRun(item, view) ? [{ type: 'job.started', payload }] : [],
+        this.events.mayRun(item, view) ? [start] : [],
       );
       return entries.length > 0 ? 'recorded' : 'refused';
     } catch (error) {

@@ -14,6 +14,7 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { ConversionSubmitter } from './conversion-submitter.js';
 import { conversionsFor } from './conversions.js';
 import { Dispatcher, type DispatcherDeps, type DispatcherOptions } from './dispatcher.js';
+import { EarlyStart } from './early-start.js';
 import type { ElsewhereJob } from './elsewhere.js';
 import { type JobState, jobState, type LocalJobState } from './job.js';
 import { viewOfLoan } from './lending/loan.js';
@@ -52,6 +53,7 @@ const PLACED_PER_TURN = 200;
 
 export class Keeper {
   readonly dispatcher: Dispatcher;
+  readonly early: EarlyStart;
   readonly prospects: Prospects;
   readonly operations: OperationJobs;
   /** Other nodes' jobs, for which this one lends slots. */
@@ -78,6 +80,7 @@ export class Keeper {
         if (!this.isHome(account)) this.deps.onGaveUp(account, job, reason);
       },
     });
+    this.early = new EarlyStart({ ...deps, keeper: this, dispatcher: this.dispatcher });
     this.conversions = new ConversionSubmitter({ ...deps, keeper: this }, options);
     this.operations = new OperationJobs({ ...deps, keeper: this, dispatcher: this.dispatcher }, options);
     this.prospects = new Prospects({
@@ -255,8 +258,8 @@ export class Keeper {
     );
   }
 
-  placeOf(item: TrackedJob, view: AccountView): Place {
-    return placeOf(item, view.get('job', item.job), view, {
+  placeOf(item: TrackedJob, view: AccountView, record = view.get('job', item.job)): Place {
+    return placeOf(item, record, view, {
       peerId: this.options.executor,
       isHome: item.note.loan !== undefined || this.isHome(item.account),
       hasBlob: (blob) => this.deps.blobs.has(blob),

@@ -49,9 +49,15 @@ export class Slots {
     this.inBatch.delete(item);
   }
 
-  private nextHere(lanes: readonly Lane[]): TrackedJob | undefined {
+  /** Slots of this machine that no job has, or is on its way to. */
+  get free(): number {
     let free = this.deps.executor.free();
     for (const { lane, cost = 1 } of this.preparing) if (lane !== 'batch') free -= cost;
+    return free;
+  }
+
+  private nextHere(lanes: readonly Lane[]): TrackedJob | undefined {
+    const { free } = this;
     const item = free > 0 ? this.deps.queue.peek(lanes) : undefined;
     if (item === undefined) return undefined;
     return (item.cost ?? 1) <= free ? item : this.deps.queue.peek(UPLOADS);

@@ -38,10 +38,10 @@ import {
 import type { TrackedJob } from './tracked.js';
 
 export interface SubmitterDeps extends ConversionDeps {
-  log: Pick<AccountLog, 'append' | 'view'>;
+  log: Pick<AccountLog, 'view'>;
   leases: Pick<LeaseSource, 'current'>;
   queue: JobQueue<TrackedJob>;
-  keeper: Pick<Keeper, 'operations' | 'consider' | 'track' | 'wake' | 'of'>;
+  keeper: Pick<Keeper, 'early' | 'operations' | 'consider' | 'track' | 'wake' | 'of'>;
   dataManagers?: Pick<DataManagers, 'admit'> | undefined;
   /** For texts that were pasted. */
   spool: Spool;
@@ -191,7 +191,7 @@ export class Submitter {
   private async accept(account: string, wanted: Wanted[], request: string | undefined): Promise<SubmittedJob[]> {
     const notes: JobNote[] = [];
     const planned: PlannedJob[] = [];
-    const { view } = await this.deps.log.append(account, (before) => {
+    const { view } = await this.deps.keeper.early.append(account, (before) => {
       const epoch = outcomeEpoch(this.deps.leases.current(account)) ?? 0;
       const hids = new Map<string, number>();
       const now = this.deps.clock.now();
@@ -220,7 +220,7 @@ export class Submitter {
         before,
         planned.flatMap(({ drafts }) => withStandIn(this.deps.leases.current(account), drafts)),
       );
-      return { drafts, also: notes.map((note) => this.deps.queue.record(note)) };
+      return { drafts, notes, also: notes.map((note) => this.deps.queue.record(note)) };
     });
     if (request) this.deps.logger.info({ request, account, jobs: notes.map(({ job }) => job) }, 'jobs were accepted');
     for (const note of notes) this.deps.keeper.consider(this.deps.keeper.track(note, undefined, true), view);
