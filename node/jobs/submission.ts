@@ -49,8 +49,9 @@ export interface PlannedJob {
 export type Around = ReadonlyMap<string, { id: string; hid: number }>;
 
 /** Errors: `jobs/too-large`, `jobs/too-many-outputs` for the first one that would not fit into an entry, or could not end in one. */
-export function checkSizes(submissions: readonly Submission[]): void {
-  for (const [index, { state, inputs, outputs, collections }] of submissions.entries()) {
+export function checkSizes(submissions: readonly Submission[], first = 0): void {
+  for (const [at, { state, inputs, outputs, collections }] of submissions.entries()) {
+    const index = first + at;
     const names = [...outputs, ...(collections ?? [])].map(({ name }) => [name, '0123456789abcdef']);
     const bytes = jsonBytes({ state, inputs, names });
     if (bytes > PARAMS_BYTES_MAX) throw jobErrors('too-large', { index: index + 1, bytes, max: PARAMS_BYTES_MAX });

@@ -8,7 +8,7 @@ import { draftOf } from '../../protocol/account/entries.js';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
 import type { Draft } from '../../protocol/log/entry.js';
-import type { Clock } from '../../protocol/runtime/clock.js';
+import { type Clock, nextTurn } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
@@ -18,6 +18,7 @@ import { outcomeEpoch, withStandIn } from './guest-jobs.js';
 import type { FetchSubmission, ImplicitCollection, KnownEnd, Submission, SubmitOptions, SubmittedJob } from './job.js';
 import type { Keeper } from './keeper.js';
 import { withNewAccess } from './new-access.js';
+import { inOverlappingBatches } from './overlapping-batches.js';
 import type { JobNote, JobQueue } from './queue.js';
 import { refuseUnrunnable } from './refusals.js';
 import { planReplacement } from './replacement.js';
@@ -68,6 +69,14 @@ interface Wanted {
   isWhole?: boolean;
 }
 
+/** A request over a long list must not hold up other users while its jobs are checked. */
+async function inTurns<T>(all: readonly T[], check: (some: T[], first: number) => void | Promise<void>): Promise<void> {
+  for (let first = 0; first < all.length; first += BATCH_JOBS) {
+    if (first > 0) await nextTurn();
+    await check(all.slice(first, first + BATCH_JOBS), first);
+  }
+}
+
 export class Submitter {
   constructor(
     private readonly deps: SubmitterDeps,
@@ -86,17 +95,19 @@ export class Submitter {
     { replaces, jobs, drafts = [], request }: SubmitOptions = {},
   ): Promise<SubmittedJob[]> {
     const submissions = asked.map((one) => this.admitted(account, one));
-    checkSizes(submissions);
+    await inTurns(submissions, (some, first) => checkSizes(some, first));
     if (replaces !== undefined && submissions.length > 1) {
       throw jobErrors('not-replaceable', { job: replaces, reason: `this request makes ${submissions.length} jobs.` });
     }
     await this.deps.requireRoom?.(account);
     const view = await this.deps.log.view(account);
     const running = submissions.filter(({ known }) => known === undefined);
-    refuseUnrunnable(this.deps, view, running, { peerId: this.peerId, now: this.deps.clock.now() });
-    for (const { tool, state: params, inputs } of running) {
-      await this.deps.keeper.operations.operator.check(view, tool, { params, inputs });
-    }
+    await inTurns(running, async (some) => {
+      refuseUnrunnable(this.deps, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
+      for (const { tool, state: params, inputs } of some) {
+        await this.deps.keeper.operations.operator.check(view, tool, { params, inputs });
+      }
+    });
     // Known before the first is accepted: the collections around all outputs go into the log with the first batch.
     const identities = submissions.map((_, index) => this.identityOf(jobs?.[index] ?? this.deps.ids.next()));
     const wanted = submissions.flatMap((submission, index) => {
@@ -111,34 +122,28 @@ export class Submitter {
     const toRun = (some: typeof wanted) => some.filter(({ submission }) => submission.known === undefined).length;
     const giveBack = this.deps.queue.reserve(toRun(wanted));
     const accepted: SubmittedJob[] = [];
+    const toBatch = ({ submission, identity: { job }, index }: (typeof wanted)[number]): Wanted => ({
+      history: submission.history,
+      job,
+      known: submission.known,
+      isWhole: jobs !== undefined,
+      plan: (identity, hid, now, before) => {
+        if (replaces !== undefined) return planReplacement(before, replaces, submission, identity, hid, now);
+        const isFirst = index === 0;
+        const outer = isFirst ? opening(hid, now) : around;
+        const skipped = isFirst ? (outer?.hids ?? 0) : 0;
+        const made = planSubmission(submission, identity, hid + skipped, now, outer?.around[index]);
+        if (outer && implicit.length > 0) made.submitted.implicit = outer.ids;
+        if (!isFirst) return made;
+        return { ...made, drafts: [...drafts, ...(outer?.drafts ?? []), ...made.drafts], hids: made.hids + skipped };
+      },
+    });
     try {
-      const atOnce = jobs === undefined ? BATCH_JOBS : STEP_BATCH_JOBS;
-      for (let first = 0; first < wanted.length; first += atOnce) {
-        const batch = wanted.slice(first, first + atOnce).map(
-          ({ submission, identity: { job }, index }): Wanted => ({
-            history: submission.history,
-            job,
-            known: submission.known,
-            isWhole: jobs !== undefined,
-            plan: (identity, hid, now, before) => {
-              if (replaces !== undefined) return planReplacement(before, replaces, submission, identity, hid, now);
-              const isFirst = index === 0;
-              const outer = isFirst ? opening(hid, now) : around;
-              const skipped = isFirst ? (outer?.hids ?? 0) : 0;
-              const made = planSubmission(submission, identity, hid + skipped, now, outer?.around[index]);
-              if (outer && implicit.length > 0) made.submitted.implicit = outer.ids;
-              return isFirst
-                ? {
-                    ...made,
-                    drafts: [...drafts, ...(outer?.drafts ?? []), ...made.drafts],
-                    hids: made.hids + skipped,
-                  }
-                : made;
-            },
-          }),
-        );
-        accepted.push(...(await this.accept(account, batch, request)));
-      }
+      await inOverlappingBatches(wanted, jobs === undefined ? BATCH_JOBS : STEP_BATCH_JOBS, {
+        // Nobody waits for a workflow's step, so it leaves the time of each fsync to other users.
+        write: (some, staged) => this.accept(account, some.map(toBatch), request, jobs ? undefined : staged),
+        written: (some) => accepted.push(...some),
+      });
       // Jobs that were paused because of the one that failed wait for this one.
       if (replaces !== undefined) this.deps.keeper.wake(this.deps.keeper.of(account).map(({ job }) => job));
     } catch (error) {
@@ -188,7 +193,12 @@ export class Submitter {
   }
 
   /** Entries and notes of some jobs in one batch; then each goes where it belongs. */
-  private async accept(account: string, wanted: Wanted[], request: string | undefined): Promise<SubmittedJob[]> {
+  private async accept(
+    account: string,
+    wanted: Wanted[],
+    request: string | undefined,
+    staged?: () => void,
+  ): Promise<SubmittedJob[]> {
     const notes: JobNote[] = [];
     const planned: PlannedJob[] = [];
     const { view } = await this.deps.keeper.early.append(account, (before) => {
@@ -220,6 +230,7 @@ export class Submitter {
         before,
         planned.flatMap(({ drafts }) => withStandIn(this.deps.leases.current(account), drafts)),
       );
+      staged?.();
       return { drafts, notes, also: notes.map((note) => this.deps.queue.record(note)) };
     });
     if (request) this.deps.logger.info({ request, account, jobs: notes.map(({ job }) => job) }, 'jobs were accepted');
