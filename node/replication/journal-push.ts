@@ -80,3 +80,37 @@ function fitting(items: readonly JournalItem[], runs: readonly SegmentRun[], roo
 function bytesAround({ lease, base, head }: SegmentRun): number {
   return lease.length + head.length + JSON.stringify(base).length + 200;
 }
+
+/** A shorter push is cheap to make, and a partner that comes later is better served with all that there is by then. */
+const SHARED_ITEMS_MIN = 64;
+const SHARED_PUSHES_MAX = 4;
+
+/**
+ * Makes a push once for all partners that stand at the same position. Reading and signing its runs costs about as much as
+ * accepting the changes did, and a busy node would do it three times.
+ */
+export class SharedPushes {
+  private readonly kept = new Map<string, { push: Promise<LogPush | undefined>; takers: number }>();
+
+  constructor(private readonly deps: { log: Pick<AccountLog, 'journal' | 'read'>; partners: () => number }) {}
+
+  /** As `nextPush`, but it may end before the journal does. */
+  next(writer: string, after: number, width: number): Promise<LogPush | undefined> {
+    if (width < 1) return nextPush(this.deps.log, writer, after, width);
+    const name = `${writer}/${after}`;
+    const shared = this.kept.get(name) ?? this.make(name, writer, after);
+    shared.takers += 1;
+    if (shared.takers >= this.deps.partners()) this.kept.delete(name);
+    return shared.push;
+  }
+
+  private make(name: string, writer: string, after: number) {
+    const shared = { push: nextPush(this.deps.log, writer, after), takers: 0 };
+    const drop = () => this.kept.get(name) === shared && this.kept.delete(name);
+    shared.push.then((push) => (push?.through ?? after) - after < SHARED_ITEMS_MIN && drop(), drop);
+    const [oldest] = this.kept.keys();
+    if (oldest !== undefined && this.kept.size >= SHARED_PUSHES_MAX) this.kept.delete(oldest);
+    this.kept.set(name, shared);
+    return shared;
+  }
+}

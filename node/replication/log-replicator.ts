@@ -17,7 +17,7 @@ import { LIMITS } from '../../protocol/wire/limits.js';
 import type { HeldLeases } from '../accounts/held-leases.js';
 import { ForeignSegments } from './foreign-segments.js';
 import { canReach, type Holders, type LogLane, type SegmentLane } from './holders.js';
-import { nextPush } from './journal-push.js';
+import { SharedPushes } from './journal-push.js';
 import type { Ledger } from './ledger.js';
 import { place, siblingsFor } from './placement.js';
 
@@ -51,6 +51,7 @@ export class LogReplicator implements Part {
   private readonly workers = new Map<string, Worker>();
   private readonly releases: (() => void)[] = [];
   private readonly foreign: ForeignSegments;
+  private readonly pushes: SharedPushes;
   private readonly toCount: Wakeup;
   private paused: boolean;
 
@@ -70,6 +71,7 @@ export class LogReplicator implements Part {
     this.background = new Background({ log: deps.logger });
     this.paused = options.paused;
     this.foreign = new ForeignSegments(deps);
+    this.pushes = new SharedPushes({ log: deps.log, partners: () => this.workers.size });
     this.toCount = new Wakeup(deps.clock);
   }
 
@@ -261,7 +263,7 @@ export class LogReplicator implements Part {
       }
       const position = ledger.logConfirmation(writer, peer)?.position ?? 0;
       if (position >= last) continue;
-      const push = await nextPush(log, writer, position, width);
+      const push = await this.pushes.next(writer, position, width);
       if (push === undefined) continue;
       const answer = await this.limited(signal, (limit) => lane.push(peer, push, limit));
       await this.confirm(writer, peer, answer.position, answer.storeId);
