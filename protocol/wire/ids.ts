@@ -5,7 +5,8 @@
  * A horizon some seconds ahead is persisted before any id below it is given out, and a start begins above it and never
  * below the clock, so a crash or a clock set back repeats nothing. Ids are given out synchronously; the horizon moves in
  * the background once half of it is used, and also while nobody asks: the first id after a quiet hour carries its own
- * time and not that of the last one before. Rejected: UUIDs, because Galaxy's clients and tools expect 16 hex digits.
+ * time and not that of the last one before. A burst borrows the milliseconds to come, and the clock is never followed into the
+ * last of them before the horizon, so a burst finds ids also while the disk is slow. Rejected: UUIDs, because Galaxy's clients and tools expect 16 hex digits.
  */
 import { hash } from 'node:crypto';
 import { z } from 'zod';
@@ -24,6 +25,8 @@ export const ID_EPOCH_MS = Date.UTC(2024, 0, 1);
 const NODE_NUMBERS = 2 ** 18;
 const SEQUENCES = 32;
 const HORIZON_MS = 10_000;
+/** Beyond HORIZON_MS, for bursts alone: 160,000 ids. */
+const RESERVE_MS = 5000;
 const RETRY_MS = 1000;
 
 export interface IdSourceDeps {
@@ -48,6 +51,7 @@ interface Persisted {
 }
 
 const KEY = 'horizon';
+const LAST_DIGITS = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
 
 export class IdSource {
   /** Millisecond (since ID_EPOCH_MS) and sequence of the last id. */
@@ -56,6 +60,8 @@ export class IdSource {
   private horizonMs = -1;
   private drawnNumber = 0;
   private number: number;
+  /** The first 14 digits of the last id, which all ids of its millisecond share. */
+  private prefix: string | undefined;
   private renewing = false;
   private cancelTick: Cancel | undefined;
   private background: Background;
@@ -96,6 +102,7 @@ export class IdSource {
       throw new Error(`node number ${nodeNumber} does not fit 18 bits`);
     }
     this.number = nodeNumber;
+    this.prefix = undefined;
   }
 
   get nodeNumber(): number {
@@ -107,7 +114,7 @@ export class IdSource {
     if (this.horizonMs < 0) throw new Error('ids are given out between start and stop');
     const now = this.nowMs();
     // A clock set back, or one that jumped past what is persisted (a machine that slept): time goes on from the last id.
-    let ms = now > this.lastMs && now <= this.horizonMs ? now : this.lastMs;
+    let ms = now > this.lastMs && now <= this.horizonMs - RESERVE_MS ? now : this.lastMs;
     let sequence = ms === this.lastMs ? this.sequence + 1 : 0;
     if (sequence === SEQUENCES) {
       ms += 1;
@@ -117,10 +124,11 @@ export class IdSource {
       this.renew();
       throw wireErrors('ids-exhausted');
     }
+    if (ms !== this.lastMs || this.prefix === undefined) this.prefix = prefixOf(ms, this.number);
     this.lastMs = ms;
     this.sequence = sequence;
-    this.renewInTime(ms);
-    return formatId(ms, this.number, sequence);
+    this.renewInTime(ms, now);
+    return this.prefix + LAST_DIGITS[(this.number % 8) * SEQUENCES + sequence];
   }
 
   private nowMs(): number {
@@ -128,11 +136,11 @@ export class IdSource {
   }
 
   private wantedHorizon(): number {
-    return Math.max(this.nowMs(), this.lastMs) + HORIZON_MS;
+    return Math.max(this.nowMs(), this.lastMs) + HORIZON_MS + RESERVE_MS;
   }
 
-  private renewInTime(ms: number): void {
-    if (Math.max(ms, this.nowMs()) > this.horizonMs - HORIZON_MS / 2) this.renew();
+  private renewInTime(ms: number, now = this.nowMs()): void {
+    if (Math.max(ms, now) > this.horizonMs - RESERVE_MS - HORIZON_MS / 2) this.renew();
   }
 
   private renew(): void {
@@ -168,9 +176,9 @@ export function derivedId(parent: EntityId, ...position: (string | number)[]): E
   return hash('sha256', JSON.stringify([parent, ...position])).slice(0, 16);
 }
 
-function formatId(ms: number, nodeNumber: number, sequence: number): EntityId {
-  const value = (BigInt(ms) << 23n) | (BigInt(nodeNumber) << 5n) | BigInt(sequence);
-  return value.toString(16).padStart(16, '0');
+/** All but the last byte of an id, which holds 3 bits of the node number and the sequence. */
+function prefixOf(ms: number, nodeNumber: number): string {
+  return ((BigInt(ms) << 15n) | BigInt(nodeNumber >> 3)).toString(16).padStart(14, '0');
 }
 
 /** The number of the node that gave an id out; meaningless for a derived id. */

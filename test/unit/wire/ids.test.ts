@@ -173,6 +173,24 @@ describe('entity ids', () => {
     expect(ids.size).toBe(100_000);
   });
 
+  it('come at 100,000 in one go however long the disk has been slow, and not again after a crash', async () => {
+    for (const waitMs of [0, 4999, 7499, 9999, 10_000, 14_999, 60_000]) {
+      const [store, clock] = [new MemoryStore(), new HandClock()];
+      const source = await started(store, clock, 2 ** 18 - 1);
+      store.hold = deferred().promise;
+      clock.pass(waitMs);
+      let last = '';
+      for (let n = 0; n < 100_000; n++) {
+        const id = source.next();
+        if (id <= last) expect.fail(`${id} follows ${last}`);
+        last = id;
+      }
+      expect(partsOfId(last).nodeNumber).toBe(2 ** 18 - 1);
+      store.hold = undefined;
+      expect((await started(store, clock, 2 ** 18 - 1)).next() > last).toBe(true);
+    }
+  });
+
   it('stop, and say why, before they would pass what a stuck disk has confirmed; and go on by themselves', async () => {
     const store = new MemoryStore();
     const source = await started(store);
