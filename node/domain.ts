@@ -199,7 +199,8 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   );
   accounts.visitors.onMoved((account) => jobs.takeUp(account));
   const unwanted = lifecycle.add('unwanted jobs', new UnwantedJobs({ log, leases, jobs, logger }));
-  const activity = new LocalJobActivity({ jobs, clock }, key.peerId);
+  // A poll compares these times with those of the log, which may lead the clock.
+  const activity = new LocalJobActivity({ jobs, clock: { now: () => log.times.next() } }, key.peerId);
   const mail = lifecycle.add('e-mail', new Mail({ store, clock, log: logger, carrier: await carrierOf(options) }));
   const notices = lifecycle.add(
     'notices of jobs',

@@ -11,7 +11,7 @@ export class LocalJobActivity implements JobActivity {
   private readonly touched = new Map<string, number>();
 
   constructor(
-    private readonly deps: { jobs: Pick<JobService, 'local' | 'onChange'>; clock: Clock },
+    private readonly deps: { jobs: Pick<JobService, 'local' | 'onChange'>; clock: Pick<Clock, 'now'> },
     /** PeerId of this node. */
     readonly node?: string,
   ) {

@@ -31,7 +31,7 @@ export interface IdSource {
 }
 
 export interface HistoriesDeps {
-  log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times'>;
   ids: IdSource;
   clock: Clock;
   activity: JobActivity;
@@ -381,10 +381,12 @@ export class Histories {
   }
 
   stats(view: AccountView, record: HistoryRecord): HistoryStats {
-    return historyStats(view, record, this.deps.activity);
+    const stats = historyStats(view, record, this.deps.activity);
+    // Whoever polls with this time must see every later change.
+    return { ...stats, updatedAt: this.deps.log.times.tell(stats.updatedAt) };
   }
 
-  /** Milliseconds; strictly rising with every change of the history or of anything in it. */
+  /** Milliseconds; when the history or anything in it last changed. */
   changedAt(view: AccountView, record: HistoryRecord): number {
     return historyChangedAt(view, record, this.deps.activity);
   }

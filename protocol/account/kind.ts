@@ -65,7 +65,7 @@ export function entry<S extends z.ZodObject>(definition: EntryDefinition<S>): En
 /** What every record has. */
 export interface Folded {
   id: string;
-  /** Milliseconds; when this node applied the last change to this record; strictly rising within a node. */
+  /** Milliseconds; when this node applied the last change to this record; never falling within a node, and shared in a burst. */
   applied: number;
   /** Milliseconds; when its newest value was written, by its writer's clock: the same at every node. */
   writtenAt: number;

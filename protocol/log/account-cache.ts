@@ -10,9 +10,9 @@ import { isDomainError } from '../runtime/errors.js';
 import { Background } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logger.js';
 import type { Store } from '../runtime/store.js';
-import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 import { checkAccount, loadAccount } from './account-loader.js';
 import type { AccountState, SegmentState } from './account-state.js';
+import { ChangeTimes } from './change-times.js';
 import type { RowReader } from './rows.js';
 import type { FoldedView } from './view.js';
 
@@ -47,7 +47,7 @@ export class AccountCache {
   private readonly background: Background;
   /** The last of them: it may read a gigabyte, so one follows the other. */
   private checking: Promise<void> = Promise.resolve();
-  private lastApplied = 0;
+  readonly times: ChangeTimes;
   /** The weight of all states in memory. */
   private weight = 0;
 
@@ -56,6 +56,7 @@ export class AccountCache {
     private readonly options: { viewRecordsMax: number },
   ) {
     this.background = new Background({ log: deps.log });
+    this.times = new ChangeTimes(deps);
   }
 
   stop(): Promise<void> {
@@ -106,16 +107,9 @@ export class AccountCache {
     this.generation++;
   }
 
-  /**
-   * Milliseconds, strictly above all that this process gave out or found stored. Also above the writers' own clocks as
-   * far as they are plausible, so that a page that followed its user here from a machine with a faster clock sees changes.
-   */
+  /** See ChangeTimes. */
   nextApplied(state?: AccountState): number {
-    const now = Math.floor(this.deps.clock.now());
-    const seen = state?.clock.lastMs ?? 0;
-    const near = seen <= now + CLOCK_SKEW_MAX_MS ? Math.max(now, seen) : now;
-    this.lastApplied = Math.max(near, this.lastApplied + 1);
-    return this.lastApplied;
+    return this.times.next(state?.clock.lastMs);
   }
 
   private async load(account: string): Promise<void> {
@@ -129,7 +123,7 @@ export class AccountCache {
         applied: this.nextApplied(),
       });
       // Also when it is of no use any more: later times must be above all that is stored.
-      this.lastApplied = Math.max(this.lastApplied, loaded.applied);
+      this.times.found(loaded.applied);
       if (loaded.refolded !== undefined) {
         this.deps.log.info({ account, changes: loaded.refolded }, 'an account was folded anew');
       }

@@ -2,10 +2,12 @@
  * The account log of a process: appends entries under leases, takes segments from others, keeps the folded views in the
  * same atomic batch as the entries. Used by nodes and by the repository alike.
  */
+
 import type { AccountView, RecordKind } from '../account/records.js';
 import type { Part } from '../runtime/lifecycle.js';
 import type { StoreOp } from '../runtime/store.js';
 import type { BlobNeeds } from './blob-needs.js';
+import type { ChangeTimes } from './change-times.js';
 import type { Draft, Entry, SegmentKey, WriterId } from './entry.js';
 import type { Listed } from './shareable.js';
 
@@ -116,6 +118,8 @@ export interface AccountLog extends Part {
    * polled the former home sees what changes from here on.
    */
   adopted(account: string): Promise<void>;
+  /** Where `applied` comes from: for polls, and for changes that are in no log. */
+  readonly times: Pick<ChangeTimes, 'next' | 'tell'>;
   /** Called after the batch is fsynced. */
   onApplied(listener: (applied: Applied) => void): () => void;
 }

@@ -1,5 +1,5 @@
 /**
- * Which stretch of this process's journal holds everything that it applied up to some time. Apply times rise with journal
+ * Which stretch of this process's journal holds everything that it applied up to some time. Apply times never fall with journal
  * positions, so one mark per batch tells it, and a thing in a view carries its apply time. Marks are made when a batch is
  * staged, not when it is saved: what somebody sees in memory is never taken for older than it is.
  *

@@ -33,6 +33,6 @@ export interface StoredRecord {
   keys: { [field: string]: { [key: string]: [Stamp, JsonValue] } };
   once: { [field: string]: true };
   best: { [field: string]: { rank: [number, number]; stamp: Stamp; value: JsonValue } };
-  /** Local and outside the view's equality: when this node applied the last change, milliseconds, strictly rising. */
+  /** Local and outside the view's equality: when this node applied the last change, milliseconds. See ChangeTimes. */
   applied: number;
 }

@@ -30,6 +30,7 @@ import type {
 } from './account-log.js';
 import { type AccountState, newSegment, newsOfView, putAccount, type SegmentState, stage } from './account-state.js';
 import { BlobNeeds } from './blob-needs.js';
+import { LEAD_MAX_MS } from './change-times.js';
 import { type CheckedDraft, checkDraft } from './draft-check.js';
 import { type Draft, type Entry, type JsonObject, type SegmentKey, segmentKeyText, type WriterId } from './entry.js';
 import { logErrors } from './errors.js';
@@ -225,9 +226,15 @@ class StoreAccountLog implements AccountLog {
     this.sealed.delete(account);
   }
 
+  get times(): AccountLog['times'] {
+    return this.memory.times;
+  }
+
   async adopted(account: string): Promise<void> {
     await this.memory.work(account, async (state) => {
       if (state.segments.size === 0) return;
+      // The times of the former home may have led those of its entries.
+      this.times.next(state.clock.lastMs + LEAD_MAX_MS + 1);
       const applied = this.memory.nextApplied(state);
       state.view.bumpHistories(applied);
       const ops = [...newsOfView(state), putAccount(account, state.clock.last, applied)];

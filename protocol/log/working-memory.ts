@@ -10,6 +10,7 @@ import type { Logger } from '../runtime/logger.js';
 import type { Store, StoreOp } from '../runtime/store.js';
 import { AccountCache } from './account-cache.js';
 import type { AccountState, SegmentState } from './account-state.js';
+import type { ChangeTimes } from './change-times.js';
 import { logErrors } from './errors.js';
 import { journalEnd, type OwnJournal } from './own-journal.js';
 import type { RowReader } from './rows.js';
@@ -60,6 +61,10 @@ export class WorkingMemory {
     while (this.running.size > 0) await Promise.allSettled([...this.running]);
     await this.cache.stop();
     this.unsubscribe();
+  }
+
+  get times(): ChangeTimes {
+    return this.cache.times;
   }
 
   nextApplied(state: AccountState): number {

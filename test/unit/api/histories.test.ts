@@ -1,4 +1,5 @@
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, onTestFinished, vi } from 'vitest';
+import { systemClock } from '../../../protocol/runtime/clock.js';
 import { closeTestApis, MASTER_KEY, openTestApi } from './data-api.js';
 
 afterEach(closeTestApis);
@@ -137,6 +138,24 @@ it('the poll answers null until something in the history has changed', async () 
   expect(third.body).toMatchObject({ state: 'ok', size: 5, nice_size: '5 bytes', contents_states: { ok: 1 } });
   await ana.put(`/api/datasets/${run.body.outputs[0].id}`, { name: 'renamed' });
   expect((await poll(third.body.update_time)).body).toMatchObject({ id: first.body.id });
+});
+
+it('the poll sees the next change after a burst in which changes shared their times', async () => {
+  const { user, core } = await openTestApi();
+  const ana = await user('ana');
+  const { id } = (await ana.get('/history/current_history_json')).body;
+  const rename = (name: string) =>
+    core.log.append(ana.account, () => [{ type: 'history.updated', payload: { id, name } }]);
+  const now = vi.spyOn(systemClock, 'now').mockReturnValue(systemClock.now());
+  onTestFinished(() => now.mockRestore());
+  for (let n = 0; n < 50_000; n++) core.log.times.next();
+  await rename('in the burst');
+  const since = (await ana.get(`/api/histories/${id}`)).body.update_time;
+  expect(Date.parse(`${since}Z`) - systemClock.now()).toBeLessThan(1000);
+  await rename('after it');
+  const polled = (await ana.get(`/history/current_history_json?since=${since}`)).body;
+  expect(polled).toMatchObject({ name: 'after it' });
+  expect(polled.update_time > since).toBe(true);
 });
 
 it('the client’s own form renames a history, of hers only', async () => {

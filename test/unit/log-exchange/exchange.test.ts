@@ -282,6 +282,7 @@ function bound(log: AccountLog): AccountLog {
   return {
     writer: log.writer,
     needs: log.needs,
+    times: log.times,
     view: (account) => log.view(account),
     append: (account, build) => log.append(account, build),
     accounts: () => log.accounts(),

@@ -5,6 +5,7 @@ import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,
   collect,
+  copy,
   datasetCreated,
   HISTORY,
   hex,
@@ -207,6 +208,30 @@ describe('appending to an account log', () => {
       throw new Error('of the listener');
     });
     await expect(log.append(ACCOUNT, () => [historyCreated()])).resolves.toBeDefined();
+  });
+
+  it('stays near the clock in a burst, and a poll misses no change of it, of a restart or of a move', async () => {
+    const first = await openTestLog();
+    const rename = ({ log }: typeof first, name: string) => log.append(ACCOUNT, () => [historyRenamed(name)]);
+    const poll = async ({ log }: typeof first) => log.times.tell((await log.view(ACCOUNT)).changedAt(HISTORY));
+    await first.log.append(ACCOUNT, () => [historyCreated()]);
+    await Promise.all(Array.from({ length: 1100 }, (_, n) => rename(first, `name ${n}`)));
+    const told = await poll(first);
+    expect(told - first.clock.ms).toBeLessThan(1000);
+    await rename(first, 'after the poll');
+    const later = await poll(first);
+    expect(later).toBeGreaterThan(told);
+
+    const other = await openTestLog({ clock: first.clock });
+    await copy(first.log, other.log);
+    await other.log.adopted(ACCOUNT);
+    expect(await poll(other)).toBeGreaterThan(later);
+    expect((await poll(other)) - first.clock.ms).toBeLessThan(1000);
+
+    await first.close();
+    const again = await openTestLog({ folder: first.folder, clock: first.clock });
+    await rename(again, 'after the restart');
+    expect(await poll(again)).toBeGreaterThan(later);
   });
 
   it('bumps every history when the account is adopted, and remembers it', async () => {
