@@ -201,7 +201,7 @@ export const COORDINATOR_OPTIONS = {
   'gateway.streamsPerClientMax': liveOption(
     z.number().int().min(1).max(10_000),
     64,
-    'Requests of one client address under way at the same time.',
+    'Requests of one client address under way at the same time. Further ones wait their turn.',
   ),
   'gateway.streamsPerNodeMax': option(
     z.number().int().min(1).max(400),

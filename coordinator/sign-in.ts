@@ -4,8 +4,10 @@
  */
 import { hash, parseOptions, verify } from '@node-rs/argon2';
 import { type Clock, sleep } from '../protocol/runtime/clock.js';
+import { Guesses } from '../protocol/runtime/waiting/guesses.js';
 import { Limit } from '../protocol/runtime/waiting/limit.js';
 import { directoryErrors } from '../protocol/wire/calls/directory-errors.js';
+import { LIMITS } from '../protocol/wire/limits.js';
 import { type Account, type Directory, fold } from './directory.js';
 
 export interface SignInOptions {
@@ -37,6 +39,7 @@ const PARALLELISM_MAX = 16;
 export class SignIn {
   private slowed = 0;
   private readonly checks: Limit;
+  private readonly guesses: Guesses;
   private readonly failures = new Map<string, { sinceMs: number; count: number }>();
   private readonly options: SignInOptions;
   private decoy: Promise<string> | undefined;
@@ -47,14 +50,32 @@ export class SignIn {
   ) {
     this.options = { ...DEFAULTS, ...options };
     const { concurrent, waitingMax } = this.options;
-    this.checks = new Limit(concurrent, { max: waitingMax, full: () => directoryErrors('busy') });
+    const busy = () => directoryErrors('busy');
+    this.checks = new Limit(concurrent, { max: waitingMax, full: busy });
+    this.guesses = new Guesses(deps, {
+      // `checks` and `slowDown` bound those that have their turn.
+      atOnceMax: Number.POSITIVE_INFINITY,
+      waitingMax,
+      waitingPerKeyMax: waitingMax / 2,
+      waitMs: LIMITS.directory.deadlineMs,
+      busy,
+      spent: busy,
+    });
   }
 
   /** `node`: who asks. Errors: `directory/wrong-password` (also for an unknown name), `directory/busy`. */
-  async check(login: string, password: string, node: string): Promise<Account> {
+  check(login: string, password: string, node: string): Promise<Account> {
     const name = fold(login);
     const there = `${node} ${name}`;
-    if (this.failed(there) >= this.options.failuresPerMinuteMax) throw directoryErrors('busy');
+    const left = () => this.options.failuresPerMinuteMax - this.failed(there);
+    return this.guesses.run([{ key: there, left }], () => this.verified(login, password, { name, there }));
+  }
+
+  private async verified(
+    login: string,
+    password: string,
+    { name, there }: { name: string; there: string },
+  ): Promise<Account> {
     if (this.failed(name) >= this.options.failuresSlowAfter) await this.slowDown();
     const account = await this.deps.directory.find(login);
     // The costs that nodes use by default.

@@ -22,6 +22,7 @@ import type { Registry } from '../registry.js';
 import type { Sessions } from '../sessions.js';
 import type { Ways } from '../watch/ways.js';
 import { refusalOf, sendRefusal, writeRefusal } from './answers.js';
+import { ClientTurns } from './client-turns.js';
 import { Delivery, HOME_POLL_MS, HOME_WAIT_MS } from './delivery.js';
 import { MovesAsked } from './moves-asked.js';
 import { apiKeyOf, kindOf, pathOf, queryOf, type RequestFacts, safeTarget } from './request-kind.js';
@@ -59,8 +60,7 @@ interface Visit extends Whose {
 }
 
 export class Gateway {
-  /** Client address → requests under way. Holds only addresses with at least one. */
-  private readonly underWay = new Map<string, number>();
+  private readonly turns: ClientTurns;
   private readonly moves: MovesAsked;
   private readonly delivery: Delivery;
 
@@ -68,6 +68,7 @@ export class Gateway {
     private readonly deps: GatewayDeps,
     private readonly options: GatewayOptions,
   ) {
+    this.turns = new ClientTurns(deps, options);
     this.moves = new MovesAsked(deps);
     this.delivery = new Delivery(deps);
   }
@@ -77,19 +78,14 @@ export class Gateway {
     const facts: RequestFacts = { method: request.method, url: request.raw.url ?? '/', headers: request.headers };
     const isPage = kindOf(facts) === 'page';
     const client = this.clientOf(request);
-    let leave: () => void;
-    try {
-      leave = this.come(client);
-    } catch (error) {
-      this.refuse(reply, error, isPage);
-      return reply;
-    }
+    let leave: (() => void) | undefined;
     const gone = new AbortController();
     const onClose = () => {
       if (!reply.raw.writableFinished) gone.abort(new Error('the client went away'));
     };
     reply.raw.once('close', onClose);
     try {
+      leave = await this.turns.take(client, gone.signal);
       const visit: Visit = {
         facts,
         client,
@@ -106,27 +102,14 @@ export class Gateway {
       else this.refuse(reply, error, isPage);
     } finally {
       reply.raw.off('close', onClose);
-      leave();
+      leave?.();
     }
     return reply;
   }
 
-  /** One more request of this client. Returns what ends it. Error: `gateway/too-many-streams`. */
-  private come(client: string): () => void {
-    const max = this.options.streamsPerClientMax;
-    const count = this.underWay.get(client) ?? 0;
-    if (count >= max) throw gatewayErrors('too-many-streams', { max });
-    this.underWay.set(client, count + 1);
-    return () => {
-      const left = (this.underWay.get(client) ?? 1) - 1;
-      if (left > 0) this.underWay.set(client, left);
-      else this.underWay.delete(client);
-    };
-  }
-
   /** For the coordinator's own paths: they wait for a home as well. */
   private async counted<T>(request: FastifyRequest, work: (visit: Visit) => Promise<T>): Promise<T> {
-    const leave = this.come(this.clientOf(request));
+    const leave = await this.turns.take(this.clientOf(request));
     try {
       return await within(this.deps.clock, HOME_WAIT_MS * 2, undefined, async (limit) =>
         work(await this.visit(request, limit)),

@@ -1,13 +1,17 @@
 /**
  * Failed sign-ins, counted per login and per address in a window; past the limit further tries are refused unread.
  * A login alone is not locked for everyone (that would let anyone lock her out): it is counted together with the address,
- * and the address by itself with a higher limit.
+ * and the address by itself with a higher limit. An address of IPv6 counts as its /64.
  */
+import { clientOf } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Allowance } from '../../protocol/runtime/waiting/guesses.js';
 
 const WINDOW_MS = 5 * 60_000;
 const PER_LOGIN_MAX = 10;
 const PER_ADDRESS_MAX = 60;
+/** Checks of one address at a time, so that a crowd behind it leaves turns to others. */
+const AT_ONCE_PER_ADDRESS_MAX = 8;
 const TRACKED_MAX = 10_000;
 
 export class Attempts {
@@ -16,22 +20,29 @@ export class Attempts {
   constructor(private readonly deps: { clock: Clock }) {}
 
   allowed(login: string, address: string): boolean {
-    return (
-      this.count(`login ${login.toLowerCase()} ${address}`) < PER_LOGIN_MAX &&
-      this.count(`address ${address}`) < PER_ADDRESS_MAX
-    );
+    return this.allowances(login, address).every(({ left }) => left() > 0);
+  }
+
+  allowances(login: string, address: string): Allowance[] {
+    const { ofLogin, ofAddress } = keysOf(login, address);
+    return [
+      { key: ofLogin, left: () => PER_LOGIN_MAX - this.count(ofLogin) },
+      { key: ofAddress, left: () => Math.min(AT_ONCE_PER_ADDRESS_MAX, PER_ADDRESS_MAX - this.count(ofAddress)) },
+    ];
   }
 
   failed(login: string, address: string): void {
-    this.add(`login ${login.toLowerCase()} ${address}`);
-    this.add(`address ${address}`);
+    const { ofLogin, ofAddress } = keysOf(login, address);
+    this.add(ofLogin);
+    this.add(ofAddress);
   }
 
+  /** Her typing errors are forgiven, and nothing else: who has an account must not wipe out her guesses at others. */
   succeeded(login: string, address: string): void {
-    this.failures.delete(`login ${login.toLowerCase()} ${address}`);
-    // Only what this try added: who has an account of her own must not wipe out her guesses at others.
-    const entry = this.failures.get(`address ${address}`);
-    if (entry !== undefined && entry.count > 0) entry.count -= 1;
+    const { ofLogin, ofAddress } = keysOf(login, address);
+    const entry = this.failures.get(ofAddress);
+    if (entry !== undefined) entry.count = Math.max(0, entry.count - this.count(ofLogin));
+    this.failures.delete(ofLogin);
   }
 
   private count(key: string): number {
@@ -56,4 +67,9 @@ export class Attempts {
     }
     this.failures.set(key, { count: 1, until: now + WINDOW_MS });
   }
+}
+
+function keysOf(login: string, address: string): { ofLogin: string; ofAddress: string } {
+  const client = clientOf(address);
+  return { ofLogin: `login ${login.trim().toLowerCase()} ${client}`, ofAddress: `address ${client}` };
 }

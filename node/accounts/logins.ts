@@ -5,12 +5,19 @@
 import type { AccountLog, Applied, LeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
+import { Guesses } from '../../protocol/runtime/waiting/guesses.js';
+import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { Attempts } from './attempts.js';
 import type { Directory, DirectoryAccount, VerifiedSignIn } from './directory.js';
 import { accountErrors } from './errors.js';
 import { HomedNames } from './homed-names.js';
 import { type Hasher, type PasswordOptions, Passwords } from './passwords.js';
+
+/** Checks, and new hashes, that are handed on at a time. Both together fit the line of `Passwords`, and the directory's. */
+const AT_ONCE_MAX = 16;
+const WAITING_MAX = 1024;
+const WAIT_MS = 60_000;
 
 export interface LoginsDeps {
   directory: Pick<Directory, 'signIn'>;
@@ -24,6 +31,8 @@ export interface LoginsDeps {
 export class Logins {
   private readonly passwords: Passwords;
   private readonly attempts: Attempts;
+  private readonly guesses: Guesses;
+  private readonly newHashes = new Limit(AT_ONCE_MAX, { max: WAITING_MAX / 2, full: () => accountErrors('busy') });
   readonly homed: HomedNames;
 
   constructor(
@@ -32,6 +41,14 @@ export class Logins {
   ) {
     this.passwords = new Passwords(hashing, deps.hasher);
     this.attempts = new Attempts(deps);
+    this.guesses = new Guesses(deps, {
+      atOnceMax: AT_ONCE_MAX,
+      waitingMax: WAITING_MAX,
+      waitingPerKeyMax: WAITING_MAX / 2,
+      waitMs: WAIT_MS,
+      busy: () => accountErrors('busy'),
+      spent: () => accountErrors('too-many-attempts'),
+    });
     this.homed = new HomedNames(deps);
   }
 
@@ -41,7 +58,7 @@ export class Logins {
 
   /** Errors: `accounts/busy`. */
   hash(password: string): Promise<string> {
-    return this.passwords.hash(password);
+    return this.newHashes.run(() => this.passwords.hash(password));
   }
 
   /** Errors: `accounts/wrong-login`, `accounts/too-many-attempts`, `accounts/busy`, `directory/away`. */
@@ -56,13 +73,19 @@ export class Logins {
     });
   }
 
-  private async counted<T>(login: string, from: string, check: () => Promise<T>): Promise<T> {
-    if (!this.attempts.allowed(login, from)) throw accountErrors('too-many-attempts');
-    // Counted before the hash is checked and taken back after: many tries at once are many tries.
-    this.attempts.failed(login, from);
-    const found = await check();
-    this.attempts.succeeded(login, from);
-    return found;
+  private counted<T>(login: string, from: string, check: () => Promise<T>): Promise<T> {
+    return this.guesses.run(this.attempts.allowances(login, from), async () => {
+      try {
+        const found = await check();
+        this.attempts.succeeded(login, from);
+        return found;
+      } catch (error) {
+        // A directory that is busy or away has said nothing of the password.
+        const isWrong = isDomainError(error, 'accounts/wrong-login') || isDomainError(error, 'accounts/wrong-password');
+        if (isWrong) this.attempts.failed(login, from);
+        throw error;
+      }
+    });
   }
 
   private async verified(login: string, password: string): Promise<VerifiedSignIn> {

@@ -102,6 +102,13 @@ export function clientAddress(
   return nearest;
 }
 
+/** Who counts as one client: an address, or a /64 of IPv6, which is what one machine gets. What is no address stays as it is. */
+export function clientOf(address: string): string {
+  const parsed = parseAddress(address);
+  if (parsed === undefined) return address;
+  return parsed.bits === 32 ? String(parsed.value) : `${parsed.value >> 64n}/64`;
+}
+
 /** Loopback by name or number: what counts as "this machine" where plain http is allowed. */
 export function isLoopbackHost(host: string): boolean {
   if (host === 'localhost' || host.endsWith('.localhost')) return true;

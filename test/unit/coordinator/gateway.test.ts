@@ -1,6 +1,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import http from 'node:http';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { WAITING_PER_CLIENT_MAX } from '../../../coordinator/http/client-turns.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { signToken } from '../../../protocol/trust/signed.js';
@@ -526,7 +527,7 @@ describe("the network's address", () => {
     expect(json(large)).toMatchObject({ err_code: 503001 });
   });
 
-  it('limits the requests of one client address', async () => {
+  it('lets the requests of one client address wait their turn, in a line that has an end', async () => {
     const key = await putKey(near, '00000000000000b2');
     const held: http.ServerResponse[] = [];
     near.onRequest = (request, response) => {
@@ -537,14 +538,19 @@ describe("the network's address", () => {
     const headers = { 'x-api-key': key, ...from('203.0.113.1') };
     const waiting = Array.from({ length: 64 }, () => ask(`${base}/api/hold`, { headers }));
     await eventually(() => held.length === 64);
-    const refused = await ask(`${base}/api/hold`, { headers });
+    const inLine = Array.from({ length: WAITING_PER_CLIENT_MAX + 1 }, () =>
+      ask(`${base}/api/network/home`, { headers: from('203.0.113.1') }),
+    );
+    const refused = await Promise.race(inLine);
     expect(refused.status).toBe(429);
     expect(json(refused)).toMatchObject({ err_code: 429001 });
-    for (const path of ['/network/go', '/api/network/home']) {
-      expect((await ask(`${base}${path}`, { headers: from('203.0.113.1') })).status, path).toBe(429);
+    for (const path of ['/network/go', '/api/hold']) {
+      expect((await ask(`${base}${path}`, { headers })).status, path).toBe(429);
     }
+    expect((await ask(`${base}/api/network/home`, { headers: from('203.0.113.2') })).status).toBe(200);
     for (const response of held) response.end('{}');
-    expect((await Promise.all(waiting)).every(({ status }) => status === 200)).toBe(true);
+    const answers = await Promise.all([...waiting, ...inLine]);
+    expect(answers.filter(({ status }) => status !== 200)).toEqual([refused]);
     near.onRequest = undefined;
   });
 

@@ -222,6 +222,26 @@ describe('signing in', () => {
     expect((await signIn.check('user1', 'secret', 'node')).account).toBe(id(1));
   });
 
+  it('checks no more guesses that come at once than may fail, and all right passwords', async () => {
+    const directory = await directoryOn(store);
+    await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
+    const signIn = new SignIn({ directory, clock }, { failuresPerMinuteMax: 2 });
+    const atOnce = (password: string) =>
+      Promise.all(
+        Array.from({ length: 5 }, () =>
+          signIn.check('user1', password, 'node').then(
+            () => 'in',
+            ({ code }) => code,
+          ),
+        ),
+      );
+    expect(await atOnce('secret')).toEqual(Array(5).fill('in'));
+    expect(await atOnce('wrong')).toEqual([
+      ...Array(2).fill('directory/wrong-password'),
+      ...Array(3).fill('directory/busy'),
+    ]);
+  });
+
   it('does not let one node lock a name for the others, and slows the guessing of all of them', async () => {
     const directory = await directoryOn(store);
     await directory.claim(claim(1, { passwordHash: await hash('secret', CHEAP) }), 'a');
