@@ -2,6 +2,7 @@
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { refuseDeepText } from '../../protocol/runtime/json-bounds.js';
 import type { Reports } from '../../protocol/usage/report.js';
 import { faultSchema } from '../../protocol/wire/calls/fault.js';
 import type { Invitations } from '../invitations.js';
@@ -66,7 +67,11 @@ export function addApi(app: FastifyInstance, deps: ApiDeps): void {
   const tell = (text: string) => events.add({ kind: 'operator', tone: 'plain', text, nodes: [] });
   app.removeAllContentTypeParsers();
   const parsing = { parseAs: 'string', bodyLimit: BODY_BYTES_MAX } as const;
-  app.addContentTypeParser('application/json', parsing, app.getDefaultJsonParser('error', 'error'));
+  const parseJson = app.getDefaultJsonParser('error', 'error');
+  app.addContentTypeParser<string>('application/json', parsing, (request, body, done) => {
+    refuseDeepText(body, 'The JSON of the request');
+    parseJson(request, body, done);
+  });
   app.addHook('onRequest', async (request) => assertOwnPage(request));
 
   app.post('/session', { bodyLimit: 1024 }, async (request, reply): Promise<SignedIn> => {

@@ -2,11 +2,13 @@
 import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
+import { refuseUnreadable } from '../../protocol/runtime/door-refusals.js';
 import { type DomainError, describeError } from '../../protocol/runtime/errors.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { KEEP_ALIVE_MS, splitHostPort } from '../../protocol/runtime/listen.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
+import { keepRoom } from '../../protocol/runtime/web-connections.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { type ApiDeps, addApi } from './api.js';
 import { PAGE_HEADERS, PAGE_PATH, sendError } from './guard.js';
@@ -18,7 +20,7 @@ const TYPES: Record<string, string> = {
   '.svg': 'image/svg+xml',
 };
 const ASSET = /^[\w-]{1,100}\.(js|css|svg)$/;
-const CONNECTIONS_MAX = 512;
+const ROOM = { connectionsMax: 512, perClientMax: 32 };
 const REQUEST_MS = 30_000;
 
 export function addSite(app: FastifyInstance, deps: ApiDeps & { log: Logger }): void {
@@ -59,11 +61,7 @@ async function sendFile(reply: FastifyReply, name: string, missing: DomainError)
 
 /** An origin that no node and no user shares. */
 export class OwnListener implements Part {
-  private readonly app = fastify({
-    forceCloseConnections: true,
-    keepAliveTimeout: KEEP_ALIVE_MS,
-    requestTimeout: REQUEST_MS,
-  });
+  private readonly app: FastifyInstance;
   /** http://HOST:PORT, after `start`. */
   address: string | undefined;
 
@@ -71,7 +69,15 @@ export class OwnListener implements Part {
     deps: ApiDeps & { log: Logger },
     private readonly options: { listen: string },
   ) {
-    this.app.server.maxConnections = CONNECTIONS_MAX;
+    const { clock } = deps;
+    this.app = fastify({
+      forceCloseConnections: true,
+      keepAliveTimeout: KEEP_ALIVE_MS,
+      requestTimeout: REQUEST_MS,
+      clientErrorHandler: (error, socket) => refuseUnreadable(error, socket, clock),
+    });
+    // A proxy in front counts as one client. Three quarters of the room are still more than all operators need.
+    keepRoom(this.app.server, { clock, isProxy: () => false }, ROOM);
     this.app.get('/', (_request, reply) => reply.redirect(`${PAGE_PATH}/`));
     addSite(this.app, deps);
   }

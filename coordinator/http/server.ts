@@ -10,12 +10,14 @@ import { z } from 'zod';
 import type { MonitorDoor } from '../../protocol/monitor/monitor.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { refuseUnreadable } from '../../protocol/runtime/door-refusals.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { splitHostPort, webListenError } from '../../protocol/runtime/listen.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import { REQUEST_ID_HEADER, settleRequestId } from '../../protocol/runtime/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/rest-of-body.js';
 import { check } from '../../protocol/runtime/schema-words.js';
+import { BACKLOG } from '../../protocol/runtime/web-connections.js';
 import { gatewayErrors } from '../errors.js';
 import type { Registry } from '../registry.js';
 import type { Sessions } from '../sessions.js';
@@ -85,8 +87,9 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
     requestTimeout: 0,
     keepAliveTimeout: limits.keepAliveMs,
     http: serverOptions(limits),
+    clientErrorHandler: (error, socket) => refuseUnreadable(error, socket, deps.clock),
   });
-  boundConnections(app.server, limits, options.trustedProxies);
+  boundConnections(app.server, limits, options.trustedProxies, deps.clock);
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', (_request, _payload, done) => done(null));
   if (deps.monitor) installMonitor(app, deps.monitor);
@@ -173,7 +176,7 @@ export class HttpDoor implements Part {
   /** Errors: `http/port-taken`, `http/cannot-listen`. */
   async start(): Promise<void> {
     const { listen } = this.options;
-    this.url = await this.app.listen({ ...splitHostPort(listen), backlog: 511 }).catch((cause: unknown) => {
+    this.url = await this.app.listen({ ...splitHostPort(listen), backlog: BACKLOG }).catch((cause: unknown) => {
       throw webListenError(cause, listen);
     });
   }

@@ -12,6 +12,13 @@ import {
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
 
 export const FILE_LIMIT = 'the option uploads.sizeMaxBytes says how large a file may be';
+export const FORM_FIELDS_MAX = 5000;
+/** Fields of a multipart form, and its files. */
+export const FORM_PARTS_MAX = 1000;
+
+export function fieldsLimit(max: number): string {
+  return `a form has too many fields (at most ${max}); send fewer, or send JSON`;
+}
 
 export const apiErrors = defineErrors('api', {
   'bad-parameter': {
@@ -144,8 +151,11 @@ const FASTIFY: Record<string, () => DomainError> = {
   FST_ERR_CTP_BODY_TOO_LARGE: () => apiErrors('too-large', { limit: BODY_LIMIT }),
   FST_REQ_FILE_TOO_LARGE: () => apiErrors('too-large', { limit: FILE_LIMIT }),
   FST_PARTS_LIMIT: () => apiErrors('too-large', { limit: 'a form has too many parts' }),
-  FST_FILES_LIMIT: () => apiErrors('too-large', { limit: 'a form has too many files' }),
-  FST_FIELDS_LIMIT: () => apiErrors('too-large', { limit: 'a form has too many fields' }),
+  FST_FILES_LIMIT: () =>
+    apiErrors('too-large', {
+      limit: `a form has too many files (at most ${FORM_PARTS_MAX}); send them in several requests`,
+    }),
+  FST_FIELDS_LIMIT: () => apiErrors('too-large', { limit: fieldsLimit(FORM_PARTS_MAX) }),
 };
 
 export function answerOf(error: unknown): ErrorAnswer {

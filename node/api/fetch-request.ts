@@ -5,6 +5,7 @@
  */
 import { z } from 'zod';
 import { sampleSheet } from '../../protocol/account/entries.js';
+import { refuseDeepText } from '../../protocol/runtime/json-bounds.js';
 import { assignFiles, compositeFiles, compositePage } from '../datasets/composite.js';
 import { uploadErrors } from '../datasets/errors.js';
 import { ranksOf } from '../datasets/new-collection.js';
@@ -48,6 +49,7 @@ const INFO_CHARS_MAX = 2048;
 function jsonText<S extends z.ZodType>(schema: S) {
   return z.preprocess((value) => {
     if (typeof value !== 'string') return value;
+    refuseDeepText(value, 'A text of JSON in the request');
     try {
       return JSON.parse(value) as unknown;
     } catch {

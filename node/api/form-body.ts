@@ -3,9 +3,10 @@
  * read; whoever asked for them hands them on or gives them back.
  */
 import type { FastifyRequest } from 'fastify';
+import { refuseDeepText } from '../../protocol/runtime/json-bounds.js';
 import type { UploadedFile, Uploads } from '../datasets/uploads.js';
 import { apiErrors, FILE_LIMIT } from './errors.js';
-import { shallow } from './validation.js';
+import { JSON_DEPTH_MAX, shallow } from './validation.js';
 
 export interface FormBody {
   fields: Record<string, unknown>;
@@ -29,7 +30,8 @@ export async function readForm(
   const limits = uploads.sizeMaxBytes === undefined ? {} : { fileSize: uploads.sizeMaxBytes };
   try {
     for await (const part of request.parts({ limits })) {
-      if (part.type === 'field') fields[part.fieldname] = part.value;
+      // A field that says it is JSON comes parsed.
+      if (part.type === 'field') fields[part.fieldname] = shallow(part.value, 'A field of the form');
       else {
         const file = await uploads.receive(part.filename ?? '', part.file);
         await files.get(part.fieldname)?.release();
@@ -56,11 +58,10 @@ export async function releaseAll(files: Iterable<UploadedFile>): Promise<void> {
 /** A field that holds JSON, as forms send it; other values are passed as they are. */
 export function jsonField(value: unknown, name: string): unknown {
   if (typeof value !== 'string' || !/^\s*[[{]/.test(value)) return value;
-  let read: unknown;
+  refuseDeepText(value, name.slice(0, 100), JSON_DEPTH_MAX);
   try {
-    read = JSON.parse(value);
+    return JSON.parse(value);
   } catch {
     throw apiErrors('bad-parameter', { parameter: name, reason: 'is not valid JSON' });
   }
-  return shallow(read);
 }

@@ -5,6 +5,7 @@
 
 import type { FastifyInstance } from 'fastify';
 import type { MonitorDoor } from '../../protocol/monitor/monitor.js';
+import type { RoomLimits } from '../../protocol/runtime/connection-room.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { DetourLine } from '../detour/detours.js';
 import type { AuthOptions } from './auth.js';
@@ -13,6 +14,7 @@ import type { ApiDeps } from './context.js';
 export interface ApiServerOptions extends AuthOptions {
   /** HOST:PORT. */
   listen: string;
+  room?: RoomLimits;
   /**
    * The network's address, without a slash at its end, once this node belongs to one: browsers pass through it after
    * sign-in, and the pages of an account that moved go there.

@@ -8,18 +8,20 @@
 
 import type { Server } from 'node:http';
 import cookie from '@fastify/cookie';
-import formbody from '@fastify/formbody';
-import multipart from '@fastify/multipart';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
+import { isAmong, parseCidr } from '../../protocol/runtime/addresses.js';
+import { refuseUnreadable } from '../../protocol/runtime/door-refusals.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { KEEP_ALIVE_MS, splitHostPort, webListenError } from '../../protocol/runtime/listen.js';
 import { withoutSecrets } from '../../protocol/runtime/redaction.js';
 import { settleRequestId } from '../../protocol/runtime/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/rest-of-body.js';
+import { BACKLOG, keepRoom, ROOM_LIMITS } from '../../protocol/runtime/web-connections.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
 import { homeErrors } from '../accounts/home-errors.js';
 import { isAbsentResource, resourceOf } from './absent.js';
 import { cookieOptions, installAuth } from './auth.js';
+import { installBodies } from './bodies.js';
 import { type BootClient, createClientBoot } from './boot.js';
 import type { ApiDeps } from './context.js';
 import { installDetours } from './detour.js';
@@ -32,7 +34,6 @@ import { obeyNamedMethod } from './named-method.js';
 import type { ApiContext, ApiServerOptions } from './route-file.js';
 import { ROUTE_FILES } from './routes.js';
 import { BODY_SILENCE_MS, endWhenSilent } from './silent-bodies.js';
-import { shallow } from './validation.js';
 
 /** The web door, as the root hands it in: a door does not import another. */
 export interface WebDoor {
@@ -55,10 +56,8 @@ export interface ApiServer {
   stop(): Promise<void>;
 }
 
-const CONNECTIONS_MAX = 2048;
 const HEADERS_TIMEOUT_MS = 30_000;
 const STOP_GRACE_MS = 5_000;
-const FORM_FIELD_BYTES_MAX = API_BODY_BYTES_MAX;
 
 export async function createApiServer(deps: ApiServerDeps, options: ApiServerOptions): Promise<ApiServer> {
   const { log, random, clock } = deps;
@@ -78,26 +77,14 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
       obeyNamedMethod(request);
       return request.url ?? '/';
     },
-    clientErrorHandler: answerUnreadable,
+    clientErrorHandler: (error, socket) => refuseUnreadable(error, socket, clock),
     frameworkErrors: (error, request, reply) => fail(error, request, reply as FastifyReply),
   });
-  app.server.maxConnections = CONNECTIONS_MAX;
   app.server.headersTimeout = HEADERS_TIMEOUT_MS;
 
   if (options.monitor) installMonitor(app, options.monitor);
   await app.register(cookie);
-  await app.register(formbody, { bodyLimit: API_BODY_BYTES_MAX });
-  await app.register(multipart, {
-    limits: {
-      fieldSize: FORM_FIELD_BYTES_MAX,
-      fields: 1000,
-      files: 1000,
-      parts: 4000,
-      // `readForm` puts the value in force in its place.
-      fileSize: deps.options['uploads.sizeMaxBytes'],
-    },
-  });
-  readJsonBodies(app);
+  await installBodies(app, deps.options['uploads.sizeMaxBytes']);
 
   const node = headerText(`${deps.identity.name} (${deps.identity.peerId})`);
   const stamp = (request: FastifyRequest, reply: FastifyReply) =>
@@ -177,6 +164,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
       path,
     });
   });
+  const isProxy = (address: string) => isAmong(address, deps.options.trustedProxies.map(parseCidr));
+  keepRoom(app.server, { clock, isProxy }, options.room ?? ROOM_LIMITS);
 
   const { host, port } = splitHostPort(options.listen);
   let started = false;
@@ -185,7 +174,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     httpServer: app.server,
     async start() {
       try {
-        await app.listen({ host, port, backlog: 511 });
+        await app.listen({ host, port, backlog: BACKLOG });
       } catch (cause) {
         throw webListenError(cause, options.listen);
       }
@@ -201,36 +190,6 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
       cancel();
     },
   };
-}
-
-/**
- * JSON as Galaxy's clients send it: often with the JSON type and no body at all (DELETE, POST api_key), and from
- * BioBlend with no type named.
- */
-function readJsonBodies(app: FastifyInstance): void {
-  const parseJson = app.getDefaultJsonParser('error', 'error');
-  app.removeContentTypeParser(['application/json', 'text/plain']);
-  app.addContentTypeParser('application/json', { parseAs: 'string' }, (request, body, done) => {
-    if ((body as string).trim() === '') return done(null, undefined);
-    parseJson(request, body as string, (error, value) => {
-      if (error) return done(error, undefined);
-      try {
-        done(null, shallow(value));
-      } catch (tooDeep) {
-        done(tooDeep as Error, undefined);
-      }
-    });
-  });
-}
-
-function answerUnreadable(error: NodeJS.ErrnoException, socket: import('node:net').Socket): void {
-  if (error.code === 'ECONNRESET' || socket.destroyed || !socket.writable) return void socket.destroy();
-  const tooLarge = error.code === 'HPE_HEADER_OVERFLOW';
-  const status = tooLarge ? '431 Request Header Fields Too Large' : '400 Bad Request';
-  const body = JSON.stringify({ err_msg: 'The request could not be read as HTTP.', err_code: 400008 });
-  socket.end(
-    `HTTP/1.1 ${status}\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close\r\n\r\n${body}`,
-  );
 }
 
 /** Names are free text; header values are not. */

@@ -1,6 +1,6 @@
 /** What comes in, checked once at the edge. The message names the parameter, as Galaxy's do. */
 import { z } from 'zod';
-import { isShallow } from '../../protocol/log/segment.js';
+import { refuseDeep } from '../../protocol/runtime/json-bounds.js';
 import { check } from '../../protocol/runtime/schema-words.js';
 import { apiErrors } from './errors.js';
 
@@ -46,15 +46,15 @@ export const texts = z
   .transform((value) => (typeof value === 'string' ? [value] : value));
 
 /** Less than an entry of the log may be: there is something around it. */
-const JSON_DEPTH_MAX = 64;
+export const JSON_DEPTH_MAX = 64;
 
 /**
  * What schemas may be asked about: they follow a value as deep as it goes, and one of nothing but brackets would end the
- * stack. Errors: `api/malformed-body`.
+ * stack. Errors: `json/too-deep`.
  */
-export function shallow(value: unknown): unknown {
-  if (isShallow(value, JSON_DEPTH_MAX)) return value;
-  throw apiErrors('malformed-body', { reason: `its JSON is nested deeper than ${JSON_DEPTH_MAX}` });
+export function shallow(value: unknown, what = 'The JSON of the request'): unknown {
+  refuseDeep(value, what, JSON_DEPTH_MAX);
+  return value;
 }
 
 function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {

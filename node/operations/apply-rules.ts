@@ -1,6 +1,8 @@
 /** A collection put together anew by rules, as the Rule Builder writes them. Pure. */
+
 import type { DatasetRecord } from '../../protocol/account/records.js';
 import type { JsonValue } from '../../protocol/log/entry.js';
+import { refuseDeepText } from '../../protocol/runtime/json-bounds.js';
 import { check, sentenceOf } from '../../protocol/runtime/schema-words.js';
 import { type Element, type Inputs, impossible, type Made } from './elements.js';
 import { applyRules, type Row, type RuleSet, ruleSet, type Source } from './rule-set.js';
@@ -22,6 +24,7 @@ export function readRules(value: JsonValue): RuleSet {
 }
 
 function parsed(text: string): unknown {
+  refuseDeepText(text, 'The JSON of the rules');
   try {
     return JSON.parse(text);
   } catch {

@@ -216,7 +216,7 @@ function connectInside(step: WorkflowStep, subworkflow: WorkflowDefinition, inde
   }
 }
 
-/** Errors: none. What is no JSON is kept as it is, under the name of no parameter. */
+/** Error: `json/too-deep`. What is no JSON is kept as it is, under the name of no parameter. */
 function readState(given: string | Record<string, unknown> | null | undefined): JsonObject {
   const state = typeof given === 'string' ? parseJson(given) : given;
   if (!isObject(state)) return {};

@@ -2,9 +2,10 @@
  * The process itself, under the names that Prometheus' client libraries use. prom-client's own set is not used: it cannot be
  * stopped, resets its event loop figures at each scrape, and has names that promtool refuses.
  */
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { getHeapStatistics } from 'node:v8';
 import type { Cancel, Clock } from '../runtime/clock.js';
+import { openFilesMax } from '../runtime/open-files.js';
 import { packageVersion } from '../runtime/package.js';
 import type { Metrics } from './metrics.js';
 
@@ -29,10 +30,7 @@ export function declareProcess(metrics: Metrics, program: string, clock: Clock):
   metrics.gauge('process_open_fds', 'Open files and sockets. Linux only.', () =>
     hasProc ? readdirSync('/proc/self/fd').length : undefined,
   );
-  metrics.gauge('process_max_fds', 'The limit of open files and sockets. Linux only.', () => {
-    const limit = hasProc ? /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8')) : null;
-    return limit === null ? undefined : Number(limit[1]);
-  });
+  metrics.gauge('process_max_fds', 'The limit of open files and sockets. Linux only.', openFilesMax);
   const heap = metrics.once(getHeapStatistics);
   metrics.gauge('nodejs_heap_size_used_bytes', 'JavaScript heap in use.', () => heap().used_heap_size);
   metrics.gauge(

@@ -3,9 +3,11 @@
  * comes: each file goes into the blob store under the name that the lists have for it, and nothing is written to a path that
  * the archive says.
  */
+
 import { z } from 'zod';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { refuseDeepText } from '../../../protocol/runtime/json-bounds.js';
 import { check, sentenceOf } from '../../../protocol/runtime/schema-words.js';
 import { filesInArchive } from '../../datasets/archive.js';
 import { uploadErrors } from '../../datasets/errors.js';
@@ -144,6 +146,7 @@ async function textOf(bytes: AsyncIterable<Uint8Array>, name: string, bytesMax: 
 }
 
 function parsed(name: string, text: string): unknown {
+  refuseDeepText(text, name);
   try {
     return JSON.parse(text);
   } catch (cause) {

@@ -1,5 +1,7 @@
 /** The many ways in which Galaxy's clients name datasets, read into one. */
+
 import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import { refuseDeepText } from '../../../protocol/runtime/json-bounds.js';
 
 export interface Reference {
   /** `dce`: a place in a collection, or a collection within another. */
@@ -71,7 +73,9 @@ function fromList(list: JsonValue[], depth: number): ReadReferences {
   return { references };
 }
 
+/** Undefined for what is no JSON. Error: `json/too-deep`. */
 export function parseJson(text: string): JsonValue | undefined {
+  refuseDeepText(text, 'The JSON in the value of a parameter');
   try {
     return JSON.parse(text) as JsonValue;
   } catch {

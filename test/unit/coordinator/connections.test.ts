@@ -26,10 +26,10 @@ describe('connections to the network address', () => {
 
   async function listening(change: Partial<ConnectionLimits>, trusted: Cidr[] = []): Promise<Server> {
     const limits = { ...CONNECTION_LIMITS, ...change };
-    const server = createServer(serverOptions(limits), (_request, response) => {
-      response.end('served');
+    const server = createServer(serverOptions(limits), (request, response) => {
+      if (request.url !== '/hold') response.end('served');
     });
-    boundConnections(server, limits, trusted);
+    boundConnections(server, limits, trusted, systemClock);
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     ends.push(() => {
@@ -58,32 +58,71 @@ describe('connections to the network address', () => {
     return text;
   }
 
-  it('are bounded for one client, not for the next, and free again when one is closed', async () => {
-    const server = await listening({ perClientMax: 3 });
+  /** With a request that is not answered. */
+  async function busy(server: Server, localAddress?: string): Promise<Socket> {
+    const socket = await open(server, localAddress);
+    socket.write('GET /hold HTTP/1.1\r\nHost: x\r\n\r\n');
+    await once(server, 'request');
+    return socket;
+  }
+
+  it('are bounded for one client when room is scarce, not for the next, and free again when one is closed', async () => {
+    const server = await listening({ connectionsMax: 4, perClientMax: 1 });
     const accepted: Socket[] = [];
     server.on('connection', (socket: Socket) => accepted.push(socket));
-    const kept = [await open(server), await open(server), await open(server)];
-    const refused = await open(server);
-    await once(refused, 'close');
-    expect(await asked(await open(server, '127.0.0.2'))).toContain('served');
+    const kept = [await busy(server), await busy(server), await busy(server)];
+    let requests = 0;
+    server.on('request', () => requests++);
+    expect(await asked(await open(server))).toMatch(/^HTTP\/1\.1 503 .*Retry-After: 5.*no room.*"err_code":503001}$/s);
+    expect(requests).toBe(0);
     const freed = once(accepted[0] as Socket, 'close');
     kept[0]?.destroy();
     await freed;
-    expect(await asked(await open(server))).toContain('served');
-    expect(await asked(kept[1] as Socket)).toContain('served');
+    await busy(server);
+    expect(await asked(await open(server, '127.0.0.2'))).toContain('served');
   });
 
   it('are not bounded for a trusted proxy, behind which there are many', async () => {
-    const server = await listening({ perClientMax: 1 }, [parseCidr('127.0.0.0/8')]);
-    const many = [await open(server), await open(server), await open(server)];
-    for (const socket of many) expect(await asked(socket)).toContain('served');
+    const server = await listening({ connectionsMax: 4, perClientMax: 1 }, [parseCidr('127.0.0.0/8')]);
+    for (let n = 0; n < 3; n++) await busy(server);
+    expect(await asked(await open(server))).toContain('served');
   });
 
-  it('are bounded in all', async () => {
-    const server = await listening({ connectionsMax: 2 });
-    await open(server);
-    await open(server, '127.0.0.2');
-    await once(await open(server, '127.0.0.3'), 'close');
+  it('are bounded in all: idle ones make room, and those with a request never', async () => {
+    const server = await listening({ connectionsMax: 3 });
+    const working = await busy(server);
+    const [kept, unfinished] = [await open(server), await open(server)];
+    unfinished.resume().write('GET / HT');
+    kept.write('GET / HTTP/1.1\r\nHost: x\r\n\r\n');
+    await once(kept, 'data');
+    for (const leaving of [unfinished, kept]) {
+      await Promise.all([new Promise((closed) => leaving.once('close', closed)), busy(server, '127.0.0.2')]);
+    }
+    expect(await asked(await open(server, '127.0.0.3'))).toMatch(/^HTTP\/1\.1 503 /);
+    expect(working.readyState).toBe('open');
+  });
+
+  it('are not idle while a body still comes, also when it was answered', async () => {
+    const server = await listening({ connectionsMax: 1 });
+    const sending = await open(server);
+    sending.write('POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\n\r\na');
+    const [[request]] = await Promise.all([once(server, 'request'), once(sending, 'data')]);
+    expect(await asked(await open(server))).toMatch(/^HTTP\/1\.1 503 /);
+    sending.write('b');
+    await once(request, 'end');
+    expect(await asked(await open(server))).toContain('served');
+  });
+
+  it('are not idle while they carry a WebSocket, and are again when their upgrade was declined', async () => {
+    const server = createServer((_request, response) => response.end('served')).on('upgrade', () => {});
+    boundConnections(server, { ...CONNECTION_LIMITS, connectionsMax: 1 }, [], systemClock);
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    ends.push(() => server.close());
+    (await open(server)).write('GET / HTTP/1.1\r\nHost: x\r\nConnection: upgrade\r\nUpgrade: websocket\r\n\r\n');
+    const [, upgraded] = await once(server, 'upgrade');
+    expect(await asked(await open(server))).toMatch(/^HTTP\/1\.1 503 /);
+    server.emit('connection', upgraded);
+    expect(await asked(await open(server))).toContain('served');
   });
 
   it('count a machine of IPv6 by its /64, and IPv4 the same in both ways of writing it', () => {
@@ -122,6 +161,14 @@ describe('connections to the network address', () => {
     });
     for (const text of await Promise.all(ended)) expect(text).toMatch(/^(HTTP\/1\.1 408 |$)/);
     expect((await fetch(`${made.address}/api/network/status`)).status).toBe(200);
+  });
+
+  it('with a header of 1 MB are told what is wrong', async () => {
+    const made = await door('127.0.0.1:0');
+    await made.start();
+    const answer = await fetch(`${made.address}/api/network/status`, { headers: { 'x-long': 'x'.repeat(1e6) } });
+    expect(answer.status).toBe(431);
+    expect(await answer.json()).toEqual({ err_msg: expect.stringContaining('larger than 16 KiB'), err_code: 400008 });
   });
 
   it('are kept between two requests for longer than a proxy in front keeps them', async () => {
