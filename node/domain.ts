@@ -320,7 +320,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     ...{ mail, passwords, notifications, broadcasts, landings, identities, entrance, tickets, homes: neighbours.homes },
     impersonations: new Impersonations({ accounts, accountLog: log, notifications, ids, clock, log: logger }),
     ...{ deletion, scrub, releasedAt: () => judges.releasedAt },
-    ...{ histories, datasets, checksums, collections, uploads, visualizations },
+    ...{ activity, histories, datasets, checksums, collections, uploads, visualizations },
     genomeBuilds: new GenomeBuilds({ log, ids, clock, blobs, datasets }),
     usage,
     pages: new Pages(shown),

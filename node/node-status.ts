@@ -11,7 +11,11 @@ import type { Liveness } from '../protocol/membership/liveness.js';
 import type { Clock } from '../protocol/runtime/clock.js';
 import type { PeerStatus } from '../protocol/wire/calls/register.js';
 import { compareVersions } from '../protocol/wire/versions.js';
+import type { ContentsQuery } from './datasets/contents.js';
+import { type JobActivity, NO_ACTIVITY } from './datasets/facts.js';
+import { listItems } from './datasets/listing.js';
 import type { DrainStatus } from './drain/report.js';
+import { catchUp } from './histories/tallies.js';
 import type { RepairCount } from './replication/blob-replicator.js';
 import type { MissingHolder } from './replication/holder-watch.js';
 import type { Holder } from './replication/holders.js';
@@ -25,6 +29,8 @@ export interface NodeStatusDeps {
   url: () => string;
   jobs: { counts(): { queued: number; running: number; slots: number }; readonly bounds?: string };
   blobs: { usage(): { blobs: number; bytes: number; freeBytes: number } };
+  /** Without it, the latest datasets take a walk over their whole history. */
+  activity?: JobActivity;
   deletion?: { status(): DeletionStatus };
   scrub?: { status(): ScrubStatus };
   replication: {
@@ -255,11 +261,11 @@ export class NodeStatus {
     const id = history ?? view.get('account', view.account)?.currentHistory ?? undefined;
     const record = id === undefined ? undefined : view.get('history', id);
     if (id === undefined || record === undefined) return { history: null, name: null, items: [] };
-    const latest = view
-      .items(id)
-      .datasets.filter((dataset) => !dataset.deleted && !dataset.purged)
-      .sort((a, b) => hidOf(b) - hidOf(a))
-      .slice(0, DATASETS_MAX);
+    const { activity = NO_ACTIVITY } = this.deps;
+    await catchUp([{ view, record }], activity);
+    const wanted: ContentsQuery = { types: ['dataset'], deleted: false, order: 'hid-dsc', limit: DATASETS_MAX };
+    const found = listItems(view, [id], wanted, activity).items;
+    const latest = found.flatMap((item) => (item.kind === 'dataset' ? item.record : []));
     const items = await Promise.all(latest.map((dataset) => this.copiesOf(view, dataset)));
     return { history: id, name: record.name, items };
   }

@@ -248,6 +248,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
     url: () => options.publicUrl ?? url,
     jobs,
     blobs,
+    activity: domain.activity,
     deletion: domain.deletion,
     scrub: domain.scrub,
     replication,

@@ -99,6 +99,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
   const list = async (request: FastifyRequest, only: ContentType | undefined) => {
     const query = parse(listQuery, request.query);
     const { view, record } = await readable(request);
+    await histories.catchUp(view, [record]);
     const found = datasets.list(view, record.id, coreQuery(query, only));
     const isDetailed = detailChooser(query, deps.clock.now());
     const answers = found.items.map((item) => {
@@ -168,6 +169,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     const caller = requireHistory(request);
     const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
     const body = parse(bulkBody, request.body);
+    if (!body.items?.length) await histories.catchUp(caller.view, [history]);
     const items: ItemRef[] = body.items?.length
       ? body.items.map(({ id, history_content_type: type }) => ({ kind: kindOf(type), id }))
       : datasets
@@ -278,7 +280,14 @@ function detailChooser(query: z.output<typeof listQuery>, now: number): (item: I
   if (query.details === 'all') return () => true;
   const ids = new Set((query.details ?? '').split(','));
   const recent = query.v === 'dev' ? now - 2 * UPDATE_TIME_SLACK_MS : Number.POSITIVE_INFINITY;
-  return (item) => ids.has(item.id) || item.updatedAt >= recent;
+  return (item) => ids.has(item.id) || (item.updatedAt >= recent && datasetCount(item) <= RECENT_ELEMENTS_MAX);
+}
+
+/** The details of a collection have all its elements, which the client asks for by themselves when it shows them. */
+const RECENT_ELEMENTS_MAX = 100;
+
+function datasetCount(item: ItemFacts): number {
+  return item.kind === 'dataset' ? 1 : Object.values(item.states).reduce((sum, count) => sum + count, 0);
 }
 
 function coreQuery(query: z.output<typeof listQuery>, only: ContentType | undefined): ContentsQuery {

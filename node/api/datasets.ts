@@ -91,10 +91,9 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
       offset: query.offset ?? 0,
       order: query.order ?? 'create_time-dsc',
     };
-    const found =
-      query.history_id === undefined
-        ? datasets.listAll(view, wanted)
-        : datasets.list(view, histories.own(view, query.history_id).id, wanted);
+    const history = query.history_id === undefined ? undefined : histories.own(view, query.history_id);
+    await histories.catchUp(view, history ? [history] : view.list('history'));
+    const found = history ? datasets.list(view, history.id, wanted) : datasets.listAll(view, wanted);
     return found.items.map((item) => {
       const detailed = () =>
         item.kind === 'dataset'

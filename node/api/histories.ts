@@ -4,14 +4,17 @@ import { z } from 'zod';
 import type { AccountView, HistoryRecord } from '../../protocol/account/records.js';
 import type { HistoryChange, HistoryQuery } from '../histories/histories.js';
 import type { OwnedHistory } from '../histories/owners.js';
+import { asksForSize } from '../histories/selection.js';
 import { requireAccount, requireAdmin, requireHistory } from './auth.js';
 import type { ApiDeps, Routes } from './context.js';
 import { closedSignal } from './display.js';
 import { readForm } from './form-body.js';
 import { type ImportUses, importArchive, requireSource, storeBody } from './history-import.js';
+import { historyReply } from './history-reply.js';
 import { filters, paging, purgeFlag, shape } from './queries.js';
-import { historyDetailed, historySummary } from './serializers/history.js';
-import { chooseKeys } from './serializers/keys.js';
+import { historyDetailed, historySummary, historyWithoutIds } from './serializers/history.js';
+import { wantsIds } from './serializers/history-answer.js';
+import { chooseKeys, type Wanted } from './serializers/keys.js';
 import { tagTexts } from './tag-texts.js';
 import { entityId, entityIdParam, flag, parse } from './validation.js';
 
@@ -55,13 +58,22 @@ const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: flag.op
 
 export const historyRoutes: Routes<ImportUses> = (app, deps) => {
   const { histories } = deps;
-  const detailed = (view: AccountView, record: HistoryRecord) =>
-    historyDetailed(view, record, histories.stats(view, record));
-  const shaped = (owned: OwnedHistory, query: z.output<typeof listQuery>) => {
-    const { view, record } = owned;
-    const summary = { ...historySummary(record, histories.stats(view, record)), username: ownerName(view) };
-    return chooseKeys(summary, () => detailed(view, record), query, 'summary');
+  const answer = historyReply(histories);
+  const shaped = async (found: readonly OwnedHistory[], wanted: Wanted) => {
+    await histories.catchUpAll(found);
+    const detailed = wantsIds(wanted, 'summary') ? historyDetailed : historyWithoutIds;
+    return found.map(({ view, record: { id } }) => {
+      const record = histories.own(view, id);
+      const stats = histories.stats(view, record);
+      const summary = { ...historySummary(record, stats), username: ownerName(view) };
+      return chooseKeys(summary, () => detailed(view, record, stats), wanted, 'summary');
+    });
   };
+  const allDetailed = (view: AccountView, records: readonly HistoryRecord[]) =>
+    shaped(
+      records.map((record) => ({ account: view.account, view, record })),
+      { view: 'detailed' },
+    );
 
   const listFor = async (request: FastifyRequest, query: z.output<typeof listQuery>, wanted: HistoryQuery) => {
     if (query.all) {
@@ -85,14 +97,14 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const wanted = coreQuery(query);
     const found = await listFor(request, query, wanted);
     reply.header('total_matches', found.total);
-    return found.histories.map((owned) => shaped(owned, query));
+    return shaped(found.histories, query);
   });
 
   app.get('/api/histories/published', async (request, reply) => {
     const query = parse(listQuery, request.query);
     const found = await histories.published(coreQuery(query), request.caller);
     reply.header('total_matches', found.total);
-    return found.histories.map((owned) => shaped(owned, query));
+    return shaped(found.histories, query);
   });
 
   app.get('/api/histories/shared_with_me', async (request, reply) => {
@@ -100,14 +112,14 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const query = parse(listQuery, request.query);
     const found = await histories.sharedWith(account, coreQuery(query));
     reply.header('total_matches', found.total);
-    return found.histories.map((owned) => shaped(owned, query));
+    return shaped(found.histories, query);
   });
 
   app.get('/api/histories/deleted', async (request) => {
     const { view } = requireAccount(request);
     const query = parse(listQuery, request.query);
-    const found = own(histories, view, { ...coreQuery(query), deleted: true });
-    return found.histories.map((owned) => shaped(owned, query));
+    const found = await own(histories, view, { ...coreQuery(query), deleted: true });
+    return shaped(found.histories, query);
   });
 
   app.get('/api/histories/archived', async (request) => {
@@ -115,16 +127,16 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const query = parse(listQuery, request.query);
     const wanted = coreQuery(query);
     const archivedOnly = { ...wanted, q: [...(wanted.q ?? []), 'archived'], qv: [...(wanted.qv ?? []), 'true'] };
-    return own(histories, view, archivedOnly).histories.map((owned) => shaped(owned, query));
+    return shaped((await own(histories, view, archivedOnly)).histories, query);
   });
 
   // The client asks this on its sign-in page too.
   app.get('/api/histories/count', async ({ caller }) => (caller.view === undefined ? 0 : histories.count(caller.view)));
 
-  app.get('/api/histories/most_recently_used', async (request) => {
+  app.get('/api/histories/most_recently_used', async (request, reply) => {
     const { view } = request.caller;
     const record = view && histories.mostRecent(view);
-    return view && record ? detailed(view, record) : null;
+    return view && record ? answer(reply, view, record) : null;
   });
 
   app.post('/api/histories', async (request, reply) => {
@@ -144,7 +156,7 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
         })
       : await histories.create(caller.account, { name: body.name ?? undefined });
     if (caller.via === 'visitor') await histories.setCurrent(caller.account, record.id);
-    return detailed(caller.view, record);
+    return answer(reply, caller.view, record);
   });
 
   const fromStore = async (request: FastifyRequest, reply: FastifyReply) => {
@@ -156,7 +168,7 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
   app.post('/api/histories/from_store', async (request, reply) => {
     const { history_id: id } = await fromStore(request, reply);
     const { view } = requireAccount(request);
-    return detailed(view, histories.own(view, id));
+    return answer(reply, view, histories.own(view, id));
   });
   // Who asks this way waits for a task; it has ended when it is told of.
   app.post('/api/histories/from_store_async', async (request, reply) => {
@@ -168,29 +180,28 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const { account, view } = requireAccount(request);
     const { ids, purge } = parse(batch, request.body);
     const records = await histories.deleteAll(account, ids, { purge: purge ?? false });
-    return records.map((record) => detailed(view, record));
+    return allDetailed(view, records);
   });
 
   app.put('/api/histories/batch/undelete', async (request) => {
     const { account, view } = requireAccount(request);
     const records = await histories.undeleteAll(account, parse(batch, request.body).ids);
-    return records.map((record) => detailed(view, record));
+    return allDetailed(view, records);
   });
 
-  app.post('/api/histories/deleted/:id/undelete', async (request) => {
+  app.post('/api/histories/deleted/:id/undelete', async (request, reply) => {
     const caller = requireAccount(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
-    return detailed(caller.view, await histories.undelete(caller.account, id));
+    return answer(reply, caller.view, await histories.undelete(caller.account, id));
   });
 
-  app.get('/api/histories/:id', async (request) => {
+  app.get('/api/histories/:id', async (request, reply) => {
     const query = parse(z.object(shape), request.query);
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
-    const summary = historySummary(record, histories.stats(view, record));
-    return chooseKeys(summary, () => detailed(view, record), query, 'detailed');
+    return answer(reply, view, record, query);
   });
 
-  app.put('/api/histories/:id', async (request) => {
+  app.put('/api/histories/:id', async (request, reply) => {
     const caller = requireHistory(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
     const body = parse(change, request.body);
@@ -199,39 +210,40 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const record = body.purged
       ? await histories.delete(caller.account, id, { purge: true })
       : await histories.update(caller.account, id, coreChange(body));
-    return detailed(caller.view, record);
+    return answer(reply, caller.view, record);
   });
 
-  app.delete('/api/histories/:id', async (request) => {
+  app.delete('/api/histories/:id', async (request, reply) => {
     const caller = requireHistory(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
     const purge = parse(purgeFlag, request.query).purge ?? parse(purgeFlag, request.body).purge ?? false;
-    return detailed(caller.view, await histories.delete(caller.account, id, { purge }));
+    return answer(reply, caller.view, await histories.delete(caller.account, id, { purge }));
   });
 
-  app.post('/api/histories/:id/archive', async (request) => {
+  app.post('/api/histories/:id/archive', async (request, reply) => {
     const caller = requireAccount(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
-    return detailed(caller.view, await histories.archive(caller.account, id));
+    return answer(reply, caller.view, await histories.archive(caller.account, id));
   });
 
-  app.put('/api/histories/:id/archive/restore', async (request) => {
+  app.put('/api/histories/:id/archive/restore', async (request, reply) => {
     const caller = requireAccount(request);
     const { id } = await histories.changeable(caller, entityIdParam(request.params));
-    return detailed(caller.view, await histories.restoreArchived(caller.account, id));
+    return answer(reply, caller.view, await histories.restoreArchived(caller.account, id));
   });
 
-  app.put('/api/histories/:id/set_as_current', async (request) => {
+  app.put('/api/histories/:id/set_as_current', async (request, reply) => {
     const { account, view } = requireHistory(request);
-    return detailed(view, await histories.setCurrent(account, entityIdParam(request.params)));
+    return answer(reply, view, await histories.setCurrent(account, entityIdParam(request.params)));
   });
 };
 
-function own(
+async function own(
   histories: ApiDeps['histories'],
   view: AccountView,
   query: HistoryQuery,
-): { histories: OwnedHistory[]; total: number } {
+): Promise<{ histories: OwnedHistory[]; total: number }> {
+  if (asksForSize(query)) await histories.catchUp(view, view.list('history'));
   const { histories: records, total } = histories.list(view, query);
   return { histories: records.map((record) => ({ account: view.account, view, record })), total };
 }

@@ -6,36 +6,47 @@ import { z } from 'zod';
 import { parseTime } from '../histories/query.js';
 import { requireHistory } from './auth.js';
 import type { Routes } from './context.js';
-import { historyDetailed } from './serializers/history.js';
+import { historyReply } from './history-reply.js';
+import { historyWithoutIds } from './serializers/history.js';
 import { entityId, parse } from './validation.js';
 
 const pollQuery = z.object({ since: z.string().max(100).optional() });
 const chosen = z.object({ id: entityId });
 const renamed = z.object({ name: z.string().trim().min(1).max(255) });
 
+/** Up to so many items, a browser's poll has `state_ids` too: a script may speak as a browser does, and so few cost nothing. */
+const POLLED_IDS_MAX = 1000;
+
 export const historyLegacyRoutes: Routes<'histories'> = (app, { histories }) => {
+  const answer = historyReply(histories);
+
   app.get('/history/current_history_json', async (request, reply) => {
     const { since } = parse(pollQuery, request.query);
-    const { account, view } = request.caller;
+    const { account, view, via } = request.caller;
     reply.type('application/json');
     // Where everybody must sign in; the client shows that instead.
     if (account === undefined || view === undefined) return 'null';
     const record = await histories.current(account);
     const known = since === undefined ? undefined : parseTime(since);
     if (known !== undefined && histories.changedAt(view, record) <= known) return 'null';
-    return historyDetailed(view, record, histories.stats(view, record));
+    const isPageOpen = since !== undefined && (via === 'session' || via === 'visitor');
+    if (!isPageOpen || view.nextHid(record.id) - 1 <= POLLED_IDS_MAX) return answer(reply, view, record);
+    // Galaxy's client never reads the ids.
+    await histories.catchUp(view, [record]);
+    const now = histories.own(view, record.id);
+    return historyWithoutIds(view, now, histories.stats(view, now));
   });
 
-  app.get('/history/create_new_current', async (request) => {
+  app.get('/history/create_new_current', async (request, reply) => {
     const { account, view } = requireHistory(request);
     const record = await histories.createCurrent(account);
-    return historyDetailed(view, record, histories.stats(view, record));
+    return answer(reply, view, record);
   });
 
-  app.get('/history/set_as_current', async (request) => {
+  app.get('/history/set_as_current', async (request, reply) => {
     const { account, view } = requireHistory(request);
     const record = await histories.setCurrent(account, parse(chosen, request.query).id);
-    return historyDetailed(view, record, histories.stats(view, record));
+    return answer(reply, view, record);
   });
 
   // The pencil on a card of the histories list opens this form.

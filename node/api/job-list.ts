@@ -1,7 +1,7 @@
 /** GET /api/jobs: one's own jobs, and for an administrator everybody's at home here. */
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
-import { newestFirst, selectJobs } from '../datasets/job-queries.js';
+import { catchUpJobs, newestFirst, selectJobs } from '../datasets/job-queries.js';
 import { jobsMaking } from '../datasets/places.js';
 import { page, parseTime } from '../histories/query.js';
 import type { Invocations } from '../invocations/invocations.js';
@@ -64,6 +64,7 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
         orderBy,
         limit: offset + limit,
       };
+      await catchUpJobs(view, wanted);
       const records = selectJobs(view, wanted, (record) => stateOf({ record, local: jobs.local(record.id) }));
       found.push(...records.map((record) => ({ view, record, local: jobs.local(record.id) })));
     }

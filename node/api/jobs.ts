@@ -3,7 +3,7 @@ import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
-import { selectJobs } from '../datasets/job-queries.js';
+import { catchUpJobs, selectJobs } from '../datasets/job-queries.js';
 import { hasItsOutputs, ranWith, wantedInputs } from '../datasets/same-inputs.js';
 import { toolContext } from '../datasets/tool-context.js';
 import { errorReport } from '../jobs/error-report.js';
@@ -94,6 +94,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     const wanted = wantedInputs(view, inputs);
     const states = body.state == null ? undefined : [body.state].flat();
     const tools = [body.tool_id, shortToolId(body.tool_id)];
+    await catchUpJobs(view);
     const same = selectJobs(view, { tools, orderBy: 'create_time' }, () => 'ok').filter((record) => {
       const state = stateOf({ record, local: jobs.local(record.id) });
       const fits = states ? states.includes(state) : !['error', 'failed', 'deleted', 'paused'].includes(state);
@@ -210,6 +211,8 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
         reason: 'cannot be run again; send the files once more',
       });
     }
+    const history = view.get('history', record.history);
+    if (history) await deps.histories.catchUp(view, [history]);
     const form = toolbox.form(tool, toolContext(view, record.history, deps), record.params);
     return { ...form, job_id: record.id, job_remap: replacementOffered(view, record), history_id: record.history };
   });

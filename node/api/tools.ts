@@ -290,6 +290,7 @@ async function buildForm(
   const history = body.history_id ? histories.own(view, body.history_id) : histories.pickCurrent(view);
   const landing = body.landing_uuid && (await deps.landings.get(request.caller, 'tool', body.landing_uuid)).content;
   const inputs = landing ? landing.state : jsonField(body.inputs ?? {}, 'inputs');
+  if (history) await histories.catchUp(view, [history]);
   return toolbox.form(tool, toolContext(view, history?.id ?? '', deps), parse(inputsSchema, inputs));
 }
 

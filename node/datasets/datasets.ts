@@ -13,12 +13,13 @@ import { requireMutableHistory } from '../histories/mutable.js';
 import type { UnwantedJobs } from '../jobs/unwanted.js';
 import { type BulkOperation, type BulkResult, bulkDrafts, deletion, type ItemRef } from './bulk.js';
 import { withFileDrafts } from './content-files.js';
-import { type ContentsPage, type ContentsQuery, selectItems } from './contents.js';
+import type { ContentsPage, ContentsQuery } from './contents.js';
 import { copyDraft } from './copies.js';
 import { DatasetFiles, type DatasetFilesDeps } from './dataset-files.js';
 import type { Datatypes } from './datatypes.js';
 import { datasetErrors } from './errors.js';
 import { type DatasetFacts, datasetFacts, historyItems, type ItemFacts, type JobActivity } from './facts.js';
+import { listItems } from './listing.js';
 import { look, type SeenFile, seenFields, wronglyPacked } from './looks.js';
 import { datasetsIn } from './places.js';
 import { decodeText } from './text-encoding.js';
@@ -90,14 +91,13 @@ export class Datasets {
   }
 
   list(view: AccountView, history: string, query: ContentsQuery): ContentsPage {
-    return selectItems(this.items(view, history), query, view);
+    return listItems(view, [history], query, this.deps.activity);
   }
 
   /** Datasets and collections of every history. */
   listAll(view: AccountView, query: ContentsQuery): ContentsPage {
-    const items: ItemFacts[] = [];
-    for (const history of view.list('history')) items.push(...this.items(view, history.id));
-    return selectItems(items, query, view);
+    const histories = Array.from(view.list('history'), ({ id }) => id);
+    return listItems(view, histories, query, this.deps.activity);
   }
 
   async update(account: string, id: string, change: DatasetChange): Promise<DatasetFacts> {

@@ -50,6 +50,16 @@ export interface JobActivity {
   local(job: string): LocalJobState | undefined;
   /** When the local state last changed, milliseconds; 0 when it has not. */
   touchedAt(job: string): number;
+  /** The follower is told of the account's jobs for as long as somebody else holds it. */
+  follow?(account: string, follower: JobFollower): void;
+}
+
+/** For those who ask nothing about jobs under way. */
+export const NO_ACTIVITY: JobActivity = { local: () => undefined, touchedAt: () => 0 };
+
+export interface JobFollower {
+  /** `local` or `touchedAt` may say something else of it than before. */
+  jobMoved(job: string): void;
 }
 
 export interface DatasetFacts {

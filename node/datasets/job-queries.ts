@@ -1,9 +1,9 @@
-/** Lists of a user's jobs: pure. */
+/** Lists of a user's jobs. */
 import { type AccountView, type JobRecord, lastChange } from '../../protocol/account/records.js';
 import type { JsonObject } from '../../protocol/log/entry.js';
 import { FoldedView } from '../../protocol/log/view.js';
-import { page } from '../histories/query.js';
 import type { JobState } from '../jobs/job.js';
+import { type JobRow, jobRow, jobRowsOf, oldestFirst } from './job-rows.js';
 import { ranWith as ranWithIn, wantedInputs } from './same-inputs.js';
 
 export interface JobQuery {
@@ -26,22 +26,38 @@ export interface JobQuery {
   offset?: number | undefined;
 }
 
-/** Newest first. */
+/** Newest first. `state` is asked only of jobs without an outcome. */
 export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobRecord) => JobState): JobRecord[] {
-  const fits = jobWords(query.words, query.email);
-  const kept = [...view.list('job')].filter(
-    (job) =>
-      fits(job) &&
-      (query.history === undefined || job.history === query.history) &&
-      (query.among === undefined || query.among.has(job.id)) &&
-      (query.tools === undefined || query.tools.includes(job.tool)) &&
-      (query.toolsLike === undefined || query.toolsLike.some((part) => job.tool.includes(part.replaceAll('%', '')))) &&
-      (query.from === undefined || lastChange(job) >= query.from) &&
-      (query.to === undefined || lastChange(job) <= query.to) &&
-      (query.states === undefined || query.states.includes(state(job))),
-  );
-  kept.sort(newestFirst(query.orderBy));
-  return page(kept, query.offset, query.limit);
+  const { offset = 0, limit = Number.POSITIVE_INFINITY } = query;
+  const fitsWords = jobWords(query.words, query.email);
+  const recordOf = ({ id }: JobRow) => view.get('job', id) as JobRecord;
+  const fits = (job: JobRow) =>
+    (query.history === undefined || job.history === query.history) &&
+    (query.tools === undefined || query.tools.includes(job.tool)) &&
+    (query.toolsLike === undefined || query.toolsLike.some((part) => job.tool.includes(part.replaceAll('%', '')))) &&
+    (query.from === undefined || job.update_time >= query.from) &&
+    (query.to === undefined || job.update_time <= query.to) &&
+    (query.states === undefined || query.states.includes(job.outcome ?? state(recordOf(job)))) &&
+    fitsWords(job);
+  const rows = rowsFor(view, query);
+  const kept: JobRow[] = [];
+  for (let index = rows.length - 1; index >= 0 && kept.length < offset + limit; index--) {
+    const row = rows[index] as JobRow;
+    if (fits(row)) kept.push(row);
+  }
+  return kept.slice(offset).map(recordOf);
+}
+
+/** To be awaited before `selectJobs`: what that would have to read at once is read in slices. */
+export async function catchUpJobs(view: AccountView, { among }: Pick<JobQuery, 'among'> = {}): Promise<void> {
+  if (among === undefined) await jobRowsOf(view)?.backlog.shorten();
+}
+
+function rowsFor(view: AccountView, { among, orderBy }: JobQuery): readonly JobRow[] {
+  const kept = among === undefined ? jobRowsOf(view)?.by(orderBy) : undefined;
+  if (kept !== undefined) return kept;
+  const jobs = among === undefined ? [...view.list('job')] : [...among].flatMap((id) => view.get('job', id) ?? []);
+  return jobs.map(jobRow).sort(oldestFirst(orderBy));
 }
 
 export function newestFirst(orderBy: JobQuery['orderBy']): (a: JobRecord, b: JobRecord) => number {
@@ -57,7 +73,10 @@ const FIELDS = new Map([
 ]);
 
 /** All words must fit; a text in quotes must be the whole value. */
-export function jobWords(words: string | undefined, email: string | undefined): (job: JobRecord) => boolean {
+export function jobWords(
+  words: string | undefined,
+  email: string | undefined,
+): (job: Pick<JobRecord, 'tool'>) => boolean {
   const terms = [...(words ?? '').matchAll(/(?:(\w+):)?(?:'([^']*)'|"([^"]*)"|(\S+))/g)].map(
     ([whole, name = '', single, double, plain]) => {
       const field = FIELDS.get(name.toLowerCase());

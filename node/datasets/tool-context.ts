@@ -7,15 +7,20 @@ import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { DataTable, DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { ToolCollection, ToolContext, ToolDataset, ToolElement } from '../toolbox/tool.js';
+import type { ContentsPage, ContentsQuery } from './contents.js';
 import { datasetErrors } from './errors.js';
+import { type ItemFacts, NO_ACTIVITY } from './facts.js';
 import { buildsOf, lengthsPath } from './genome-builds.js';
-import { findPlace, NESTING_MAX, type Place, placesIn, populationOf } from './places.js';
+import { listItems } from './listing.js';
+import { findPlace, NESTING_MAX, type Place, placesIn } from './places.js';
 import { compressionOf } from './prefix.js';
 import { asList, isSheetType } from './sample-sheet.js';
 
 export interface ToolContextDeps {
   blobs: Pick<BlobStore, 'path'>;
   tables: Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
+  /** Without it, a form's choices take a walk over the whole history. */
+  datasets?: { list(view: AccountView, history: string, query: ContentsQuery): ContentsPage };
 }
 
 /** Choices that a form offers; a longer history is searched by the client through the contents list. */
@@ -24,7 +29,8 @@ const CHOICES_MAX = 5_000;
 const LINES_BYTES_MAX = 1024 * 1024;
 const LINES_MAX = 50_000;
 
-export function toolContext(view: AccountView, historyId: string, { blobs, tables }: ToolContextDeps): ToolContext {
+export function toolContext(view: AccountView, historyId: string, deps: ToolContextDeps): ToolContext {
+  const { blobs, tables } = deps;
   const describe = (record: DatasetRecord): ToolDataset => ({
     record,
     content: contentOf(view, record),
@@ -78,6 +84,10 @@ export function toolContext(view: AccountView, historyId: string, { blobs, table
     described.set(record, made);
     return made;
   };
+  const newest = (type: 'dataset' | 'dataset_collection', limit?: number): ItemFacts[] => {
+    const query = { types: [type], deleted: false, visible: true, order: 'hid-dsc', ...(limit ? { limit } : {}) };
+    return (deps.datasets?.list(view, historyId, query) ?? listItems(view, [historyId], query, NO_ACTIVITY)).items;
+  };
   const read = new Map<string, readonly string[] | undefined>();
   const account = view.get('account', view.account);
   return {
@@ -100,23 +110,13 @@ export function toolContext(view: AccountView, historyId: string, { blobs, table
       const found = findPlace(view, id);
       return found && elementAt(found.place, 0);
     },
-    choices() {
-      return view
-        .items(historyId)
-        .datasets.filter((record) => !record.deleted && !record.purged && record.visible !== false)
-        .map(describe)
-        .sort((a, b) => b.hid - a.hid)
-        .slice(0, CHOICES_MAX);
-    },
-    collections() {
-      return view
-        .items(historyId)
-        .collections.filter((record) => !record.deleted && record.visible !== false)
-        .filter((record) => populationOf(view, record).is === 'ok')
-        .sort((a, b) => hidOf(b) - hidOf(a))
+    choices: () =>
+      newest('dataset', CHOICES_MAX).flatMap((item) => (item.kind === 'dataset' ? describe(item.record) : [])),
+    collections: () =>
+      newest('dataset_collection')
+        .flatMap((item) => (item.kind === 'collection' && item.population.is === 'ok' ? item.record : []))
         .slice(0, CHOICES_MAX)
-        .map(collectionOf);
-    },
+        .map(collectionOf),
     lines(id) {
       if (read.has(id)) return read.get(id);
       const record = view.get('dataset', id);

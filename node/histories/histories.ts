@@ -15,13 +15,14 @@ import { historyErrors } from './errors.js';
 import { itemCopies } from './item-copies.js';
 import { requireMutable } from './mutable.js';
 import { type AtOtherHomes, type OwnedHistory, Owners } from './owners.js';
-import { type HistoryQuery, selectHistories } from './selection.js';
+import { asksForSize, type HistoryQuery, selectHistories } from './selection.js';
 import { Sharing } from './sharing.js';
 import { ShownThings } from './shown-things.js';
 import { type HistoryStats, historyChangedAt, historyStats } from './stats.js';
 import { type Discarded, type ItemDrafts, itemDrafts, storeDrafts } from './store/import.js';
 import { importJob } from './store/import-job.js';
 import type { ReadStore } from './store/read.js';
+import { catchUp } from './tallies.js';
 
 export type { Reader } from './access.js';
 
@@ -361,23 +362,32 @@ export class Histories {
   }
 
   async published(query: HistoryQuery, reader?: Reader): Promise<{ histories: OwnedHistory[]; total: number }> {
-    return this.select(await this.shown.published(reader), query);
+    return this.selectInTurns(await this.shown.published(reader), query);
   }
 
   /** Those of others that were shared with the account by name. */
   async sharedWith(account: string, query: HistoryQuery): Promise<{ histories: OwnedHistory[]; total: number }> {
-    return this.select(await this.shown.sharedWith(account), query);
+    return this.selectInTurns(await this.shown.sharedWith(account), query);
   }
 
   /** Every user's, for administrators. */
   async everyones(query: HistoryQuery): Promise<{ histories: OwnedHistory[]; total: number }> {
-    return this.select(await this.shown.all(), query);
+    return this.selectInTurns(await this.shown.all(), query);
   }
 
   count(view: AccountView): number {
     let count = 0;
     for (const record of view.list('history')) if (!record.deleted && !record.purged) count += 1;
     return count;
+  }
+
+  /** To be awaited before `stats` or a list of their items: what that would have to read at once is read in slices. */
+  catchUp(view: AccountView, records: Iterable<HistoryRecord>): Promise<void> {
+    return this.catchUpAll(Array.from(records, (record) => ({ view, record })));
+  }
+
+  catchUpAll(owned: readonly Pick<OwnedHistory, 'view' | 'record'>[]): Promise<void> {
+    return catchUp(owned, this.deps.activity);
   }
 
   stats(view: AccountView, record: HistoryRecord): HistoryStats {
@@ -389,6 +399,11 @@ export class Histories {
   /** Milliseconds; when the history or anything in it last changed. */
   changedAt(view: AccountView, record: HistoryRecord): number {
     return historyChangedAt(view, record, this.deps.activity);
+  }
+
+  private async selectInTurns(owned: readonly OwnedHistory[], query: HistoryQuery) {
+    if (asksForSize(query)) await this.catchUpAll(owned);
+    return this.select(owned, query);
   }
 
   private select(owned: readonly OwnedHistory[], query: HistoryQuery) {

@@ -38,6 +38,11 @@ export function selectHistories(
   return { histories: page(kept, query.offset, query.limit), total: kept.length };
 }
 
+/** Then every history has to be added up, and not only those on the page. */
+export function asksForSize({ q = [], order = '' }: HistoryQuery): boolean {
+  return [...q, ...order.split(',')].some((name) => name.trim().startsWith('size'));
+}
+
 function fieldsWith(activity: JobActivity): Fields<OwnedHistory> {
   return {
     id: { kind: 'text', of: ({ record }) => record.id },

@@ -77,6 +77,8 @@ export interface JobService {
   lock(active: boolean): void;
   readonly isLocked: boolean;
   onChange(listener: (change: { account: string; job: string; state: JobState }) => void): () => void;
+  /** `local` knows a job no more, be it with an outcome or without. */
+  onForgotten?(listener: (gone: { account: string; job: string }) => void): () => void;
 }
 
 export interface SubmitOptions {

@@ -58,6 +58,7 @@ export class Keeper {
   readonly operations: OperationJobs;
   /** Other nodes' jobs, for which this one lends slots. */
   readonly loans = new Set<TrackedJob>();
+  readonly forgotten = new Listeners<TrackedJob>();
   private readonly table = new Map<string, TrackedJob>();
   /** With the node that has the run, or the bytes. */
   private readonly elsewhere = new Map<TrackedJob, string>();
@@ -290,6 +291,7 @@ export class Keeper {
     this.waiters.leave(item.job);
     if (isRunning(item.phase)) this.runningCount -= 1;
     this.deps.queue.finished();
+    this.forgotten.tell(item);
     if (this.loans.delete(item)) this.deps.onLoanEnded?.(item.account);
   }
 

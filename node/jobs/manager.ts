@@ -304,6 +304,10 @@ export class JobManager implements JobService, Part {
     return this.keeper.onChange(listener);
   }
 
+  onForgotten(listener: (gone: { account: string; job: string }) => void): () => void {
+    return this.keeper.forgotten.add(listener);
+  }
+
   /** A drain begins: nothing is given to handlers any more, with `keepUploads` but uploads, whose bytes are only here. */
   stopTaking(options: { keepUploads?: boolean } = {}): void {
     this.keeper.dispatcher.intake.stop(options);

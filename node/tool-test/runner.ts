@@ -159,7 +159,8 @@ export class ToolTestRunner {
     const view = await this.staging.view();
     let submitted: Awaited<ReturnType<JobService['submit']>>;
     try {
-      const plan = planToolRun(this.deps.toolbox, tool, inputs, toolContext(view, this.options.history, this.deps));
+      const { toolbox, blobs, tables } = this.deps;
+      const plan = planToolRun(toolbox, tool, inputs, toolContext(view, this.options.history, { blobs, tables }));
       if ('errors' in plan) {
         return refused(
           Object.entries(plan.errors)

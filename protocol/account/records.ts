@@ -1,5 +1,6 @@
 /** The user's things as the API reads them: what folding the entries gives. Only records whose creation has arrived. */
 import type { JsonObject } from '../log/entry.js';
+import type { ViewChanges } from './changes.js';
 import { type Content, mainFile } from './content.js';
 import type { Folded, NamedBlob } from './kind.js';
 import type { CollectionRecord } from './kinds/collection.js';
@@ -46,6 +47,8 @@ export interface AccountView {
   usage(): { bytes: number; tags: string[] };
   /** Histories in which two items have one number. */
   historiesWithCollisions(): Iterable<string>;
+  /** Absent from a view that is made for one use. */
+  readonly changes?: ViewChanges;
 }
 
 /**

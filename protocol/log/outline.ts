@@ -82,6 +82,8 @@ interface Uses {
   bytes: number;
   blobs: Map<string, { count: number; size: number }>;
   tags: Map<string, number>;
+  /** Made when it is asked for; it goes when a tag comes or goes. */
+  sortedTags?: string[] | undefined;
 }
 
 interface HistoryIndex {
@@ -98,6 +100,7 @@ export class Outlines {
   /** `kind/id` → what is derived from it. */
   private dependents: Dependents | undefined;
   private uses: Uses | undefined;
+  private open: Set<string> | undefined;
 
   /** As they were written: a later one takes the place of an earlier one. Only before anything is asked. */
   load(kind: string, some: readonly Outline[]): void {
@@ -129,6 +132,10 @@ export class Outlines {
     if (this.uses) {
       countUses(this.uses, outline, 1);
       if (before) countUses(this.uses, before, -1);
+    }
+    if (kind === 'job' && this.open) {
+      if (isOpen(outline)) this.open.add(outline.id);
+      else this.open.delete(outline.id);
     }
     if (!isItem(kind)) return true;
     if (this.histories) placeItem(this.histories, kind, before, outline);
@@ -168,12 +175,18 @@ export class Outlines {
     }
   }
 
-  /** Shown jobs without an outcome. */
+  /** Shown jobs without an outcome, in order of creation. */
   openJobs(): string[] {
-    const open: string[] = [];
-    for (const outline of this.kinds.get('job')?.values() ?? [])
-      if (outline.open && !outline.hidden) open.push(outline.id);
-    return open.sort();
+    return [...this.openJobIds()].sort();
+  }
+
+  /** The same in no order. */
+  openJobIds(): ReadonlySet<string> {
+    if (!this.open) {
+      this.open = new Set();
+      for (const outline of this.kinds.get('job')?.values() ?? []) if (isOpen(outline)) this.open.add(outline.id);
+    }
+    return this.open;
   }
 
   /** Bytes of all blobs, each once however many datasets show it, and all tags, sorted. */
@@ -182,7 +195,8 @@ export class Outlines {
       this.uses = { bytes: 0, blobs: new Map(), tags: new Map() };
       for (const outlines of this.kinds.values()) for (const one of outlines.values()) countUses(this.uses, one, 1);
     }
-    return { bytes: this.uses.bytes, tags: [...this.uses.tags.keys()].sort() };
+    this.uses.sortedTags ??= [...this.uses.tags.keys()].sort();
+    return { bytes: this.uses.bytes, tags: this.uses.sortedTags.slice() };
   }
 
   /** Names (`kind/id`) of what is derived from that. */
@@ -206,6 +220,10 @@ export class Outlines {
     }
     return this.histories;
   }
+}
+
+function isOpen({ open, hidden }: Outline): boolean {
+  return open === true && !hidden;
 }
 
 /** Ids of one kind by their order, which is that of creation. */
@@ -273,6 +291,7 @@ function countUses(uses: Uses, { hidden, tags = [], files = [] }: Outline, by: 1
   if (hidden) return;
   for (const tag of tags) {
     const count = (uses.tags.get(tag) ?? 0) + by;
+    if (count === 0 || !uses.tags.has(tag)) uses.sortedTags = undefined;
     if (count > 0) uses.tags.set(tag, count);
     else uses.tags.delete(tag);
   }

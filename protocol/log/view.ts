@@ -6,6 +6,7 @@
  * job, for a collection its elements, for a history everything in it. For collections and histories these times are kept beside
  * the records. Rejected: in the records themselves, which would rewrite a collection of a thousand elements a thousand times.
  */
+import type { ViewChanges } from '../account/changes.js';
 import type { MadeFiles } from '../account/kind.js';
 import { KINDS } from '../account/kinds.js';
 import type {
@@ -18,14 +19,17 @@ import type {
 } from '../account/records.js';
 import { canonicalJson, deepFreeze } from './canonical.js';
 import type { JsonObject, Stamp } from './entry.js';
+import { Followers } from './followers.js';
 import { mergePatch, toPlain } from './merge.js';
-import { type Outline, Outlines, outlineOf } from './outline.js';
+import { isItem, type Outline, Outlines, outlineOf } from './outline.js';
 import type { Patch, StoredRecord } from './patch.js';
 
 /** Beyond so many records in memory, those that are on the disk are forgotten, and read again when they are asked for. */
 const RECORDS_MAX = 250_000;
 /** So many outlines take the memory of a record. */
 const OUTLINES_PER_RECORD = 16;
+/** Fewer do, together with what those who follow the view keep of each. */
+const FOLLOWED_PER_RECORD = 5;
 
 interface Slot {
   record: StoredRecord;
@@ -54,6 +58,7 @@ export class FoldedView implements AccountView {
   private loaded = 0;
   private recordsMax = RECORDS_MAX;
   private outlines = new Outlines();
+  private followers: Followers | undefined;
   private times = new Map<string, number>();
   private news: ViewNews = { outlines: new Map(), times: new Map() };
   private read: StoredView['read'] | undefined;
@@ -93,7 +98,13 @@ export class FoldedView implements AccountView {
 
   /** The memory that it takes, in records. */
   get weight(): number {
-    return this.loaded + Math.ceil(this.size / OUTLINES_PER_RECORD);
+    const perRecord = this.followers?.isFollowed ? FOLLOWED_PER_RECORD : OUTLINES_PER_RECORD;
+    return this.loaded + Math.ceil(this.size / perRecord);
+  }
+
+  get changes(): ViewChanges {
+    this.followers ??= new Followers(this.outlines);
+    return this.followers;
   }
 
   get<K extends RecordKind>(kind: K, id: string): Records[K] | undefined {
@@ -163,6 +174,7 @@ export class FoldedView implements AccountView {
     merged.applied = applied;
     this.put(merged);
     this.touch(merged.kind, merged.id, applied, new Set());
+    if (before !== undefined && before.last.history !== merged.last.history) this.left(before, applied);
     return merged;
   }
 
@@ -239,6 +251,7 @@ export class FoldedView implements AccountView {
     seen.add(name);
     // Others name a history without being in it: a job's outputs are, and not the job.
     const history = this.outlines.get(kind, id)?.history;
+    this.followers?.note(kind, id, history);
     if (kind === 'history' || kind === 'collection') this.raise(kind, id, applied);
     else this.forgetPlain(kind, id);
     if (history !== undefined) this.raise('history', history, applied);
@@ -247,6 +260,14 @@ export class FoldedView implements AccountView {
       const [dependentKind, dependentId] = dependent.split('/') as [string, string];
       this.touch(dependentKind, dependentId, applied, seen);
     }
+  }
+
+  /** Two writers made an item with one id, and the later one may have put it into another history. */
+  private left({ kind, id, last }: StoredRecord, applied: number): void {
+    const history = last.history?.[1];
+    if (!isItem(kind) || typeof history !== 'string') return;
+    this.followers?.note(kind, id, history);
+    this.raise('history', history, applied);
   }
 
   private raise(kind: 'history' | 'collection', id: string, applied: number): void {

@@ -53,6 +53,16 @@ export function historyDetailed(
   record: HistoryRecord,
   stats: HistoryStats,
 ): HistoryDetailed & ClientHistory {
+  const ids: Partial<Record<string, string[]>> = stats.ids;
+  const byState = Object.fromEntries(Object.keys(stats.states).map((state) => [state, ids[state] ?? []]));
+  return { ...historyWithoutIds(view, record, stats), state_ids: byState };
+}
+
+export function historyWithoutIds(
+  view: AccountView,
+  record: HistoryRecord,
+  stats: HistoryStats,
+): Omit<HistoryDetailed, 'state_ids'> & ClientHistory {
   const owner = view.get('account', view.account);
   // The client takes a history without an owner for the visitor's own.
   const username = owner?.username || null;
@@ -72,7 +82,6 @@ export function historyDetailed(
     email_hash: emailHash(owner?.email),
     state: stats.state,
     state_details: stats.states,
-    state_ids: Object.fromEntries(Object.keys(stats.states).map((state) => [state, idsIn(stats, state)])),
     hid_counter: stats.hidCounter,
     empty: stats.empty,
     contents_active: { active: stats.active, hidden: stats.hidden, deleted: stats.deleted },
@@ -98,10 +107,6 @@ export function sharingStatus(view: AccountView, kind: ShownKind, id: string): S
     extra: { can_share: true, can_change: [], cannot_change: [], accessible_count: 0 },
     errors: [],
   };
-}
-
-function idsIn(stats: HistoryStats, state: string): string[] {
-  return (stats.ids as Record<string, string[] | undefined>)[state] ?? [];
 }
 
 /** For the little picture beside a name; MD5 is what the picture services take. */
