@@ -29,10 +29,10 @@ export const historyLegacyRoutes: Routes<'histories'> = (app, { histories }) => 
     const record = await histories.current(account);
     const known = since === undefined ? undefined : parseTime(since);
     if (known !== undefined && histories.changedAt(view, record) <= known) return 'null';
+    await histories.catchUp(view, [record]);
     const isPageOpen = since !== undefined && (via === 'session' || via === 'visitor');
     if (!isPageOpen || view.nextHid(record.id) - 1 <= POLLED_IDS_MAX) return answer(reply, view, record);
     // Galaxy's client never reads the ids.
-    await histories.catchUp(view, [record]);
     const now = histories.own(view, record.id);
     return historyWithoutIds(view, now, histories.stats(view, now));
   });

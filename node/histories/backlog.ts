@@ -16,7 +16,11 @@ export class Backlog {
   /** All who wait share it, so a turn has one slice however many ask. */
   private working: Promise<void> | undefined;
 
-  constructor(private readonly changed: readonly Changed[]) {}
+  /** `finish` follows work that was done in slices, and yields between slices of its own. */
+  constructor(
+    private readonly changed: readonly Changed[],
+    private readonly finish: () => Iterable<void> = () => [],
+  ) {}
 
   get size(): number {
     return this.changed.reduce((sum, { ids }) => sum + ids.size, 0);
@@ -28,7 +32,7 @@ export class Backlog {
 
   /** Leaves at most a slice, unless records change faster than they are looked at. */
   shorten(): Promise<void> {
-    if (this.size <= RECORDS_PER_TURN) return Promise.resolve();
+    if (this.size <= RECORDS_PER_TURN) return this.working ?? Promise.resolve();
     this.working ??= this.workInTurns().finally(() => {
       this.working = undefined;
     });
@@ -44,6 +48,7 @@ export class Backlog {
         await nextTurn();
         this.work(RECORDS_PER_TURN);
       }
+      for (const _ of this.finish()) await nextTurn();
     }
   }
 
@@ -64,7 +69,6 @@ export class Backlog {
 export async function clearInTurns(backlogs: Iterable<Backlog>): Promise<void> {
   let done = 0;
   for (const backlog of backlogs) {
-    if (backlog.size === 0) continue;
     if (done >= RECORDS_PER_TURN) {
       await nextTurn();
       done = 0;

@@ -9,6 +9,7 @@ import { page } from './query.js';
 
 /** Near the root of 50,000: a query meets as many blocks as a change meets rows. */
 const HIDS_PER_BLOCK = 256;
+const BLOCKS_PER_TURN = 16;
 
 interface Summary {
   /** Rows that are alike in kind and marks; one of them stands for all. */
@@ -72,6 +73,17 @@ export class RowBlocks {
       if (ids !== undefined) runs.push(ids);
     }
     return runs;
+  }
+
+  /** Makes ahead what the blocks would make when they are next read, and yields after some. */
+  *prepare(): Iterable<void> {
+    let made = 0;
+    for (const block of this.blocks.values()) {
+      if (block.summary !== undefined && block.ids !== undefined) continue;
+      summaryOf(block);
+      block.ids ??= idsByState(block.rows);
+      if (++made % BLOCKS_PER_TURN === 0) yield;
+    }
   }
 
   private changing({ hid }: ItemRow): Block {

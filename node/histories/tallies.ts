@@ -4,6 +4,7 @@
  */
 import type { ViewChanges } from '../../protocol/account/changes.js';
 import type { AccountView } from '../../protocol/account/records.js';
+import { nextTurn } from '../../protocol/runtime/clock.js';
 import type { JobActivity, JobFollower } from '../datasets/facts.js';
 import { type Backlog, clearInTurns } from './backlog.js';
 import { Tally } from './tally.js';
@@ -61,15 +62,16 @@ export function talliesOf(view: AccountView, activity: JobActivity): Tallies | u
 }
 
 /** Brings the tallies of these histories up to date in slices, so that reading them next holds nobody up. */
-export function catchUp(
-  histories: Iterable<{ view: AccountView; record: { id: string } }>,
+export async function catchUp(
+  histories: readonly { view: AccountView; record: { id: string } }[],
   activity: JobActivity,
 ): Promise<void> {
+  for (const { view } of histories) while (view.changes?.prepareSome()) await nextTurn();
   function* backlogs(): Iterable<Backlog> {
     for (const { view, record } of histories) {
       const tally = talliesOf(view, activity)?.of(record.id);
       if (tally !== undefined) yield tally.backlog;
     }
   }
-  return clearInTurns(backlogs());
+  await clearInTurns(backlogs());
 }

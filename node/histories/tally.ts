@@ -49,10 +49,13 @@ export class Tally {
     private readonly history: string,
     readonly changed: ChangedItems,
   ) {
-    this.backlog = new Backlog([
-      { ids: changed.dataset, look: (id) => this.replace('dataset', id, this.datasetRow(id)) },
-      { ids: changed.collection, look: (id) => this.replace('collection', id, this.collectionRow(id)) },
-    ]);
+    this.backlog = new Backlog(
+      [
+        { ids: changed.dataset, look: (id) => this.replace('dataset', id, this.datasetRow(id)) },
+        { ids: changed.collection, look: (id) => this.replace('collection', id, this.collectionRow(id)) },
+      ],
+      () => this.blocks.prepare(),
+    );
   }
 
   /** Both are true until the view changes. */

@@ -16,6 +16,8 @@ export interface PlacedItem {
 }
 
 export interface ViewChanges {
+  /** Does a slice of what the calls below would do at once in a view that was just opened. True while more is left. */
+  prepareSome(): boolean;
   /**
    * All items of the history at first. Later every one that came, went or changed, or whose job or elements did. An id may be
    * that of a collection inside another.

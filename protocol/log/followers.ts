@@ -12,6 +12,10 @@ export class Followers implements ViewChanges {
     return this.ofItems.size > 0 || this.ofJobs.length > 0;
   }
 
+  prepareSome(): boolean {
+    return this.outlines.indexSome();
+  }
+
   followItems(history: string): ChangedItems {
     const items = this.outlines.itemsOf(history);
     const changed = { dataset: new Set(items?.datasets), collection: new Set(items?.collections) };

@@ -8,6 +8,7 @@
 import type { MadeFiles } from '../account/kind.js';
 import type { DatasetRecord } from '../account/kinds/dataset.js';
 import { KINDS } from '../account/kinds.js';
+import { ItemIndex, type ItemKind } from './item-index.js';
 import { asFarAsKnown, listsOf } from './merge.js';
 import type { StoredRecord } from './patch.js';
 
@@ -33,6 +34,8 @@ export interface Outline {
 
 /** 60 bits: enough to tell the blobs of one account apart. */
 const BLOB_END = 12;
+/** A few milliseconds of work. */
+const INDEXED_AT_ONCE = 4096;
 const TAGGED: ReadonlySet<string> = new Set(['history', 'dataset', 'collection']);
 
 /** Whether such records are what a history holds. */
@@ -96,9 +99,9 @@ interface HistoryIndex {
 export class Outlines {
   private readonly kinds = new Map<string, Map<string, Outline>>();
   private readonly shown = new Map<string, Shown>();
-  private histories: Map<string, HistoryIndex> | undefined;
+  private readonly histories = new ItemIndex<HistoryIndex>(this.items(), placeItem);
   /** `kind/id` → what is derived from it. */
-  private dependents: Dependents | undefined;
+  private readonly dependents = new ItemIndex<string | Set<string>>(this.items(), noteSources);
   private uses: Uses | undefined;
   private open: Set<string> | undefined;
 
@@ -138,8 +141,8 @@ export class Outlines {
       else this.open.delete(outline.id);
     }
     if (!isItem(kind)) return true;
-    if (this.histories) placeItem(this.histories, kind, before, outline);
-    if (this.dependents) noteSources(this.dependents, kind, before, outline);
+    this.histories.change(kind, before, outline);
+    this.dependents.change(kind, before, outline);
     return true;
   }
 
@@ -155,12 +158,12 @@ export class Outlines {
   }
 
   itemsOf(history: string): Items | undefined {
-    return this.byHistory().get(history);
+    return this.histories.whole().get(history);
   }
 
   /** Histories in which two shown items have one number. */
   *withCollisions(): Iterable<string> {
-    for (const [history, { datasets, collections }] of this.byHistory()) {
+    for (const [history, { datasets, collections }] of this.histories.whole()) {
       const taken = new Set<number | undefined>();
       let shown = 0;
       for (const [kind, ids] of [['dataset', datasets] as const, ['collection', collections] as const]) {
@@ -201,24 +204,19 @@ export class Outlines {
 
   /** Names (`kind/id`) of what is derived from that. */
   derivedFrom(name: string): Iterable<string> {
-    if (!this.dependents) {
-      this.dependents = new Map();
-      for (const [kind, outlines] of this.kinds) {
-        if (isItem(kind)) for (const one of outlines.values()) noteSources(this.dependents, kind, undefined, one);
-      }
-    }
-    const found = this.dependents.get(name);
+    const found = this.dependents.whole().get(name);
     return typeof found === 'string' ? [found] : (found ?? []);
   }
 
-  private byHistory(): Map<string, HistoryIndex> {
-    if (!this.histories) {
-      this.histories = new Map();
-      for (const [kind, outlines] of this.kinds) {
-        if (isItem(kind)) for (const one of outlines.values()) placeItem(this.histories, kind, undefined, one);
-      }
+  /** Makes a piece of the indexes that a page and a change need. True while more is to be made. */
+  indexSome(): boolean {
+    return this.histories.build(INDEXED_AT_ONCE) || this.dependents.build(INDEXED_AT_ONCE);
+  }
+
+  private *items(): Iterator<[ItemKind, Outline]> {
+    for (const [kind, outlines] of this.kinds) {
+      if (isItem(kind)) for (const one of outlines.values()) yield [kind, one];
     }
-    return this.histories;
   }
 }
 

@@ -14,6 +14,7 @@ import { patchesOf } from '../../../protocol/account/entries.js';
 import type { HistoryRecord, JobRecord } from '../../../protocol/account/records.js';
 import { type Draft, stampOf } from '../../../protocol/log/entry.js';
 import { hybridTime } from '../../../protocol/log/hybrid-clock.js';
+import { Outlines } from '../../../protocol/log/outline.js';
 import { FoldedView } from '../../../protocol/log/view.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -198,6 +199,27 @@ it('totals, pages and lists of jobs are those of a walk, whenever they are first
     }),
     { seed: 50, numRuns: 150 },
   );
+});
+
+it('indexes that are made in pieces miss nothing that changes between the pieces', () => {
+  const [one, other] = HISTORIES as [string, string];
+  const outline = (number: number, history: string) => ({ id: hex(number), history, from: [`job/${history}`] });
+  const outlines = new Outlines();
+  outlines.load(
+    'dataset',
+    Array.from({ length: 5000 }, (_, number) => outline(number, one)),
+  );
+  const moved: string[] = [];
+  for (let piece = 0; outlines.indexSome(); piece++) {
+    for (const number of [piece, 4999 - piece, 5000 + piece]) {
+      outlines.set('dataset', outline(number, other));
+      moved.push(hex(number));
+    }
+  }
+  expect(moved).toHaveLength(6);
+  expect(outlines.itemsOf(other)?.datasets).toEqual(new Set(moved));
+  expect(new Set(outlines.derivedFrom(`job/${other}`))).toEqual(new Set(moved.map((id) => `dataset/${id}`)));
+  expect([outlines.itemsOf(one)?.datasets.size, [...outlines.derivedFrom(`job/${one}`)].length]).toEqual([4996, 4996]);
 });
 
 it('a backlog takes one slice in a turn however many wait, and ends although more comes than it can take', async () => {
