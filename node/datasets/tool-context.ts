@@ -9,10 +9,10 @@ import type { DataTable, DataTables } from '../toolbox/data-tables/data-tables.j
 import type { ToolCollection, ToolContext, ToolDataset, ToolElement } from '../toolbox/tool.js';
 import type { ContentsPage, ContentsQuery } from './contents.js';
 import { datasetErrors } from './errors.js';
-import { type ItemFacts, NO_ACTIVITY } from './facts.js';
+import { NO_ACTIVITY } from './facts.js';
 import { buildsOf, lengthsPath } from './genome-builds.js';
 import { listItems } from './listing.js';
-import { findPlace, NESTING_MAX, type Place, placesIn } from './places.js';
+import { findPlace, NESTING_MAX, type Place, placesIn, populationOf } from './places.js';
 import { compressionOf } from './prefix.js';
 import { asList, isSheetType } from './sample-sheet.js';
 
@@ -25,6 +25,13 @@ export interface ToolContextDeps {
 
 /** Choices that a form offers; a longer history is searched by the client through the contents list. */
 const CHOICES_MAX = 5_000;
+const CHOICES: ContentsQuery = {
+  types: ['dataset'],
+  deleted: false,
+  visible: true,
+  order: 'hid-dsc',
+  limit: CHOICES_MAX,
+};
 /** Read of a dataset whose lines are choices; Galaxy reads as much. */
 const LINES_BYTES_MAX = 1024 * 1024;
 const LINES_MAX = 50_000;
@@ -84,10 +91,6 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
     described.set(record, made);
     return made;
   };
-  const newest = (type: 'dataset' | 'dataset_collection', limit?: number): ItemFacts[] => {
-    const query = { types: [type], deleted: false, visible: true, order: 'hid-dsc', ...(limit ? { limit } : {}) };
-    return (deps.datasets?.list(view, historyId, query) ?? listItems(view, [historyId], query, NO_ACTIVITY)).items;
-  };
   const read = new Map<string, readonly string[] | undefined>();
   const account = view.get('account', view.account);
   return {
@@ -110,13 +113,20 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
       const found = findPlace(view, id);
       return found && elementAt(found.place, 0);
     },
-    choices: () =>
-      newest('dataset', CHOICES_MAX).flatMap((item) => (item.kind === 'dataset' ? describe(item.record) : [])),
-    collections: () =>
-      newest('dataset_collection')
-        .flatMap((item) => (item.kind === 'collection' && item.population.is === 'ok' ? item.record : []))
+    choices() {
+      const { items } =
+        deps.datasets?.list(view, historyId, CHOICES) ?? listItems(view, [historyId], CHOICES, NO_ACTIVITY);
+      return items.flatMap((item) => (item.kind === 'dataset' ? describe(item.record) : []));
+    },
+    collections() {
+      return view
+        .items(historyId)
+        .collections.filter((record) => !record.deleted && record.visible !== false)
+        .filter((record) => populationOf(view, record).is === 'ok')
+        .sort((a, b) => hidOf(b) - hidOf(a))
         .slice(0, CHOICES_MAX)
-        .map(collectionOf),
+        .map(collectionOf);
+    },
     lines(id) {
       if (read.has(id)) return read.get(id);
       const record = view.get('dataset', id);

@@ -33,7 +33,7 @@ export interface AccountView {
   get<K extends RecordKind>(kind: K, id: string): Records[K] | undefined;
   /** In order of creation (id). */
   list<K extends RecordKind>(kind: K): Iterable<Records[K]>;
-  /** Datasets and collections of one history, without order. */
+  /** Datasets and collections of one history, without order. The datasets are read when they are first asked for. */
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] };
   /** The largest `applied` of the history and everything in it: what the client's poll compares. 0 when unknown. */
   changedAt(history: string): number;

@@ -123,8 +123,13 @@ export class FoldedView implements AccountView {
     const items = this.outlines.itemsOf(history);
     const pick = <K extends 'dataset' | 'collection'>(kind: K, ids: Iterable<string>) =>
       Array.from(ids, (id) => this.get(kind, id)).filter((item) => item !== undefined);
+    let datasets: DatasetRecord[] | undefined;
     return {
-      datasets: pick('dataset', items?.datasets ?? []),
+      // Who wants the few collections does not wait for the many datasets.
+      get datasets() {
+        datasets ??= pick('dataset', items?.datasets ?? []);
+        return datasets;
+      },
       collections: pick('collection', items?.collections ?? []),
     };
   }
