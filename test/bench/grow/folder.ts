@@ -1,0 +1,142 @@
+/**
+ * A node's data folder with large histories or many accounts in it, written by the node's own core in this process.
+ * Afterwards a node is started on it. Rejected: making them over HTTP, where 25,000 jobs would have to run.
+ */
+import { Readable } from 'node:stream';
+import { type NodeCore, openNodeCore } from '../../../node/core.js';
+import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../../node/options.js';
+import type { BlobRef } from '../../../protocol/blobs/blob.js';
+import type { Draft, JsonObject } from '../../../protocol/log/entry.js';
+import { systemClock } from '../../../protocol/runtime/clock.js';
+import { loadConfig } from '../../../protocol/runtime/config.js';
+import { DataFolder } from '../../../protocol/runtime/data-folder.js';
+import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { systemRandom } from '../../../protocol/runtime/random.js';
+import { initFolder } from '../../../protocol/trust/init-folder.js';
+import { derivedId } from '../../../protocol/wire/ids.js';
+
+/** A user and her current history. */
+export interface Owner {
+  account: string;
+  history: string;
+  /** The value of a Cookie header with which she is signed in. */
+  cookie: string;
+  /** The ids of the history's datasets, oldest first. */
+  datasets: string[];
+}
+
+export const PASSWORD = 'a password for the bench';
+const CONTENT = 'chr1\t100\t200\tgene\t0\t+\n'.repeat(5);
+const OUTPUTS = ['out_file1', 'log'];
+const JOBS_PER_APPEND = 200;
+/** So many accounts are written at a time, so that they share their commits. */
+const ACCOUNTS_AT_ONCE = 64;
+
+/** Makes a data folder at `path` and lets `fill` write into it. Then a node may be started on it. */
+export async function makeFolder<T>(
+  path: string,
+  fill: (maker: Maker) => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
+  await initFolder('node', path, { name: 'galaxy-node.yml', text: '' }, new Date(systemClock.now()));
+  const flags = { dataFolder: path, passwordHashing: { memoryKiB: 64, iterations: 1, parallelism: 1 } };
+  const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: NODE_ENVIRONMENT_PREFIX, flags });
+  const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
+  const core = await openNodeCore(options, DataFolder.open(path, 'node'), runtime);
+  try {
+    const content = await core.blobs.put(Readable.from([Buffer.from(CONTENT)]));
+    return await fill(new Maker(core, content, signal));
+  } finally {
+    await core.lifecycle.stop();
+  }
+}
+
+export class Maker {
+  private users = 0;
+
+  constructor(
+    readonly core: NodeCore,
+    /** Every dataset has these bytes. */
+    private readonly content: BlobRef,
+    private readonly signal: AbortSignal | undefined,
+  ) {}
+
+  /** A new user (`user1`, `user2` and so on) whose history has so many datasets, two from each job that has ended. */
+  async user(items: number): Promise<Owner> {
+    const { accounts, log, ids } = this.core;
+    const username = `user${++this.users}`;
+    const { account } = await accounts.signUp({ email: `${username}@example.org`, username, password: PASSWORD });
+    const history = ids.next();
+    const cookie = `galaxysession=${accounts.sessions.issue(account).token}`;
+    const owner: Owner = { account, history, cookie, datasets: [] };
+    let drafts: Draft[] = [
+      { type: 'history.created', payload: { id: history, name: `${items} items`, createdAt: systemClock.now() } },
+      { type: 'account.updated', payload: { id: account, currentHistory: history } },
+    ];
+    do {
+      this.signal?.throwIfAborted();
+      for (let job = 0; job < JOBS_PER_APPEND && owner.datasets.length < items; job++) {
+        drafts.push(...this.endedJob(owner, OUTPUTS.slice(0, items - owner.datasets.length)));
+      }
+      const some = drafts;
+      drafts = [];
+      await log.append(account, () => some);
+    } while (owner.datasets.length < items);
+    return owner;
+  }
+
+  /** So many new users, each with a history of `items` datasets. */
+  async crowd(count: number, items: number): Promise<Owner[]> {
+    const owners: Owner[] = [];
+    let begun = 0;
+    const work = async () => {
+      while (begun < count) {
+        const place = begun++;
+        owners[place] = await this.user(items);
+      }
+    };
+    const ends = await Promise.allSettled(Array.from({ length: ACCOUNTS_AT_ONCE }, work));
+    for (const end of ends) if (end.status === 'rejected') throw end.reason;
+    return owners;
+  }
+
+  apiKey({ account }: Owner): Promise<string> {
+    return this.core.accounts.keys.create(account);
+  }
+
+  /** The entries of one job from its submission to its outcome. Its datasets are added to `datasets`. */
+  private endedJob({ history, datasets }: Owner, names: readonly string[]): Draft[] {
+    const id = this.core.ids.next();
+    const at = systemClock.now();
+    const input = datasets.at(-1);
+    const inputs: JsonObject = input === undefined ? {} : { input: [{ kind: 'dataset', id: input }] };
+    const params = { input: { src: 'hda', id: input ?? null }, lineNum: 5 };
+    const outputs = Object.fromEntries(names.map((name) => [name, derivedId(id, name)]));
+    const created = Object.entries(outputs).map(([output, dataset]): Draft => {
+      const hid = datasets.push(dataset);
+      const names = { name: `Select first on data ${hid - 1}`, extension: 'tabular', uuid: `${id}-${output}` };
+      return {
+        type: 'dataset.created',
+        payload: { id: dataset, history, hid, createdAt: at, job: id, output, ...names },
+      };
+    });
+    const { blob, size } = this.content;
+    const content = {
+      ...{ state: 'ok', extension: 'tabular', files: [{ role: 'primary', path: '', blob, size }], size },
+      ...{ peek: CONTENT, blurb: '5 lines', info: '' },
+      metadata: { data_lines: 5, columns: 6, column_types: ['str', 'int', 'int', 'str', 'int', 'str'] },
+    };
+    const tool = { tool: 'Show beginning1', toolVersion: '1.0.2' };
+    const run = { id, attempt: 1, executor: this.core.key.peerId, startedAt: at };
+    const outcome = {
+      ...{ epoch: 0, state: 'ok', exitCode: 0, endedAt: at, commandLine: 'head -n 5 input', stdout: '', stderr: '' },
+      outputs: Object.fromEntries(names.map((name) => [name, content])),
+    };
+    return [
+      { type: 'job.submitted', payload: { id, ...tool, history, params, inputs, outputs, createdAt: at } },
+      ...created,
+      { type: 'job.started', payload: run },
+      { type: 'job.outcome', payload: { ...run, ...outcome } },
+    ];
+  }
+}
