@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- dispatch | thousand | transfer | tools | workflows | detect | failover | interfere | open | ledger`:
- * measures and prints, a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
+ * `npm run bench -- dispatch | thousand | transfer | tools | workflows | detect | failover | interfere | open | ledger |
+ * grow`: measures and prints, a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
  */
 import '../../protocol/runtime/polyfill.js';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -9,6 +9,7 @@ import { benchDashboard } from './bench-dashboard.js';
 import { benchDetect, DETECT_CASES } from './bench-detect.js';
 import { benchDispatch, probeDispatch } from './bench-dispatch.js';
 import { benchFailover } from './bench-failover.js';
+import { benchGrow, GROW_DEFAULTS, GROW_PARTS, type GrowOptions, growTables } from './bench-grow.js';
 import { benchInterfere } from './bench-interfere.js';
 import { benchLedger } from './bench-ledger.js';
 import { benchMembers } from './bench-members.js';
@@ -28,6 +29,8 @@ interface Report {
   bench: string;
   machine: Machine;
   rows: Row[];
+  /** For people, where one table of all rows would be too wide. */
+  lines?: string[];
   probes?: Probe[];
   /** What was not measured, and why; what the figures do not tell. */
   notes?: string[];
@@ -41,7 +44,7 @@ interface CommonOptions {
 const say = (line: string) => void process.stderr.write(`${line}\n`);
 const print = (line: string) => void process.stdout.write(`${line}\n`);
 
-function show({ bench, machine, rows, probes, notes }: Report, { json, runs }: CommonOptions): void {
+function show({ bench, machine, rows, lines, probes, notes }: Report, { json, runs }: CommonOptions): void {
   if (json) {
     print(JSON.stringify({ bench, machine, rows, probes, ...(notes?.length ? { notes } : {}) }));
     return;
@@ -51,7 +54,7 @@ function show({ bench, machine, rows, probes, notes }: Report, { json, runs }: C
     `${machine.cpus} CPUs (${machine.model}), ${machine.memoryGb} GB, Node ${machine.node}, load ${machine.load} at the start`,
   );
   print('');
-  for (const line of table(rows)) print(line);
+  for (const line of lines ?? table(rows)) print(line);
   if (probes)
     print(['\nSingle jobs: submitted (probe 1), picked up by a handler (probe 2)\n', ...probeTable(probes)].join('\n'));
   for (const note of notes ?? []) print(`\n${note}`);
@@ -67,6 +70,8 @@ const wholeUpTo = (max: number) => (text: string) => {
   if (whole(text) > max) throw new InvalidArgumentError(`It must be at most ${max}.`);
   return whole(text);
 };
+
+const wholes = (one: string, all: number[] = []) => [...all, whole(one)];
 
 /** Ctrl-C comes twice, from the terminal and from npm, and the second must not cut the cleaning up short. */
 const ECHO_MS = 1000;
@@ -139,6 +144,23 @@ program
       );
     },
   );
+
+program
+  .command('grow')
+  .description('What a request costs a node as histories, accounts and open pages become many.')
+  .option('--json', 'print one JSON object')
+  .option('--runs <count>', 'each figure is the median of so many runs', whole, 3)
+  .addOption(new Option('--only <parts...>', 'these parts alone').choices(GROW_PARTS))
+  .option('--items <counts...>', `items of a history, for each case (${GROW_DEFAULTS.items.join(' ')})`, wholes)
+  .option('--accounts <counts...>', `accounts, for each case (${GROW_DEFAULTS.accounts.join(' ')})`, wholes)
+  .option('--pages <counts...>', `open pages, for each case (${GROW_DEFAULTS.pages.join(' ')})`, wholes)
+  .option('--seconds <count>', 'so long the open pages are measured in each run', whole, GROW_DEFAULTS.seconds)
+  .addHelpText('after', '\nExample:\n  npm run bench -- grow --only history --items 500 5000 --runs 1')
+  .action(async (options: CommonOptions & Partial<GrowOptions>): Promise<void> => {
+    const machine = thisMachine();
+    const { rows, notes } = await benchGrow({ ...GROW_DEFAULTS, ...options, say, signal: interrupted.signal });
+    show({ bench: 'grow', machine, rows, lines: growTables(rows), notes }, options);
+  });
 
 program
   .command('workflows')
@@ -214,7 +236,7 @@ program
   .description('What blobs that are safe cost a node at rest: each report, a peer that connects, memory.')
   .option('--json', 'print one JSON object')
   .option('--runs <count>', 'each figure is the median of so many runs', whole, 3)
-  .option('--blobs <counts...>', 'how many blobs, for each case', (one, all: number[] = []) => [...all, whole(one)])
+  .option('--blobs <counts...>', 'how many blobs, for each case', wholes)
   .addHelpText('after', '\nExample:\n  npm run bench -- ledger --blobs 1000000')
   .action(async (options: CommonOptions & { blobs?: number[] }): Promise<void> => {
     const machine = thisMachine();

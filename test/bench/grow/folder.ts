@@ -1,13 +1,14 @@
 /**
  * A node's data folder with large histories or many accounts in it, written by the node's own core in this process.
- * Afterwards a node is started on it. Rejected: making them over HTTP, where 25,000 jobs would have to run.
+ * Afterwards a node is started on it. Rejected: making them over HTTP, where thousands of jobs would have to run.
  */
 import { Readable } from 'node:stream';
+import { Passwords } from '../../../node/accounts/passwords.js';
 import { type NodeCore, openNodeCore } from '../../../node/core.js';
 import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../../node/options.js';
 import type { BlobRef } from '../../../protocol/blobs/blob.js';
 import type { Draft, JsonObject } from '../../../protocol/log/entry.js';
-import { systemClock } from '../../../protocol/runtime/clock.js';
+import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../protocol/runtime/config.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
@@ -26,9 +27,13 @@ export interface Owner {
 }
 
 export const PASSWORD = 'a password for the bench';
+const CHEAP_HASHING = { memoryKiB: 64, iterations: 1, parallelism: 1 };
 const CONTENT = 'chr1\t100\t200\tgene\t0\t+\n'.repeat(5);
-const OUTPUTS = ['out_file1', 'log'];
-const JOBS_PER_APPEND = 200;
+const OUTPUTS = ['out_file1', 'rejected', 'summary', 'report', 'log'];
+const JOBS_PER_APPEND = 100;
+/** A page asks for what has changed in the last minute, and that must not be everything. Sign-ins last longer. */
+const AGE_MS = 3_600_000;
+const earlier: Clock = { ...systemClock, now: () => systemClock.now() - AGE_MS };
 /** So many accounts are written at a time, so that they share their commits. */
 const ACCOUNTS_AT_ONCE = 64;
 
@@ -38,14 +43,14 @@ export async function makeFolder<T>(
   fill: (maker: Maker) => Promise<T>,
   signal?: AbortSignal,
 ): Promise<T> {
-  await initFolder('node', path, { name: 'galaxy-node.yml', text: '' }, new Date(systemClock.now()));
-  const flags = { dataFolder: path, passwordHashing: { memoryKiB: 64, iterations: 1, parallelism: 1 } };
+  await initFolder('node', path, { name: 'galaxy-node.yml', text: '' }, new Date(earlier.now()));
+  const flags = { dataFolder: path };
   const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: NODE_ENVIRONMENT_PREFIX, flags });
-  const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
+  const runtime = { clock: earlier, random: systemRandom, logger: silentLogger };
   const core = await openNodeCore(options, DataFolder.open(path, 'node'), runtime);
   try {
     const content = await core.blobs.put(Readable.from([Buffer.from(CONTENT)]));
-    return await fill(new Maker(core, content, signal));
+    return await fill(new Maker(core, content, await new Passwords(CHEAP_HASHING).hash(PASSWORD), signal));
   } finally {
     await core.lifecycle.stop();
   }
@@ -58,19 +63,24 @@ export class Maker {
     readonly core: NodeCore,
     /** Every dataset has these bytes. */
     private readonly content: BlobRef,
+    private readonly passwordHash: string,
     private readonly signal: AbortSignal | undefined,
   ) {}
 
-  /** A new user (`user1`, `user2` and so on) whose history has so many datasets, two from each job that has ended. */
+  /** A new user (`user1`, `user2` and so on) whose history has so many datasets, five from each job that has ended. */
   async user(items: number): Promise<Owner> {
-    const { accounts, log, ids } = this.core;
+    const { accounts, localDirectory, log, ids } = this.core;
     const username = `user${++this.users}`;
-    const { account } = await accounts.signUp({ email: `${username}@example.org`, username, password: PASSWORD });
+    const account = ids.next();
+    const names = { email: `${username}@example.org`, username, passwordHash: this.passwordHash };
+    await localDirectory.claim({ account, ...names });
+    const createdAt = earlier.now();
     const history = ids.next();
     const cookie = `galaxysession=${accounts.sessions.issue(account).token}`;
     const owner: Owner = { account, history, cookie, datasets: [] };
     let drafts: Draft[] = [
-      { type: 'history.created', payload: { id: history, name: `${items} items`, createdAt: systemClock.now() } },
+      { type: 'account.created', payload: { id: account, ...names, createdAt } },
+      { type: 'history.created', payload: { id: history, name: `${items} items`, createdAt } },
       { type: 'account.updated', payload: { id: account, currentHistory: history } },
     ];
     do {
@@ -107,7 +117,7 @@ export class Maker {
   /** The entries of one job from its submission to its outcome. Its datasets are added to `datasets`. */
   private endedJob({ history, datasets }: Owner, names: readonly string[]): Draft[] {
     const id = this.core.ids.next();
-    const at = systemClock.now();
+    const at = earlier.now();
     const input = datasets.at(-1);
     const inputs: JsonObject = input === undefined ? {} : { input: [{ kind: 'dataset', id: input }] };
     const params = { input: { src: 'hda', id: input ?? null }, lineNum: 5 };

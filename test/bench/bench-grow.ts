@@ -1,0 +1,168 @@
+/**
+ * Whether cost follows the work and not the pile: the same requests to a node with a small history and a large one, with
+ * few accounts and many, with few open pages and many. The node is a process of its own, which is asked over HTTP.
+ */
+import { cp, mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { measureAccounts } from './grow/accounts.js';
+import { missedAims, partOf } from './grow/aims.js';
+import { type Maker, makeFolder, type Owner } from './grow/folder.js';
+import { measureHistory } from './grow/history.js';
+import { type Note, oneCore, requireProc, untilQuiet, withNode } from './grow/node-process.js';
+import { measurePages, POLL_MS } from './grow/pages.js';
+import { aligned, Figures, type Row } from './rows.js';
+
+export const GROW_PARTS = ['history', 'accounts', 'pages'] as const;
+
+export interface GrowOptions {
+  runs: number;
+  only: readonly (typeof GROW_PARTS)[number][];
+  /** The sizes of the cases of each part. */
+  items: readonly number[];
+  accounts: readonly number[];
+  pages: readonly number[];
+  seconds: number;
+  say: (line: string) => void;
+  signal: AbortSignal;
+}
+
+export const GROW_DEFAULTS = {
+  only: GROW_PARTS,
+  items: [500, 1000, 5000, 10_000, 50_000],
+  accounts: [100, 1000, 10_000],
+  pages: [100, 1000],
+  seconds: 6,
+};
+
+const CALLS = 100;
+/** In the history of each of many users. */
+const FEW_ITEMS = 2;
+
+export async function benchGrow(options: GrowOptions): Promise<{ rows: Row[]; notes: string[] }> {
+  requireProc();
+  const scratch = await mkdtemp(join(tmpdir(), 'galaxy-bench-grow-'));
+  const growth = new Growth(scratch, options);
+  const sizes = (part: GrowOptions['only'][number], all: readonly number[]) =>
+    options.only.includes(part) ? [...new Set(all)] : [];
+  const histories = sizes('history', options.items);
+  const accounts = sizes('accounts', options.accounts);
+  const pages = sizes('pages', options.pages);
+  try {
+    await growth.makeFolders(histories, [...new Set([...accounts, ...pages])]);
+    for (const items of histories) await growth.history(items);
+    for (const count of accounts) await growth.accounts(count);
+    for (const count of pages) await growth.pages(count);
+  } finally {
+    await rm(scratch, { recursive: true, force: true, maxRetries: 5 });
+  }
+  const rows = growth.figures.medians();
+  const notes = missedAims(rows);
+  if (options.only.includes('pages') && oneCore() === undefined) {
+    notes.push('The node of the open pages had all cores, because taskset is not installed.');
+  }
+  return { rows, notes };
+}
+
+class Growth {
+  readonly figures = new Figures();
+  /** The users in each folder, by its name. */
+  private readonly users = new Map<string, Owner[]>();
+
+  constructor(
+    private readonly scratch: string,
+    private readonly options: GrowOptions,
+  ) {}
+
+  /** The largest come first, so that their nodes catch up while the others are being made. */
+  async makeFolders(histories: readonly number[], crowds: readonly number[]): Promise<void> {
+    const { say, signal } = this.options;
+    const firstStarts: Promise<PromiseSettledResult<void>[]>[] = [];
+    const make = async (name: string, fill: (maker: Maker) => Promise<Owner[]>) => {
+      const folder = join(this.scratch, name);
+      say(`${name}: making the folder`);
+      this.users.set(name, await makeFolder(folder, fill, signal));
+      // A node that had run all along would have its caches and usage tables up to date, so this start is not measured.
+      firstStarts.push(Promise.allSettled([withNode({ folder, signal }, untilQuiet)]));
+    };
+    const falling = (sizes: readonly number[]) => [...sizes].sort((a, b) => b - a);
+    try {
+      for (const items of falling(histories)) {
+        await make(`history-${items}`, async (maker) => [await maker.user(items), await maker.user(FEW_ITEMS)]);
+      }
+      for (const count of falling(crowds)) await make(`accounts-${count}`, (maker) => maker.crowd(count, FEW_ITEMS));
+      say('waiting until a node has caught up with each folder');
+    } finally {
+      await Promise.all(firstStarts);
+    }
+    for (const end of (await Promise.all(firstStarts)).flat()) if (end.status === 'rejected') throw end.reason;
+  }
+
+  async history(items: number): Promise<void> {
+    const name = `history-${items}`;
+    const { runs, say, signal } = this.options;
+    const [owner, other] = this.users.get(name) as [Owner, Owner];
+    // Each run ends with a purge, and so needs a folder of its own.
+    const folder = join(this.scratch, 'copy');
+    for (let run = 1; run <= runs; run++) {
+      say(`${name}: run ${run} of ${runs}`);
+      await cp(join(this.scratch, name), folder, { recursive: true, preserveTimestamps: true });
+      await withNode({ folder, signal }, (node) =>
+        measureHistory(node, { owner, other, calls: CALLS }, this.noteOf(name)),
+      );
+      await rm(folder, { recursive: true });
+    }
+  }
+
+  async accounts(count: number): Promise<void> {
+    const name = `accounts-${count}`;
+    const { runs, say, signal } = this.options;
+    const { folder, owners } = this.crowd(count);
+    const note = this.noteOf(name);
+    for (let run = 1; run <= runs; run++) {
+      say(`${name}: run ${run} of ${runs}`);
+      await withNode({ folder, signal }, (node, startMs) => {
+        note('start', 's', startMs / 1000);
+        return measureAccounts(node, owners, note);
+      });
+    }
+  }
+
+  async pages(count: number): Promise<void> {
+    const name = `pages-${count}`;
+    const { runs, seconds, say, signal } = this.options;
+    const { folder, owners } = this.crowd(count);
+    const schedule = { runs, rounds: Math.ceil((seconds * 1000) / POLL_MS), pollMs: POLL_MS };
+    say(`${name}: ${runs} × ${(schedule.rounds * POLL_MS) / 1000} s of polling`);
+    await withNode({ folder, signal, launcher: oneCore() }, async (node) => {
+      await untilQuiet(node);
+      await measurePages(node, owners, schedule, this.noteOf(name));
+    });
+  }
+
+  private crowd(count: number): { folder: string; owners: Owner[] } {
+    const name = `accounts-${count}`;
+    return { folder: join(this.scratch, name), owners: this.users.get(name) ?? [] };
+  }
+
+  private noteOf(name: string): Note {
+    return (metric, unit, value) => this.figures.add({ case: name, metric, value, unit });
+  }
+}
+
+/** One table for each part, with the sizes across. */
+export function growTables(all: readonly Row[]): string[] {
+  const tables = GROW_PARTS.map((part) => all.filter((row) => partOf(row) === part))
+    .filter((rows) => rows.length > 0)
+    .map((rows) => {
+      const cases = [...new Set(rows.map((row) => row.case))];
+      const value = (name: string, metric: string) =>
+        String(rows.find((row) => row.case === name && row.metric === metric)?.value ?? '–');
+      const lines = [...new Map(rows.map(({ metric, unit }) => [metric, unit]))].map(([metric, unit]) => [
+        `${metric} (${unit})`,
+        ...cases.map((name) => value(name, metric)),
+      ]);
+      return aligned([['', ...cases], ...lines]);
+    });
+  return tables.flatMap((lines) => ['', ...lines]).slice(1);
+}

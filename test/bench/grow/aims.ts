@@ -1,0 +1,33 @@
+/** Which figures miss what the product aims at: pure. */
+import type { Row } from '../rows.js';
+
+const GROWTH_MAX = 3;
+const WAIT_MS_MAX = 50;
+const P99_MS_MAX = 20;
+const FLAT = {
+  history: ['page', 'poll', 'change_and_poll'],
+  accounts: ['start', 'start_cpu', 'foreign_id', 'unknown_id'],
+};
+
+export const partOf = (row: Row) => row.case.split('-')[0];
+const sizeOf = (row: Row) => Number(row.case.split('-')[1]);
+
+export function missedAims(rows: readonly Row[]): string[] {
+  const missed: string[] = [];
+  for (const [part, metrics] of Object.entries(FLAT)) {
+    for (const metric of metrics) {
+      const [least, ...others] = rows
+        .filter((row) => partOf(row) === part && row.metric === metric)
+        .sort((a, b) => sizeOf(a) - sizeOf(b));
+      const most = others.at(-1);
+      if (least === undefined || most === undefined || most.value <= least.value * GROWTH_MAX) continue;
+      const times = (most.value / least.value).toFixed(1);
+      missed.push(`Missed: ${metric} of ${most.case} is ${times} × that of ${least.case}; the aim is ${GROWTH_MAX} ×.`);
+    }
+  }
+  for (const { case: name, metric, value } of rows) {
+    const max = metric.endsWith('_wait') ? WAIT_MS_MAX : metric === 'p99' ? P99_MS_MAX : Number.POSITIVE_INFINITY;
+    if (value > max) missed.push(`Missed: ${metric} of ${name} is ${value} ms; the aim is ${max} ms.`);
+  }
+  return missed;
+}

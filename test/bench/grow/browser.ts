@@ -1,0 +1,83 @@
+/** One user's browser: her cookie, one connection that is kept, and the requests of Galaxy's client. */
+import { Agent, request } from 'node:http';
+import { z } from 'zod';
+import type { Owner } from './folder.js';
+
+const SILENCE_MS = 300_000;
+/** The rest of a longer answer is thrown away, so that the benchmark itself holds nobody up. */
+const KEPT_BYTES_MAX = 4 * 2 ** 20;
+const WITH_STATS = { accept: 'application/vnd.galaxy.history.contents.stats+json' };
+const changed = z.object({ update_time: z.string() }).nullable();
+
+export interface Asked {
+  method?: string;
+  json?: object;
+  headers?: Record<string, string>;
+  /** Any other status is an error. */
+  statuses?: readonly number[];
+}
+
+export class Browser {
+  private readonly agent: Agent;
+  private readonly server: { host: string; port: string };
+  /** The history's `update_time`, as the last poll told it. */
+  private since: string | undefined;
+
+  constructor(
+    url: string,
+    readonly owner: Owner,
+    localAddress?: string,
+  ) {
+    const { hostname: host, port } = new URL(url);
+    this.server = { host, port };
+    this.agent = new Agent({ keepAlive: true, maxSockets: 1, ...(localAddress === undefined ? {} : { localAddress }) });
+  }
+
+  ask(path: string, { method = 'GET', json, headers, statuses = [200] }: Asked = {}): Promise<string> {
+    return new Promise((resolve, reject) => {
+      const all = { cookie: this.owner.cookie, ...(json && { 'content-type': 'application/json' }), ...headers };
+      const options = { ...this.server, path, method, headers: all, agent: this.agent, timeout: SILENCE_MS };
+      const sent = request(options, (answer) => {
+        const parts: Buffer[] = [];
+        let bytes = 0;
+        answer.on('error', reject).on('data', (part: Buffer) => {
+          bytes += part.length;
+          if (bytes <= KEPT_BYTES_MAX) parts.push(part);
+        });
+        answer.on('end', () => {
+          const text = Buffer.concat(parts).toString();
+          if (statuses.includes(answer.statusCode ?? 0)) resolve(text);
+          else reject(new Error(`${method} ${path} was answered with ${answer.statusCode}: ${text.slice(0, 300)}`));
+        });
+      });
+      sent.on('timeout', () => sent.destroy(new Error(`${method} ${path} got no answer in ${SILENCE_MS / 1000} s`)));
+      sent.on('error', reject).end(json && JSON.stringify(json));
+    });
+  }
+
+  /** The newest hundred items, as the history panel asks for them. */
+  page(): Promise<string> {
+    const query = 'v=dev&order=hid&offset=0&limit=100&q=deleted&qv=false&q=visible&qv=true';
+    return this.ask(`/api/histories/${this.owner.history}/contents?${query}`, { headers: WITH_STATS });
+  }
+
+  /** What an open page does every 3 s. When the history has changed, it asks for the changed items, and this says true. */
+  async poll(now: number): Promise<boolean> {
+    const query = this.since === undefined ? '' : `?since=${this.since}`;
+    const history = changed.parse(JSON.parse(await this.ask(`/history/current_history_json${query}`)));
+    if (history === null) return false;
+    this.since = history.update_time;
+    const items = `v=dev&limit=1000&q=update_time-ge&qv=${new Date(now).toISOString()}`;
+    await this.ask(`/api/histories/${this.owner.history}/contents?${items}`);
+    return true;
+  }
+
+  /** What an open page does every 30 s. */
+  notifications(now: number): Promise<string> {
+    return this.ask(`/api/notifications/status?since=${new Date(now).toISOString()}`);
+  }
+
+  close(): void {
+    this.agent.destroy();
+  }
+}

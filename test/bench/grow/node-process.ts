@@ -1,0 +1,100 @@
+/** A node that is started on a folder, and what Linux tells about its process. */
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
+import { COLLECT_AFTER_MS } from '../../../protocol/usage/usage.js';
+import { runProgram } from '../../support/processes.js';
+import { startArguments } from '../../support/stand-alone.js';
+import { programPath } from '../transfer/programs.js';
+
+export interface Measured {
+  url: string;
+  pid: number;
+  signal: AbortSignal;
+}
+
+/** Takes one figure of the case at hand. */
+export type Note = (metric: string, unit: string, value: number) => void;
+
+const ADDRESS = '127.0.1.96';
+/** A node is quiet when it has used less than `QUIET_CPU_MS` in this time. */
+const QUIET_MS = 500;
+const QUIET_CPU_MS = 15;
+const QUIET_WAIT_MS = 600_000;
+
+export function requireProc(): void {
+  if (existsSync('/proc/self/schedstat')) return;
+  throw new Error('This benchmark reads CPU time from /proc/PID/schedstat, which is not there. Run it on Linux.');
+}
+
+/** The command that holds a program to one core; undefined without `taskset`. */
+export function oneCore(): string[] | undefined {
+  const taskset = programPath('taskset');
+  const last = /^Cpus_allowed_list:.*?(\d+)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
+  return taskset === undefined || last === undefined ? undefined : [taskset, '-c', last];
+}
+
+/** Starts a node for `work`, and stops it in good order afterwards. */
+export async function withNode<T>(
+  { folder, signal, launcher = [] }: { folder: string; signal: AbortSignal; launcher?: string[] | undefined },
+  work: (node: Measured, startMs: number) => Promise<T>,
+): Promise<T> {
+  signal.throwIfAborted();
+  const from = systemClock.monotonic();
+  const program = runProgram('galaxy-node', startArguments({ folder, listen: ADDRESS }), { launcher });
+  const interrupt = () => void program.killGroup();
+  signal.addEventListener('abort', interrupt);
+  try {
+    const { url, pid } = await program.ready;
+    const result = await work({ url, pid, signal }, systemClock.monotonic() - from);
+    await program.stop();
+    return result;
+  } catch (error) {
+    throw signal.aborted ? signal.reason : error;
+  } finally {
+    signal.removeEventListener('abort', interrupt);
+    await program.killGroup();
+  }
+}
+
+/** The time of the threads that live, exact enough for a few calls. */
+export function cpuMs({ pid }: Measured): number {
+  let nanoseconds = 0;
+  for (const thread of readdirSync(`/proc/${pid}/task`)) {
+    try {
+      nanoseconds += Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10);
+    } catch {
+      // It has ended meanwhile.
+    }
+  }
+  return nanoseconds / 1e6;
+}
+
+/** The time since the start, also of threads that have ended, in steps of 10 ms. */
+export function allCpuMs({ pid }: Measured): number {
+  const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  return (Number(fields[11]) + Number(fields[12])) * 10;
+}
+
+/** `VmRSS` is what it holds, and `VmHWM` the most that it has held. */
+export function memoryMb({ pid }: Measured, field: 'VmRSS' | 'VmHWM'): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+  return (Number(new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(status)?.[1]) * 1024) / 1e6;
+}
+
+/** For a node that has just started. Its usage tables begin their work some seconds later, and that is waited for too. */
+export async function untilQuiet(node: Measured): Promise<void> {
+  await sleep(systemClock, COLLECT_AFTER_MS, node.signal);
+  for (const end = systemClock.monotonic() + QUIET_WAIT_MS; systemClock.monotonic() < end; ) {
+    const before = allCpuMs(node);
+    await sleep(systemClock, QUIET_MS, node.signal);
+    if (allCpuMs(node) - before < QUIET_CPU_MS) return;
+  }
+  throw new Error(`the node did not come to rest within ${QUIET_WAIT_MS / 1000} s`);
+}
+
+export async function tookMs(work: () => Promise<unknown>): Promise<number> {
+  const from = systemClock.monotonic();
+  await work();
+  return systemClock.monotonic() - from;
+}

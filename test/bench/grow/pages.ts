@@ -1,0 +1,64 @@
+/**
+ * Open pages of different users, spread evenly over the interval of their polls. A wait counts from the moment when the
+ * request was due, so a node that stands still is charged for every poll that it keeps waiting.
+ */
+import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
+import { percentile } from '../rows.js';
+import { Browser } from './browser.js';
+import type { Owner } from './folder.js';
+import { cpuMs, type Measured, memoryMb, type Note } from './node-process.js';
+
+export const POLL_MS = 3000;
+const POLLS_PER_NOTIFICATIONS = 10;
+
+export interface Schedule {
+  runs: number;
+  /** Polls of each page in one run. */
+  rounds: number;
+  pollMs: number;
+}
+
+export async function measurePages(node: Measured, owners: readonly Owner[], schedule: Schedule, note: Note) {
+  const browsers = owners.map((owner, place) => new Browser(node.url, owner, addressOf(place)));
+  try {
+    for (const browser of browsers) await browser.poll(systemClock.now());
+    await keepPolling(node, browsers, { ...schedule, rounds: 1 });
+    for (let run = 0; run < schedule.runs; run++) {
+      const before = cpuMs(node);
+      const waits = await keepPolling(node, browsers, schedule);
+      note('p50', 'ms', percentile(waits, 0.5));
+      note('p99', 'ms', percentile(waits, 0.99));
+      note('poll', 'CPU ms', (cpuMs(node) - before) / waits.length);
+      note('rss', 'MB', memoryMb(node, 'VmRSS'));
+    }
+  } finally {
+    for (const browser of browsers) browser.close();
+  }
+}
+
+async function keepPolling(node: Measured, browsers: readonly Browser[], { rounds, pollMs }: Schedule) {
+  const begin = systemClock.monotonic();
+  const waits: Promise<number>[] = [];
+  for (let round = 0; round < rounds; round++) {
+    for (const [place, browser] of browsers.entries()) {
+      const due = begin + (round + place / browsers.length) * pollMs;
+      while (systemClock.monotonic() < due) await sleep(systemClock, due - systemClock.monotonic(), node.signal);
+      const poll = async () => {
+        await browser.poll(systemClock.now());
+        const waitMs = systemClock.monotonic() - due;
+        if ((round + place) % POLLS_PER_NOTIFICATIONS === 0) await browser.notifications(systemClock.now());
+        return waitMs;
+      };
+      const wait = poll();
+      // Its failure is thrown below.
+      wait.catch(() => {});
+      waits.push(wait);
+    }
+  }
+  return Promise.all(waits);
+}
+
+/** Users sit at different addresses, and a node gives each address only a share of its connections. */
+function addressOf(place: number): string {
+  return `127.0.6.${(place % 250) + 1}`;
+}
