@@ -15,7 +15,8 @@ import type { Clock } from '../protocol/runtime/clock.js';
 import { type Random, randomHex } from '../protocol/runtime/random.js';
 import type { Store } from '../protocol/runtime/store.js';
 import type { Signer } from '../protocol/trust/identity.js';
-import { openToken, signToken } from '../protocol/trust/signed.js';
+import { OpenedTokens } from '../protocol/trust/opened-tokens.js';
+import { signToken } from '../protocol/trust/signed.js';
 import { issueTicket } from '../protocol/trust/ticket.js';
 import { entityIdSchema } from '../protocol/wire/ids.js';
 import type { Account, Directory } from './directory.js';
@@ -38,6 +39,8 @@ export type Session = z.output<typeof session>;
 export class Sessions {
   /** Used hand-offs. */
   private readonly spent: SpentTokens;
+  private readonly handOffs = new OpenedTokens(HAND_OFF, session);
+  private readonly cookies = new OpenedTokens(NETWORK_SESSION, session);
 
   constructor(
     private readonly deps: {
@@ -62,7 +65,7 @@ export class Sessions {
 
   /** The network cookie for a hand-off, once. Errors: `gateway/bad-token`, `gateway/too-many-sign-ins`. */
   async acceptHandOff(token: string): Promise<{ cookie: string; maxAgeSeconds: number; account: string }> {
-    const handOff = this.open(token, HAND_OFF);
+    const handOff = this.open(token, this.handOffs);
     if (handOff === undefined || (await this.accountOf(handOff)) === undefined) throw gatewayErrors('bad-token');
     await this.spent.spend(handOff);
     const lifeMs = this.options.sessionDays * DAY_MS;
@@ -76,7 +79,7 @@ export class Sessions {
   /** The account that a network cookie names; undefined when it is none, over, or from before a change of password. */
   async account(cookie: string | undefined): Promise<Account | undefined> {
     if (cookie === undefined) return undefined;
-    const found = this.open(cookie, NETWORK_SESSION);
+    const found = this.open(cookie, this.cookies);
     return found === undefined ? undefined : this.accountOf(found);
   }
 
@@ -92,11 +95,10 @@ export class Sessions {
     return signToken(this.deps.signer, kind, { id, account, issuedAt: now, expiresAt: now + lifeMs } satisfies Session);
   }
 
-  private open(token: string, kind: string): Session | undefined {
+  private open(token: string, kind: OpenedTokens<typeof session>): Session | undefined {
+    const { signer: self, clock } = this.deps;
     try {
-      const { payload, signer } = openToken(token, kind, session);
-      const now = this.deps.clock.now();
-      return signer === this.deps.signer.peerId && now < payload.expiresAt ? payload : undefined;
+      return kind.open(token, ({ payload, signer }) => signer === self.peerId && clock.now() < payload.expiresAt);
     } catch {
       return undefined;
     }

@@ -14,7 +14,8 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { checkLease } from '../../protocol/trust/lease.js';
-import { openToken, signToken } from '../../protocol/trust/signed.js';
+import { type Opened, OpenedTokens } from '../../protocol/trust/opened-tokens.js';
+import { signToken } from '../../protocol/trust/signed.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 
 const KIND = 'session';
@@ -71,6 +72,8 @@ export interface SessionDeps {
 }
 
 export class Sessions {
+  private readonly tokens = new OpenedTokens(KIND, sessionSchema);
+
   constructor(
     private readonly deps: SessionDeps,
     private readonly options: { sessionHours: number },
@@ -113,17 +116,20 @@ export class Sessions {
   /** The session in a token that an acceptable issuer signed and that is in time; else undefined. */
   open(token: string): Session | undefined {
     try {
-      const { payload, signer } = openToken(token, KIND, sessionSchema);
-      const now = this.deps.clock.now();
-      if (payload.expiresAt <= now || payload.issuedAt > now + CLOCK_SKEW_MAX_MS) return undefined;
-      if (payload.expiresAt - payload.issuedAt > (payload.visitor ? VISITOR_LIFE_MS : LIFE_MS_MAX)) return undefined;
-      const trust = this.deps.trust();
-      if (payload.byStandIn && trust.takesDetours && trust.admits(signer)) return payload;
-      return speaksFor(signer, payload, trust) ? payload : undefined;
+      return this.tokens.open(token, (opened) => this.holds(opened));
     } catch (error) {
       if (isDomainError(error)) return undefined;
       throw error;
     }
+  }
+
+  private holds({ payload, signer }: Opened<Session>): boolean {
+    const now = this.deps.clock.now();
+    if (payload.expiresAt <= now || payload.issuedAt > now + CLOCK_SKEW_MAX_MS) return false;
+    if (payload.expiresAt - payload.issuedAt > (payload.visitor ? VISITOR_LIFE_MS : LIFE_MS_MAX)) return false;
+    const trust = this.deps.trust();
+    if (payload.byStandIn && trust.takesDetours && trust.admits(signer)) return true;
+    return speaksFor(signer, payload, trust);
   }
 
   /** True from a quarter of its life on: often enough to be silent, rarely enough to cost nothing. */

@@ -3,11 +3,11 @@
  * every other epoch is granted by the coordinator, for one node. A lease does not end by time: the epoch's order decides.
  */
 import { z } from 'zod';
-import { Recent } from '../runtime/recent.js';
 import { timeSchema } from './credential.js';
 import { trustErrors } from './errors.js';
 import { peerIdSchema, type Signer } from './identity.js';
-import { openToken, signToken } from './signed.js';
+import { OpenedTokens } from './opened-tokens.js';
+import { signToken } from './signed.js';
 
 const KIND = 'lease';
 
@@ -25,11 +25,8 @@ export const leaseSchema = z.object({
 });
 export type Lease = z.output<typeof leaseSchema>;
 
-/** Every run of entries brings its segment's lease again, and a signature costs more to check than the entries to fold. */
-const OPENED_MAX = 4096;
-const opened = new Recent<string, { payload: Lease; signer: string }>(OPENED_MAX);
-/** A lease has some 500 characters. Longer texts are not kept, so that nobody fills the memory with them. */
-const KEPT_CHARS_MAX = 1024;
+/** An account's lease comes with every run of its entries. */
+const leases = new OpenedTokens(KIND, leaseSchema);
 
 export function issueLease(signer: Signer, lease: Omit<Lease, 'issuedAt'>, now: number): string {
   if (lease.epoch === 0 && signer.peerId !== lease.node) {
@@ -43,11 +40,11 @@ export function issueLease(signer: Signer, lease: Omit<Lease, 'issuedAt'>, now: 
  * Errors: `trust/malformed`, `trust/wrong-kind`, `trust/bad-signature`, `trust/wrong-signer`.
  */
 export function checkLease(token: string, trust: { coordinator: string | undefined }): Lease {
-  const open = () => openToken(token, KIND, leaseSchema);
-  const { payload, signer } = token.length > KEPT_CHARS_MAX ? open() : opened.getOrMake(token, open);
-  const issuer = payload.epoch === 0 ? payload.node : trust.coordinator;
-  if (signer !== issuer) throw trustErrors('wrong-signer', { kind: KIND, signer });
-  return { ...payload };
+  return leases.open(token, ({ payload, signer }) => {
+    const issuer = payload.epoch === 0 ? payload.node : trust.coordinator;
+    if (signer !== issuer) throw trustErrors('wrong-signer', { kind: KIND, signer });
+    return true;
+  }) as Lease;
 }
 
 /** A lease for this node and account, of whatever epoch. Errors: those of `checkLease`, and `trust/other-lease`. */

@@ -259,7 +259,7 @@ const tokens: Decoder[] = [
   ),
   token(
     'network-session',
-    ['coordinator/sessions.ts', 'coordinator/http/whose.ts'],
+    ['coordinator/sessions.ts', 'coordinator/http/whose.ts', 'protocol/trust/opened-tokens.ts'],
     () => ({ id: 'a'.repeat(32), account: ACCOUNT, ...inTime }),
     async (text) => {
       const directory = { byId: async () => undefined, byKeyHash: async () => undefined, find: async () => undefined };
