@@ -43,7 +43,7 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
   const { homes, tickets, visualizations } = domain;
   const networkUrl = () => core.neighbours.now.networkUrl;
   const web = lifecycle.add('web', createWeb({ clock, log: logger, identity, options, visualizations, networkUrl }));
-  const effects = new RequestEffects();
+  const effects = new RequestEffects(() => networkUrl() !== undefined);
   log.onApplied(({ own }) => own && effects.note());
   core.neighbours.directory.beforeChange(() => effects.note());
   return createApiServer(

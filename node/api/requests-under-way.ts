@@ -14,11 +14,12 @@ export type OnRequest = (asking: Asking) => () => void;
 
 export function requestsUnderWay(onRequest: OnRequest): RouteFile {
   return (app) => {
-    app.addHook('onRequest', async ({ caller, method }, { raw }) => {
+    app.addHook('onRequest', ({ caller, method }, { raw }, done) => {
       // Its sender may have gone while it was found out who calls; then no `close` follows.
-      if (caller === undefined || raw.destroyed) return;
+      if (caller === undefined || raw.destroyed) return done();
       const isPage = caller.via === 'session';
       raw.once('close', onRequest({ account: caller.account, isPage, isWork: !isPage || method !== 'GET' }));
+      done();
     });
   };
 }

@@ -103,16 +103,20 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     // Until then a member would answer as if it stood alone. The coordinator's trial of its URL must not wait.
     if (!request.routeOptions.config?.public) await options.opening;
   });
-  app.addHook('onResponse', async (request, reply) => {
+  app.addHook('onResponse', (request, reply, done) => {
     const data = {
       request: request.id,
       method: request.method,
-      url: withoutSecrets(request.url).slice(0, 500),
+      // It is made only when the line is written.
+      get url() {
+        return withoutSecrets(request.url).slice(0, 500);
+      },
       status: reply.statusCode,
       ms: Math.round(reply.elapsedTime),
       account: request.caller?.account,
     };
     log.debug(data, 'request');
+    done();
   });
   const fail = (error: unknown, request: FastifyRequest, reply: FastifyReply) => {
     const answer = answerOf(error);
@@ -141,7 +145,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   };
   app.setErrorHandler((error, request, reply) => fail(error, request, reply));
   const { effects } = deps;
-  if (effects) app.addHook('preValidation', (request, _reply, done) => effects.follow(request, done));
+  if (effects) app.addHook('preValidation', (request, reply, done) => effects.follow(request, reply, done));
 
   const boot = createClientBoot(deps, options);
   const context: ApiContext = { ...deps, server: options };
