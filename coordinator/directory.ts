@@ -371,7 +371,17 @@ export class Directory {
   }
 
   private async read(account: string): Promise<Account | undefined> {
-    return parseAccount(await this.deps.store.get(NAMESPACES.accounts, account));
+    return parseAccount(await this.row(NAMESPACES.accounts, account));
+  }
+
+  /** Every request at the gateway reads such rows, and the way through another thread costs many times the reading. */
+  private row(ns: string, key: string): Uint8Array | undefined | Promise<Uint8Array | undefined> {
+    try {
+      return this.deps.store.getSync(ns, key);
+    } catch {
+      // This one waits for a store that is being opened again, and names every other failure.
+      return this.deps.store.get(ns, key);
+    }
   }
 
   private async required(id: string): Promise<Account> {
@@ -385,7 +395,7 @@ export class Directory {
   }
 
   private async key(hash: string): Promise<z.output<typeof storedKey> | undefined> {
-    const found = readJson<unknown>(await this.deps.store.get(NAMESPACES.keys, hash));
+    const found = readJson<unknown>(await this.row(NAMESPACES.keys, hash));
     return found === undefined ? undefined : storedKey.parse(found);
   }
 

@@ -24,6 +24,7 @@ import type { Ways } from '../watch/ways.js';
 import { refusalOf, sendRefusal, writeRefusal } from './answers.js';
 import { ClientTurns } from './client-turns.js';
 import { Delivery, HOME_POLL_MS, HOME_WAIT_MS } from './delivery.js';
+import { goneSignal } from './gone.js';
 import { MovesAsked } from './moves-asked.js';
 import { apiKeyOf, kindOf, pathOf, queryOf, type RequestFacts, safeTarget } from './request-kind.js';
 import { byCookie, type Whose, whose } from './whose.js';
@@ -79,29 +80,24 @@ export class Gateway {
     const isPage = kindOf(facts) === 'page';
     const client = this.clientOf(request);
     let leave: (() => void) | undefined;
-    const gone = new AbortController();
-    const onClose = () => {
-      if (!reply.raw.writableFinished) gone.abort(new Error('the client went away'));
-    };
-    reply.raw.once('close', onClose);
+    const gone = goneSignal(request.raw.socket);
     try {
-      leave = await this.turns.take(client, gone.signal);
+      leave = await this.turns.take(client, gone);
       const visit: Visit = {
         facts,
         client,
         location: this.deps.locate(client),
         ...(await whose(this.deps, facts, request.cookies[NETWORK_COOKIE])),
-        signal: gone.signal,
+        signal: gone,
       };
       if (pathOf(facts.url) === ENTER_PATH || pathOf(facts.url) === HAND_OFF_PATH)
         await this.enter(request, reply, visit);
       else if (isPage) await this.page(request, reply, visit, facts.url);
       else await this.program(request, reply, visit);
     } catch (error) {
-      if (gone.signal.aborted) reply.hijack();
+      if (gone.aborted) reply.hijack();
       else this.refuse(reply, error, isPage);
     } finally {
-      reply.raw.off('close', onClose);
       leave?.();
     }
     return reply;

@@ -8,7 +8,6 @@
  */
 
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
-import { pipeline } from 'node:stream';
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
 import { REQUEST_ID_HEADER } from '../runtime/request-id.js';
@@ -73,9 +72,11 @@ export function proxy(
   forwarded: ForwardedFor,
   options: ProxyOptions = {},
 ): Promise<ProxyOutcome> {
-  const place = within(deps.clock, LIMITS.http.deadlineMs / 2, undefined, (limit) =>
-    deps.places.take(target.peerId, limit),
-  );
+  const { clock, places } = deps;
+  // Only a request that has to wait needs a deadline, which is dear to make.
+  const place = places.hasRoom(target.peerId)
+    ? places.take(target.peerId)
+    : within(clock, LIMITS.http.deadlineMs / 2, undefined, (limit) => places.take(target.peerId, limit));
   return place.then(
     (release) => send(deps, request, response, target, forwarded, options).finally(release),
     (error: unknown) => ({ kind: 'unreached', error: asError(error) }),
@@ -103,7 +104,7 @@ function send(
       // Counts silence in both directions; a long job is answered by polling, not by a silent connection.
       timeout: LIMITS.http.deadlineMs * 2,
     });
-    const abandon = () => upstream.destroy(new Error('the client went away'));
+    const abandon = () => response.writableFinished || upstream.destroy(new Error('the client went away'));
     response.once('close', abandon);
     const settle = (outcome: ProxyOutcome) => {
       isSettled = true;
@@ -128,7 +129,7 @@ function send(
       }
       body.release();
       response.writeHead(answer.statusCode ?? 502, answer.statusMessage, headersForClient(answer, target, extra));
-      pipeline(answer, response, () => {
+      passOn(answer, response, () => {
         upstream.destroy();
         settle({ kind: 'answered' });
       });
@@ -146,6 +147,17 @@ function send(
         settle({ kind: 'broken', error: new Error('the node closed the connection') });
     });
   });
+}
+
+/**
+ * What breaks off on one side breaks off on the other, so half an answer never looks whole. Rejected: `pipeline`, which
+ * makes an abort signal and two errors with their stacks for every answer that goes well.
+ */
+function passOn(answer: IncomingMessage, response: ServerResponse, onOver: () => void): void {
+  answer.on('error', () => response.destroy());
+  // No `close` follows when the client has gone already.
+  if (response.destroyed) onOver();
+  else answer.pipe(response.on('error', () => response.destroy()).once('close', onOver));
 }
 
 /** By the header, which a node adds to its redirect of a page and to its 410 for everything else. */

@@ -79,6 +79,11 @@ export function toDuplex(stream: ByteStream, deps: { clock: Clock }): TunnelSock
       touch();
       stream.write(chunk).then(() => callback(), callback);
     },
+    // The head of a message and its body come as several pieces, and each write is a frame that is encrypted by itself.
+    writev(pieces, callback) {
+      touch();
+      stream.write(Buffer.concat(pieces.map(({ chunk }) => chunk as Buffer))).then(() => callback(), callback);
+    },
     final(callback) {
       stream.closeWrite().then(() => callback(), callback);
     },
@@ -147,7 +152,8 @@ export class TunnelAgent extends http.Agent {
     super({
       keepAlive: true,
       maxSockets: options.streamsPerPeerMax,
-      maxFreeSockets: 16,
+      // Answers come in bursts, one for each commit of the node: a stream that is closed then is needed a moment later.
+      maxFreeSockets: options.streamsPerPeerMax,
       // Shorter than the server keeps an idle connection, so that a request rarely meets one that is just being closed.
       timeout: options.idleMs ?? 4000,
     });
@@ -176,8 +182,8 @@ export class Places {
   constructor(private readonly options: { placesMax: number; waitingMax: number }) {}
 
   /** Resolves with the function that gives the place back (idempotent). Error: `tunnel/busy`, or the signal's reason. */
-  async take(key: string, signal: AbortSignal): Promise<() => void> {
-    signal.throwIfAborted();
+  async take(key: string, signal?: AbortSignal): Promise<() => void> {
+    signal?.throwIfAborted();
     const { placesMax, waitingMax } = this.options;
     const full = () => tunnelErrors('busy', { max: placesMax });
     const limit = this.keys.get(key) ?? new Limit(placesMax, { max: waitingMax, full });
@@ -190,6 +196,11 @@ export class Places {
       limit.leave();
       if (limit.taken === 0) this.keys.delete(key);
     };
+  }
+
+  /** Whether `take` would give a place at once. */
+  hasRoom(key: string): boolean {
+    return this.taken(key) < this.options.placesMax;
   }
 
   taken(key: string): number {

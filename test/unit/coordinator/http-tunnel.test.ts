@@ -67,6 +67,15 @@ describe('a stream as a socket', () => {
     expect(stream.aborted).toBeDefined();
   });
 
+  it('sends the pieces of one message as one', () => {
+    const stream = new LooseStream([]);
+    const socket = toDuplex(stream, { clock: new ManualClock() });
+    socket.cork();
+    for (const piece of ['head', 'body', 'end']) socket.write(piece);
+    socket.uncork();
+    expect(stream.written.map(String)).toEqual(['headbodyend']);
+  });
+
   it('tells of idleness once, counts activity, and takes a listener back', async () => {
     const clock = new ManualClock();
     const stream = new LooseStream([]);

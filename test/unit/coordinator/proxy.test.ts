@@ -26,7 +26,7 @@ async function open(node: Handler, options: { proxy?: ProxyOptions; placesMax?: 
   await network
     .host('node')
     .handle(PROTOCOLS.http, LIMITS.http, (stream) => acceptTunnel(nodeServer, stream, { clock }));
-  const agent = new TunnelAgent({ host: network.host('coordinator'), clock }, { streamsPerPeerMax: 8 });
+  const agent = new TunnelAgent({ host: network.host('coordinator'), clock }, { streamsPerPeerMax: 64 });
   const places = new Places({ placesMax: options.placesMax ?? 8, waitingMax: 1 });
   const outcomes: ProxyOutcome[] = [];
   let settled = () => {};
@@ -262,6 +262,17 @@ describe('what happened is told apart', () => {
     const gone = await open((_request, response) => void response.writeHead(410).end(), { proxy: { holdMoved: true } });
     expect((await gone.ask()).status).toBe(410);
   });
+});
+
+it('a second burst of requests goes over the streams of the first', async () => {
+  const burst = 40;
+  const held: ServerResponse[] = [];
+  const answerTogether: Handler = (_request, response) => {
+    if (held.push(response) === burst) for (const one of held.splice(0)) one.end('done');
+  };
+  const { ask: send, network } = await open(answerTogether, { placesMax: burst });
+  for (let round = 0; round < 2; round++) await Promise.all(Array.from({ length: burst }, () => send()));
+  expect(network.streams).toHaveLength(burst);
 });
 
 describe('who goes away', () => {
