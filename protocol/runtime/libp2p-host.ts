@@ -37,6 +37,7 @@ import { hostListenError } from './listen.js';
 import { MuxedStream } from './muxed-stream.js';
 import { orAborted, within } from './waiting/deadline.js';
 import { Listeners } from './waiting/listeners.js';
+import { spareWindowUpdates, type Windowed } from './window-updates.js';
 
 /** Codes of multiformats' table. */
 const RAW_CODEC = 0x55;
@@ -348,6 +349,7 @@ class Libp2pHost implements Host {
   }
 
   private wrap(stream: Stream, peer: string, onClosed?: () => void): MuxedStream {
+    spareWindowUpdates(stream as unknown as Windowed);
     const wrapped = new MuxedStream(stream, {
       peer,
       onClosed: (closed) => {

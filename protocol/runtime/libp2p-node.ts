@@ -20,6 +20,7 @@ import { yamux } from '@libp2p/yamux';
 import { createLibp2p, type ServiceFactoryMap } from 'libp2p';
 import { type Clock, systemClock } from './clock.js';
 import { DHT_PROTOCOL, type Gate, type GossipVerdict } from './host.js';
+import { joinWrites, type TcpConnection } from './joined-writes.js';
 import type { Logger } from './logger.js';
 
 export interface Libp2pHostDeps {
@@ -107,7 +108,7 @@ export function createNode(
     logger: silentComponents,
     addresses: { listen: [...options.listen], announce: [...options.announce] },
     transports: [tcp()],
-    connectionEncrypters: [noise()],
+    connectionEncrypters: [noiseWithJoinedWrites],
     streamMuxers: [yamux({ streamOptions: YAMUX_STREAMS })],
     connectionGater: {
       denyDialPeer: denied,
@@ -175,6 +176,19 @@ function gossipOptions() {
     scoreThresholds: { gossipThreshold: -10, publishThreshold: -30, graylistThreshold: -60 },
   };
 }
+
+/** The encrypter is the first part of ours that gets a connection into its hands, whichever end has dialled. */
+const noiseWithJoinedWrites: ReturnType<typeof noise> = (components) => {
+  const encrypter = noise()(components);
+  for (const way of ['secureInbound', 'secureOutbound'] as const) {
+    const secure = encrypter[way].bind(encrypter);
+    encrypter[way] = (connection, options) => {
+      joinWrites(connection as unknown as TcpConnection);
+      return secure(connection, options);
+    };
+  }
+  return encrypter;
+};
 
 /** Scoring knows only topics it was told of, and they come after the service is made; its table is one live object. */
 export function scoreTopic(gossip: GossipSub, topic: string): void {
