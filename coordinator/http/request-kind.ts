@@ -3,7 +3,7 @@
  * is proxied, because programs (BioBlend among them) do not follow redirects with their bodies and keys.
  */
 
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { hasControlCharacters } from '../../protocol/runtime/text.js';
 import { isSafe } from '../../protocol/wire/http-proxy.js';
 
@@ -60,7 +60,7 @@ export function accountOfKey(key: string): string | undefined {
 }
 
 export function keyHash(key: string): string {
-  return createHash('sha256').update(key).digest('hex');
+  return hash('sha256', key);
 }
 
 /** A path on this or any node of the network, never another site: what may follow `to=`. */

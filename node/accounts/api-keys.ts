@@ -3,7 +3,7 @@
  * by SHA-256. The key itself is kept sealed (AES-256-GCM), because Galaxy's key page and BioBlend show a key again; the
  * sealing key is a file of the node until the node belongs to a network, and the network's afterwards.
  */
-import { createCipheriv, createDecipheriv, createHash, createHmac } from 'node:crypto';
+import { createCipheriv, createDecipheriv, createHmac, hash } from 'node:crypto';
 import { link, open, readFile, rm, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { syncPath } from '../../protocol/runtime/folders.js';
@@ -25,7 +25,7 @@ export function accountOfApiKey(key: string): string | undefined {
 }
 
 export function hashApiKey(key: string): string {
-  return createHash('sha256').update(key).digest('hex');
+  return hash('sha256', key);
 }
 
 /** Hides short texts under one key. What is sealed for one purpose and owner opens for no other. */

@@ -6,7 +6,7 @@
  * cookie must come from a page of this origin: SameSite=Lax, then Sec-Fetch-Site, then Origin. The forms of sign-in and
  * sign-up carry Galaxy's session_csrf_token besides. Keys in a header need none of this.
  */
-import { createHash, timingSafeEqual } from 'node:crypto';
+import { createHash, hash, timingSafeEqual } from 'node:crypto';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountView } from '../../protocol/account/records.js';
 import { type Cidr, clientAddress, parseCidr } from '../../protocol/runtime/addresses.js';
@@ -352,6 +352,6 @@ function visitToken(visit: string): string {
 
 /** Without telling by its time how much of it was right. */
 function sameText(a: string, b: string): boolean {
-  const digest = (text: string) => createHash('sha256').update(text).digest();
+  const digest = (text: string) => hash('sha256', text, 'buffer');
   return timingSafeEqual(digest(a), digest(b));
 }

@@ -1,5 +1,5 @@
 /** Chance as an argument. Identities, nonces and tie-breaks draw from here; tests pass a seeded one. */
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomFillSync } from 'node:crypto';
 
 export interface Random {
   bytes(length: number): Uint8Array;
@@ -7,12 +7,25 @@ export interface Random {
   float(): number;
 }
 
+/** Asking the system costs the same for a few bytes as for thousands, and every request draws its id. */
+const pool = new Uint8Array(4096);
+const POOLED_BYTES_MAX = 16;
+let drawn = pool.length;
+
+function bytes(length: number): Uint8Array {
+  // Keys are longer, and do not lie in memory before their time.
+  if (length > POOLED_BYTES_MAX) return new Uint8Array(randomBytes(length));
+  if (drawn + length > pool.length) {
+    randomFillSync(pool);
+    drawn = 0;
+  }
+  drawn += length;
+  return pool.slice(drawn - length, drawn);
+}
+
 export const systemRandom: Random = {
-  bytes: (length) => new Uint8Array(randomBytes(length)),
-  float: () => {
-    const view = randomBytes(6);
-    return view.readUIntBE(0, 6) / 2 ** 48;
-  },
+  bytes,
+  float: () => Buffer.from(bytes(6)).readUIntBE(0, 6) / 2 ** 48,
 };
 
 export function randomHex(random: Random, bytes: number): string {
