@@ -12,6 +12,7 @@ import type { ConfigSources } from '../protocol/runtime/config.js';
 import type { ControlHandler } from '../protocol/runtime/control.js';
 import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/create-host.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
+import type { OpenEventLoop } from '../protocol/runtime/event-loop.js';
 import { upgradeFolder } from '../protocol/runtime/formats/upgrade.js';
 import { Lifecycle } from '../protocol/runtime/lifecycle.js';
 import { LiveOptions } from '../protocol/runtime/live-options.js';
@@ -46,6 +47,8 @@ export interface CoordinatorDeps {
   sources?: ConfigSources;
   clock?: Clock;
   random?: Random;
+  /** Without it the event loop is not watched. */
+  eventLoop?: OpenEventLoop;
   fetch?: typeof fetch;
   createHost?: CreateHost;
   stores?: Stores;
@@ -125,7 +128,8 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
 
   async function compose(): Promise<Coordinator> {
     const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options, deps.sources);
-    const monitor = lifecycle.add('monitor', await Monitor.create({ program: 'coordinator', clock, log }, options));
+    const watched = { program: 'coordinator', clock, log, eventLoop: deps.eventLoop } as const;
+    const monitor = lifecycle.add('monitor', await Monitor.create(watched, options));
     lifecycle.add('store watch', { start: async () => monitor.watchStore(opened, storeFolder) });
     const core = await createCore(options, {
       live,

@@ -2,7 +2,7 @@
 
 import { z } from 'zod';
 import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
-import { METRICS_OPTIONS } from '../protocol/monitor/options.js';
+import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/monitor/options.js';
 import { addressRange } from '../protocol/runtime/addresses.js';
 import { liveOption, type OptionValues, option } from '../protocol/runtime/config.js';
 import type { LiveOptions } from '../protocol/runtime/live-options.js';
@@ -64,6 +64,7 @@ export const COORDINATOR_OPTIONS = {
     'Address ranges of reverse proxies whose X-Forwarded-For is believed.',
   ),
   ...METRICS_OPTIONS,
+  ...LOOP_OPTIONS,
   allowPlainHttp: liveOption(
     z.boolean(),
     false,

@@ -14,6 +14,7 @@ import { type Clock, systemClock } from '../protocol/runtime/clock.js';
 import type { ConfigSources } from '../protocol/runtime/config.js';
 import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/create-host.js';
 import { type DataFolder, type FolderInfo, folderErrors } from '../protocol/runtime/data-folder.js';
+import { type OpenEventLoop, openEventLoop } from '../protocol/runtime/event-loop.js';
 import { upgradeFolder } from '../protocol/runtime/formats/upgrade.js';
 import { Lifecycle, type Part } from '../protocol/runtime/lifecycle.js';
 import { Lineage } from '../protocol/runtime/lineage.js';
@@ -60,6 +61,8 @@ export interface NodeRuntime {
   visualizations?: boolean;
   /** True: the usage tables follow the log from the start on, and not only once somebody has asked. */
   followsUsage?: boolean;
+  /** Without it the event loop is not watched. */
+  eventLoop?: OpenEventLoop | undefined;
   /** Of passwords. */
   hasher?: Hasher | undefined;
   /** Runs the jobs. */
@@ -81,7 +84,7 @@ export interface NodeCore {
   /** The values in force: live ones change in place. */
   options: NodeOptions;
   live: LiveNodeOptions;
-  runtime: Omit<Required<NodeRuntime>, 'hasher'> & Pick<NodeRuntime, 'hasher'>;
+  runtime: Omit<Required<NodeRuntime>, 'hasher' | 'eventLoop'> & Pick<NodeRuntime, 'hasher'>;
   folder: DataFolder;
   info: FolderInfo;
   key: NodeKey;
@@ -124,6 +127,7 @@ export class Membership {
 export function systemRuntime(options: NodeOptions): NodeRuntime {
   return {
     clock: systemClock,
+    eventLoop: openEventLoop,
     followsUsage: true,
     random: systemRandom,
     logger: createLogger({ level: options.logLevel, name: 'galaxy-node' }),

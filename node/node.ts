@@ -155,7 +155,8 @@ export async function createNode(
   runtime: NodeRuntime = systemRuntime(options),
   entries: Entries = ENTRIES,
 ): Promise<GalaxyNode> {
-  const monitor = await Monitor.create({ program: 'node', clock: runtime.clock, log: runtime.logger }, options);
+  const { clock, logger: log, eventLoop } = runtime;
+  const monitor = await Monitor.create({ program: 'node', clock, log, eventLoop }, options);
   const core = await openNodeCore(options, folder, runtime, monitor);
   try {
     return await assemble(core, entries, monitor);

@@ -3,7 +3,7 @@
 import { isAbsolute } from 'node:path';
 import { z } from 'zod';
 import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
-import { METRICS_OPTIONS } from '../protocol/monitor/options.js';
+import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/monitor/options.js';
 import { addressRange } from '../protocol/runtime/addresses.js';
 import { liveOption, type OptionValues, option } from '../protocol/runtime/config.js';
 import type { LiveOptions } from '../protocol/runtime/live-options.js';
@@ -58,6 +58,7 @@ export const NODE_OPTIONS = {
     { secret: true },
   ),
   ...METRICS_OPTIONS,
+  ...LOOP_OPTIONS,
   allowRegistration: liveOption(z.boolean(), true, 'Whether visitors may create their own account.'),
   'openid.providers': liveOption(
     openIdProviders,

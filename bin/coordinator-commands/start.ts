@@ -5,6 +5,7 @@ import type { CoordinatorOptions } from '../../coordinator/options.js';
 import type { ConfigSources } from '../../protocol/runtime/config.js';
 import { ControlServer } from '../../protocol/runtime/control.js';
 import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
+import { openEventLoop } from '../../protocol/runtime/event-loop.js';
 import { finishPuttingBack } from '../../protocol/runtime/formats/kept-copy.js';
 import { createLogger } from '../../protocol/runtime/logger.js';
 import { refuseDamaged } from '../../protocol/runtime/store.js';
@@ -80,6 +81,7 @@ async function start(options: CoordinatorOptions, folder: DataFolder, flags: Sta
       key,
       log,
       sources: flags.sources,
+      eventLoop: openEventLoop,
       followsUsage: true,
     });
     folder.countStart();

@@ -1,5 +1,6 @@
-/** /healthz, /readyz and /metrics at the network's address, and the counting of all other requests. */
+/** /healthz, /readyz and /metrics at the network's address, and the counting and watching of all other requests. */
 import type { FastifyInstance } from 'fastify';
+import { loopHooks } from '../../protocol/monitor/loop-hooks.js';
 import { MONITOR_PATHS, type MonitorDoor } from '../../protocol/monitor/monitor.js';
 
 /** Call it before any other hook is added, or requests that such a hook refuses would not be counted. */
@@ -15,6 +16,8 @@ export function installMonitor(app: FastifyInstance, monitor: MonitorDoor): void
       });
     }
   }
+  const { preHandler, onSend } = loopHooks(monitor.loop);
+  app.addHook('preHandler', preHandler).addHook('onSend', onSend);
   const { countRequest } = monitor;
   if (countRequest === undefined) return;
   app.addHook('onRequest', (request, reply, done) => {

@@ -1,5 +1,6 @@
-/** /healthz, /readyz and /metrics on the node's usual port, and the counting of all other requests. */
+/** /healthz, /readyz and /metrics on the node's usual port, and the counting and watching of all other requests. */
 import type { FastifyInstance } from 'fastify';
+import { loopHooks } from '../../protocol/monitor/loop-hooks.js';
 import { MONITOR_PATHS, type MonitorDoor } from '../../protocol/monitor/monitor.js';
 
 /** Call it before any other hook is added, or requests that such a hook refuses would not be counted. */
@@ -11,6 +12,8 @@ export function installMonitor(app: FastifyInstance, monitor: MonitorDoor): void
       return reply.code(status).headers(headers).send(body);
     });
   }
+  const { preHandler, onSend } = loopHooks(monitor.loop);
+  app.addHook('preHandler', preHandler).addHook('onSend', onSend);
   const { countRequest } = monitor;
   if (countRequest === undefined) return;
   app.addHook('onRequest', (request, reply, done) => {

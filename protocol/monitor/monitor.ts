@@ -5,21 +5,23 @@
  *   starting → running → stopping
  *
  * The monitor starts before all other parts and stops after them. `running` starts after them and stops before them.
- * While metrics are off, no library is loaded, no timer runs and no request is counted.
+ * While metrics are off, no library is loaded, no timer runs while nothing happens, and no request is counted.
  */
 import type { IncomingMessage } from 'node:http';
 import { isLoopbackHost } from '../runtime/addresses.js';
 import type { Cancel, Clock } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
+import type { OpenEventLoop } from '../runtime/event-loop.js';
 import { Background, type Part } from '../runtime/lifecycle.js';
 import { splitHostPort } from '../runtime/listen.js';
 import type { Logger } from '../runtime/logger.js';
 import { type Port, whyNoMetrics } from './access.js';
 import { monitorErrors } from './errors.js';
 import { type CountRequest, declareHttp } from './http-metrics.js';
+import { LoopWatch } from './loop-watch.js';
 import type { Metrics } from './metrics.js';
 import { type MonitorAnswer, MonitorPort } from './monitor-port.js';
-import type { MetricsOptions } from './options.js';
+import type { LoopOptions, MetricsOptions } from './options.js';
 import { declareProcess } from './process-metrics.js';
 import { decideReadiness, type NodeFacts, type Phase, REASONS, type Readiness } from './readiness.js';
 import { StoreWatch, type WatchedStore } from './store-watch.js';
@@ -30,10 +32,12 @@ export interface MonitorDeps {
   program: 'node' | 'coordinator';
   clock: Clock;
   log: Logger;
+  /** Without it the event loop is not watched. */
+  eventLoop?: OpenEventLoop | undefined;
 }
 
 /** What a door needs. */
-export type MonitorDoor = Pick<Monitor, 'answer' | 'countRequest'>;
+export type MonitorDoor = Pick<Monitor, 'answer' | 'countRequest' | 'loop'>;
 
 const HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
 
@@ -42,13 +46,17 @@ export class Monitor implements Part {
   readonly metrics: Metrics | undefined;
   /** Undefined while metrics are off. */
   readonly countRequest: CountRequest | undefined;
+  /** It watches while all parts run: a start and a stop hold nobody up. */
+  readonly loop: LoopWatch;
   /** The root adds it after the parts that serve users. */
   readonly running: Part = {
     start: async () => {
       this.phase = 'running';
+      this.loop.start();
     },
     stop: async () => {
       this.phase = 'stopping';
+      this.loop.stop();
     },
   };
   private phase: Phase = 'starting';
@@ -59,14 +67,14 @@ export class Monitor implements Part {
   private readonly timeLoop: (() => Cancel) | undefined;
   private stopTiming: Cancel | undefined;
 
-  static async create(deps: MonitorDeps, options: MetricsOptions): Promise<Monitor> {
+  static async create(deps: MonitorDeps, options: MetricsOptions & Partial<LoopOptions>): Promise<Monitor> {
     const isOn = options['metrics.listen'] !== null || options['metrics.token'] !== null;
     return new Monitor(deps, options, isOn ? (await import('./metrics.js')).Metrics.create(deps.log) : undefined);
   }
 
   private constructor(
     private readonly deps: MonitorDeps,
-    private readonly options: MetricsOptions,
+    private readonly options: MetricsOptions & Partial<LoopOptions>,
     metrics: Metrics | undefined,
   ) {
     const { program, clock, log } = deps;
@@ -75,6 +83,7 @@ export class Monitor implements Part {
     this.port = listen === null ? undefined : new MonitorPort((...asked) => this.answer(...asked, 'own'), listen);
     if (metrics !== undefined) this.declareReadiness(metrics);
     this.timeLoop = metrics && declareProcess(metrics, program, clock);
+    this.loop = new LoopWatch({ clock, log, open: deps.eventLoop, metrics }, options);
     this.countRequest = metrics && declareHttp(metrics, clock);
     this.store = new StoreWatch({ clock, background: this.background, metrics });
     // A part that has not loaded its state yet would report zeros that are not true.

@@ -1,4 +1,4 @@
-/** The options that turn metrics on. Both programs have the same. */
+/** The options that turn metrics on and watch the event loop. Both programs have the same. */
 import { z } from 'zod';
 import { liveOption, type OptionValues, option } from '../runtime/config.js';
 
@@ -26,3 +26,17 @@ export const METRICS_OPTIONS = {
 } as const;
 
 export type MetricsOptions = OptionValues<typeof METRICS_OPTIONS>;
+
+export const LOOP_OPTIONS = {
+  'eventLoop.heldMs': liveOption(
+    z
+      .number()
+      .int()
+      .max(60_000)
+      .refine((ms) => ms === 0 || ms >= 20, 'must be 0, or 20 or more'),
+    50,
+    'The log names each request or background work that computes for longer than this while all others wait. 0: nothing is\nwatched.',
+  ),
+} as const;
+
+export type LoopOptions = OptionValues<typeof LOOP_OPTIONS>;

@@ -5,6 +5,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import type { Logger } from './logger.js';
+import { markWork } from './work-marks.js';
 
 export interface Part {
   start?(): Promise<void>;
@@ -83,11 +84,15 @@ export class Background {
 
   run(name: string, work: (signal: AbortSignal) => Promise<void>): void {
     if (this.controller.signal.aborted) return;
+    markWork(name, 'runs');
     const promise: Promise<void> = (async () => work(this.controller.signal))()
       .catch((error: unknown) => {
         if (!this.controller.signal.aborted) this.deps.log.error({ work: name, err: error }, 'background work failed');
       })
-      .finally(() => this.running.delete(promise));
+      .finally(() => {
+        this.running.delete(promise);
+        markWork(name, 'ends');
+      });
     this.running.add(promise);
   }
 

@@ -16,6 +16,7 @@ import type { Logger } from '../runtime/logger.js';
 import { check, sentenceOf } from '../runtime/schema-words.js';
 import { orAborted, startDeadline } from '../runtime/waiting/deadline.js';
 import { Limit } from '../runtime/waiting/limit.js';
+import { markWork } from '../runtime/work-marks.js';
 import { abortOn, FrameReader, writeFrame } from './bulk.js';
 import { wireErrors } from './errors.js';
 import {
@@ -95,6 +96,8 @@ export async function serveCalls(
       method = request.call;
       const call = byName.get(method);
       if (call === undefined) throw wireErrors('unknown-method', { protocol, method });
+      const work = `call ${protocol}/${call.def.name}`;
+      markWork(work, 'runs');
       const body = parse(protocol, call.def.request, request.body);
       const gone = () =>
         ended.aborted
@@ -106,6 +109,7 @@ export async function serveCalls(
         result = await orAborted(call.handle(body, { peer, signal: limit.signal }), limit.signal, gone);
       } finally {
         limit.cancel();
+        markWork(work, 'ends');
       }
       const bytes = encode({ ok: parse(protocol, call.def.response, result) ?? null });
       if (bytes.byteLength > limits.messageBytesMax) {
