@@ -6,7 +6,7 @@
  */
 import type { AccountLog, JournalItem, SegmentRun } from '../../protocol/log/account-log.js';
 import { type SegmentKey, segmentKeyText } from '../../protocol/log/entry.js';
-import { RUNS_MAX } from '../../protocol/log/exchange.js';
+import { bytesAround, RUNS_MAX } from '../../protocol/log/short-runs.js';
 import { LIMITS } from '../../protocol/wire/limits.js';
 import type { LogPush } from './holders.js';
 
@@ -75,10 +75,6 @@ function fitting(items: readonly JournalItem[], runs: readonly SegmentRun[], roo
     if (index > 0 && bytes > room) return items.slice(0, index);
   }
   return items;
-}
-
-function bytesAround({ lease, base, head }: SegmentRun): number {
-  return lease.length + head.length + JSON.stringify(base).length + 200;
 }
 
 /** A shorter push is cheap to make, and a partner that comes later is better served with all that there is by then. */

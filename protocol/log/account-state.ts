@@ -25,6 +25,8 @@ import type { FoldedView } from './view.js';
  * kept that two neighbours lie at most this far apart, or as far as one run did.
  */
 export const HEAD_SPACING_BYTES = 256 * 1024;
+/** A reader folds all that lies between two heads in one turn (short-runs.ts). */
+const HEAD_SPACING_ENTRIES = 128;
 
 interface HeadMark {
   seq: number;
@@ -158,7 +160,8 @@ function keepHead(segment: SegmentState, token: string): StoreOp[] {
   const ops: StoreOp[] = [{ ns: LOG_NAMESPACE.head, key: entryKey(segment.text, seq), value: token }];
   const before = segment.head;
   if (before && before.seq !== seq) {
-    if (segment.bytes - (segment.checkpoint?.bytes ?? 0) <= HEAD_SPACING_BYTES) {
+    const kept = segment.checkpoint ?? { seq: 0, bytes: 0 };
+    if (segment.bytes - kept.bytes <= HEAD_SPACING_BYTES && seq - kept.seq <= HEAD_SPACING_ENTRIES) {
       ops.push({ ns: LOG_NAMESPACE.head, key: entryKey(segment.text, before.seq), delete: true });
     } else segment.checkpoint = before;
   }

@@ -18,6 +18,7 @@ import { type SegmentKey, segmentKeyText } from './entry.js';
 import { logErrors } from './errors.js';
 import { parseSegmentKey } from './namespaces.js';
 import { RUN_ENTRIES_MAX, segmentKeySchema, TOKEN_LENGTH_MAX, vectorSchema } from './segment.js';
+import { RUNS_MAX, shortRuns } from './short-runs.js';
 
 export const exchangeErrors = defineErrors('exchange', {
   'not-allowed': {
@@ -39,11 +40,13 @@ export const exchangeErrors = defineErrors('exchange', {
 });
 
 const protocol = 'log';
-export const RUNS_MAX = 512;
+
+export { RUNS_MAX };
+
 /** Each may be a question to the directory, which has so many streams for a node. */
 const ORIGINS_AT_ONCE = LIMITS.directory.outboundStreamsMax;
-/** Checking and folding so many takes about a tenth of a second. */
-const ENTRIES_PER_TURN = 200;
+/** Checking and folding so many takes some 20 ms. */
+const ENTRIES_PER_TURN = 100;
 const ACCOUNTS_PAGE_MAX = 1000;
 /** What is no base64 gives other bytes, and those break the chain. */
 const base64 = z.string().max(LIMITS.log.messageBytesMax);
@@ -90,11 +93,12 @@ export const logCalls = {
     request: z.object({ account: accountId }),
     response: z.object({ vector: vectorSchema, storeId }),
   }),
+  /** With `short` the entries may come as several runs; `more` are those behind the first. */
   read: defineCall({
     protocol,
     name: 'read',
-    request: z.object({ key: segmentKeySchema, from: z.number().int().positive() }),
-    response: z.object({ run: wireRun }),
+    request: z.object({ key: segmentKeySchema, from: z.number().int().positive(), short: z.boolean().optional() }),
+    response: z.object({ run: wireRun, more: z.array(wireRun).max(RUNS_MAX).optional() }),
   }),
   /** Whose logs the callee has, in order of ids: for a repository that has lost its own. */
   accounts: defineCall({
@@ -145,8 +149,9 @@ export async function serveLog(deps: {
   const take = async (peer: string, runs: z.output<typeof wireRun>[]) => {
     const reason = policy.mayPush(peer);
     if (reason !== undefined) throw exchangeErrors('not-allowed', { reason });
-    for (let first = 0; first < runs.length; first += ORIGINS_AT_ONCE) {
-      const some = runs.slice(first, first + ORIGINS_AT_ONCE);
+    const origins = [...new Map(runs.map((run) => [`${segmentKeyText(run.key)} ${run.lease}`, run])).values()];
+    for (let first = 0; first < origins.length; first += ORIGINS_AT_ONCE) {
+      const some = origins.slice(first, first + ORIGINS_AT_ONCE);
       await Promise.all(some.map((run) => checkOrigin(log, run, async (segment) => policy.mayStore?.(peer, segment))));
     }
     // Side by side, so that many small segments share their fsyncs; and in slices, so that heartbeats go on meanwhile.
@@ -188,11 +193,12 @@ export async function serveLog(deps: {
       if (reason !== undefined && !mayCompare()) throw exchangeErrors('not-allowed', { reason });
       return { vector: await log.vector(account), storeId: deps.storeId };
     }),
-    answer(logCalls.read, async ({ key, from }, { peer }) => {
+    answer(logCalls.read, async ({ key, from, short }, { peer }) => {
       allow(policy.mayRead(peer, key.account));
       const run = await log.read(key, from, READ_BYTES_MAX);
       if (run === undefined || run.entries.length === 0) throw exchangeErrors('not-held');
-      return { run: toWire(run) };
+      const [first = run, ...more] = short ? await shortRuns(log, [run]) : [];
+      return { run: toWire(first), ...(more.length > 0 && { more: more.map(toWire) }) };
     }),
     answer(logCalls.accounts, async ({ after = '' }, { peer }) => {
       allow(policy.mayList === undefined ? 'nobody may ask for it' : policy.mayList(peer));
@@ -224,12 +230,13 @@ export class LogExchange {
     },
   ) {}
 
-  push(
+  async push(
     peer: string,
     push: { writer: string; after: number; through: number; runs: SegmentRun[] },
     signal: AbortSignal,
   ): Promise<{ position: number; storeId: string }> {
-    return call(this.deps.host, peer, logCalls.push, { ...push, runs: push.runs.map(toWire) }, signal);
+    const runs = await shortRuns(this.deps.log, push.runs);
+    return call(this.deps.host, peer, logCalls.push, { ...push, runs: runs.map(toWire) }, signal);
   }
 
   position(peer: string, writer: string, signal: AbortSignal): Promise<{ position: number; storeId: string }> {
@@ -295,15 +302,22 @@ export class LogExchange {
   }
 
   private async pullRun(peer: string, key: SegmentKey, from: number, signal: AbortSignal): Promise<number> {
-    const { run } = await call(this.deps.host, peer, logCalls.read, { key, from }, signal);
+    const { run, more = [] } = await call(this.deps.host, peer, logCalls.read, { key, from, short: true }, signal);
     const name = segmentKeyText(key);
-    if (segmentKeyText(run.key) !== name) {
-      const reason = `asked for ${name}, it gave ${segmentKeyText(run.key)}`;
+    const other = [run, ...more].find((one) => segmentKeyText(one.key) !== name);
+    if (other !== undefined) {
+      const reason = `asked for ${name}, it gave ${segmentKeyText(other.key)}`;
       throw exchangeErrors('wrong-answer', { account: key.account, reason });
     }
     const { mayStore, log } = this.deps;
+    // The others continue the first, so `receive` refuses one that has another lease.
     if (mayStore !== undefined) await checkOrigin(log, run, mayStore);
-    return (await log.receive(fromWire(run))).seq;
+    let position = await log.receive(fromWire(run));
+    for (const next of more) {
+      await nextTurn();
+      position = await log.receive(fromWire(next));
+    }
+    return position.seq;
   }
 
   /** Sends a holder everything of the account that it lacks. */
@@ -317,7 +331,8 @@ export class LogExchange {
       while (have < wanted) {
         const run = await this.deps.log.read(keyOf(name), have + 1, READ_BYTES_MAX);
         if (run === undefined || run.entries.length === 0) break;
-        await call(this.deps.host, peer, logCalls.offer, { runs: [toWire(run)] }, signal);
+        const runs = await shortRuns(this.deps.log, [run]);
+        await call(this.deps.host, peer, logCalls.offer, { runs: runs.map(toWire) }, signal);
         entries += run.entries.length;
         have = run.from + run.entries.length - 1;
       }

@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import type { AccountLog, SegmentRun } from '../../../protocol/log/account-log.js';
 import { LogExchange, type LogExchangePolicy, logCalls, serveLog } from '../../../protocol/log/exchange.js';
+import { shortRuns } from '../../../protocol/log/short-runs.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
 import { call } from '../../../protocol/wire/rpc.js';
@@ -59,6 +60,27 @@ async function wholePush(test: TestLog, through?: number) {
   }
   return { writer, after: 0, through: through ?? mine?.last ?? 0, runs };
 }
+
+describe('many entries of one account', () => {
+  it('are folded in short runs when they are pushed, offered, or read from their writer or from a holder', async () => {
+    for (const way of ['push', 'offer', 'writer', 'holder']) {
+      const { here, there, exchange } = await pair();
+      const [from, to] = way === 'push' || way === 'offer' ? [here, there] : [there, here];
+      const writer = way === 'holder' ? await openTestLog({ node: 'third' }) : from;
+      const names = Array.from({ length: 400 }, (_, index) => historyRenamed(`name ${index}`));
+      await writer.log.append(ACCOUNT, () => [historyCreated(), ...names]);
+      const push = await wholePush(writer);
+      if (way === 'holder') for (const run of await shortRuns(writer.log, push.runs)) await from.log.receive(run);
+      const sizes: number[] = [];
+      to.log.onApplied(({ entries }) => sizes.push(entries.length));
+      if (way === 'push') await exchange.push('there', push, limit());
+      else if (way === 'offer') await exchange.offerAccount('there', ACCOUNT, limit());
+      else await exchange.pull('there', ACCOUNT, limit());
+      expect(await to.log.vector(ACCOUNT)).toEqual(await writer.log.vector(ACCOUNT));
+      expect([way, Math.max(...sizes)]).toEqual([way, 128]);
+    }
+  });
+});
 
 describe('a push', () => {
   it('is confirmed with a position when its entries are on the disk, and may be repeated', async () => {
