@@ -28,6 +28,7 @@ import { installDetours } from './detour.js';
 import type { RequestEffects } from './effects.js';
 import { answerOf, apiErrors } from './errors.js';
 import { installHandOff } from './hand-off.js';
+import { installLongAnswers } from './long-answers.js';
 import { installMonitor } from './monitor.js';
 import { answerMoved, meansMoved } from './moved.js';
 import { obeyNamedMethod } from './named-method.js';
@@ -156,6 +157,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   });
   installHandOff(app, context);
   installDetours(app, context);
+  installLongAnswers(app, log);
   installAuth(app, deps, options);
   await deps.web?.register(app, boot);
   for (const register of [...ROUTE_FILES, ...(options.routes ?? [])]) register(app, context);
