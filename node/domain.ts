@@ -11,6 +11,7 @@ import { derivedId } from '../protocol/wire/ids.js';
 import { Impersonations } from './accounts/impersonations.js';
 import { PasswordLinks } from './accounts/password-links.js';
 import { Tickets } from './accounts/tickets.js';
+import { Changes } from './changes/changes.js';
 import type { NodeCore } from './core.js';
 import { DataManagers } from './data-managers/data-managers.js';
 import { LocalJobActivity } from './datasets/activity.js';
@@ -257,9 +258,12 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     named: (username: string) => accounts.named(username),
     otherHomes: () => neighbours.now.otherHomes,
   };
-  const histories = new Histories({ ...shown, activity });
+  const whenHere = (account: string) => neighbours.homes.whenHere(account);
+  const changes = lifecycle.add('large changes', new Changes({ log, store, leases, whenHere, ids, clock, logger }));
+  const histories = new Histories({ ...shown, activity, changes });
   const datasets = new Datasets({
     log,
+    changes,
     ids,
     clock,
     activity,
@@ -269,7 +273,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     datatypes: lookInThread({ datatypes, clock }),
     bringBlob,
   });
-  const collections = new Collections({ log, ids, clock, activity, unwanted });
+  const collections = new Collections({ log, changes, ids, clock, activity, unwanted });
   const checksums = lifecycle.add('checksums', new Checksums({ log, datasets, clock, logger }));
   const uploads = lifecycle.add(
     'uploads',
@@ -282,7 +286,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
           log,
           blobs,
           bringBlob,
-          whenHere: (account) => neighbours.homes.whenHere(account),
+          whenHere,
         },
       },
       live.follow(() => ({
@@ -320,7 +324,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     ...{ mail, passwords, notifications, broadcasts, landings, identities, entrance, tickets, homes: neighbours.homes },
     impersonations: new Impersonations({ accounts, accountLog: log, notifications, ids, clock, log: logger }),
     ...{ deletion, scrub, releasedAt: () => judges.releasedAt },
-    ...{ activity, histories, datasets, checksums, collections, uploads, visualizations },
+    ...{ activity, changes, histories, datasets, checksums, collections, uploads, visualizations },
     genomeBuilds: new GenomeBuilds({ log, ids, clock, blobs, datasets }),
     usage,
     pages: new Pages(shown),

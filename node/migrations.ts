@@ -1,10 +1,12 @@
 /** The migrations of a node's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
+
 import { sharedPlaces } from '../protocol/blobs/shared-folder.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../protocol/log/format-2.js';
 import { counted } from '../protocol/runtime/amounts.js';
 import type { Migration, Step } from '../protocol/runtime/formats/migration.js';
 import type { Store } from '../protocol/runtime/store.js';
 import { JOB_NAMESPACES } from './jobs/namespaces.js';
+import { NODE_NAMESPACE } from './namespaces.js';
 import { BlobTable } from './replication/blob-table.js';
 
 function ledgerStep(doing: string, change: (table: BlobTable) => Promise<void>): Step {
@@ -26,6 +28,14 @@ async function unfinishedJobs(store: Store): Promise<string[]> {
   return [`it has ${counted(jobs, 'unfinished job')} (start the node, let its jobs end or cancel them, and stop it)`];
 }
 
+/** The older program would leave it half done. */
+async function unfinishedChanges(store: Store): Promise<string[]> {
+  for await (const _ of store.iterate(NODE_NAMESPACE.changes, { limit: 1 })) {
+    return ['a change of many items was cut short (start the node, give it a minute to finish that, and stop it)'];
+  }
+  return [];
+}
+
 export const NODE_MIGRATIONS: readonly Migration[] = [
   {
     to: 2,
@@ -36,6 +46,10 @@ export const NODE_MIGRATIONS: readonly Migration[] = [
       (await sharedPlaces(folder.path)).map(
         (place) => `its files are in ${place} (remove storage.sharedFolder, start the node once, and stop it)`,
       ),
-    obstacles: async (store) => [...(await unfinishedJobs(store)), ...(await logObstacles(store))],
+    obstacles: async (store) => [
+      ...(await unfinishedJobs(store)),
+      ...(await unfinishedChanges(store)),
+      ...(await logObstacles(store)),
+    ],
   },
 ];

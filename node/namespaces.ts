@@ -17,4 +17,6 @@ export const NODE_NAMESPACE = {
   dynamicTools: 'dynamic-tools',
   /** Jobs whose end somebody is to be told of by e-mail. */
   jobNotices: 'job-notices',
+  /** Slices of large changes that are not written yet. */
+  changes: 'changes',
 } as const;

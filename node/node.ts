@@ -349,6 +349,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
       void neighbours.now.whenChecked().then(() => {
         jobs.open();
         scheduler.open();
+        domain.changes.open();
       });
       open();
     },

@@ -1,4 +1,5 @@
 /** /api/dataset_collections */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { sampleSheet } from '../../protocol/account/entries.js';
@@ -12,8 +13,10 @@ import type { OwnedFolder } from '../libraries/libraries.js';
 import { requireHistory } from './auth.js';
 import type { ApiDeps, Routes } from './context.js';
 import { apiErrors } from './errors.js';
+import { LongList } from './long-json.js';
 import { paging } from './queries.js';
-import { collectionDetailed, collectionElement, collectionSummary } from './serializers/collection.js';
+import { collectionElement, collectionSummary } from './serializers/collection.js';
+import { longCollection } from './serializers/long-collection.js';
 import { tagTexts } from './tag-texts.js';
 import { entityId, entityIdParam, flag, parse } from './validation.js';
 
@@ -71,9 +74,7 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/dataset_collections/:id', async (request) => {
     const wanted = parse(showQuery, request.query);
     const { view, facts } = await readable(request);
-    return wanted.view === 'collection'
-      ? collectionSummary(facts)
-      : collectionDetailed(facts, collections.elements(view, facts));
+    return wanted.view === 'collection' ? collectionSummary(facts) : longCollection(collections, view, facts);
   });
 
   app.put('/api/dataset_collections/:id', async (request) =>
@@ -85,12 +86,11 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
     const { limit, offset = 0 } = parse(contentsQuery, request.query);
     const { view, facts: whole } = await readable(request);
     const outer = whole.id;
-    const facts = collections.within(view, outer, entityIdParam(request.params, 'parent'));
+    const parent = entityIdParam(request.params, 'parent');
+    const facts = parent === outer ? whole : collections.within(view, outer, parent);
     // What is in inner ones is asked for when somebody opens them.
-    const elements = collections.elements(view, facts, 0);
-    return elements
-      .slice(offset, limit === undefined ? undefined : offset + limit)
-      .map((one) => collectionElement(one, outer, facts.record.sheet));
+    const elements = collections.eachElement(view, facts, offset, limit === undefined ? undefined : offset + limit);
+    return new LongList(elements, (one) => collectionElement(one, outer, facts.record.sheet));
   });
 
   app.get('/api/dataset_collections/:id/attributes', async (request) => {
@@ -145,7 +145,7 @@ export async function updateCollection(
 ) {
   const said = Object.entries(parse(collectionChange, body)).filter(([, value]) => value != null);
   const facts = await collections.update(account, id, Object.fromEntries(said));
-  return collectionDetailed(facts, collections.elements(view, facts));
+  return longCollection(collections, view, facts);
 }
 
 /** One of the caller's, or of a history that she may read. Errors: `histories/not-accessible`, those of `Collections.get`. */
@@ -155,7 +155,7 @@ export async function readableCollection(
 ): Promise<{ view: AccountView; facts: CollectionFacts }> {
   const id = entityIdParam(request.params);
   const view = (await histories.collectionHolder(request.caller, id)) ?? requireHistory(request).view;
-  return { view, facts: collections.get(view, id) };
+  return { view, facts: await collections.read(view, id) };
 }
 
 export async function createCollection(
@@ -179,7 +179,7 @@ export async function createCollection(
     hideSource: body.hide_source_items ?? false,
     ...(body.tags ? { tags: body.tags } : {}),
   });
-  return collectionDetailed(facts, collections.elements(caller.view, facts));
+  return longCollection(collections, caller.view, facts);
 }
 
 /** Galaxy keeps it beside the datasets of a folder and lists it nowhere; whoever made it is told its id. */
@@ -209,7 +209,7 @@ export async function createLibraryCollection(
   const named = described({ ...body, element_identifiers: elements }, copies);
   const wanted = { history: place.folder.id, ...named, copyElements: false, hideSource: false };
   const facts = await collections.create(place.view.account, wanted);
-  return collectionDetailed(facts, collections.elements(place.view, facts));
+  return longCollection(collections, place.view, facts);
 }
 
 function described(body: z.output<typeof newCollection>, copies: ReadonlyMap<string, string>) {

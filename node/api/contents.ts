@@ -14,10 +14,11 @@ import { datasetChange, updateDataset } from './datasets.js';
 import { apiErrors } from './errors.js';
 import { folderIdIn } from './library-folders.js';
 import { commaList, filters, paging, shape } from './queries.js';
-import { collectionDetailed, itemSummary } from './serializers/collection.js';
+import { itemSummary } from './serializers/collection.js';
 import { datasetClosed, datasetDetailed } from './serializers/dataset.js';
 import { extraFiles } from './serializers/dataset-details.js';
 import { chooseKeys, type Wanted } from './serializers/keys.js';
+import { longCollection } from './serializers/long-collection.js';
 import { provenanceOf } from './serializers/provenance.js';
 import { tagTexts } from './tag-texts.js';
 import { entityId, entityIdParam, flag, parse } from './validation.js';
@@ -136,7 +137,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
           history: history.id,
           copyElements: body.copy_elements ?? true,
         });
-        return collectionDetailed(facts, collections.elements(caller.view, facts));
+        return longCollection(collections, caller.view, facts);
       }
       if (body.source === undefined || !body.content) {
         const parameter = body.source === undefined ? 'source' : 'content';
@@ -196,7 +197,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
       const item =
         typeIn(request) === 'dataset'
           ? openDataset(request, view, record.id)
-          : collections.get(view, entityIdParam(request.params), record.id);
+          : await collections.read(view, entityIdParam(request.params), record.id);
       return answerItem(deps, view, item, wanted, true);
     });
 
@@ -208,7 +209,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
         datasets.get(caller.view, id, history.id);
         return updateDataset(deps, caller.account, id, parse(datasetChange, request.body));
       }
-      collections.get(caller.view, id, history.id);
+      await collections.read(caller.view, id, history.id);
       return updateCollection(deps, caller, id, request.body);
     });
 
@@ -223,9 +224,9 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
         const facts = await datasets.delete(caller.account, id, { purge, stopsJob: wanted.stop_job });
         return datasetDetailed(facts, deps.datatypes, caller.account);
       }
-      collections.get(caller.view, id, history.id);
+      await collections.read(caller.view, id, history.id);
       const facts = await collections.delete(caller.account, id, { purge, recursive: wanted.recursive ?? false });
-      return collectionDetailed(facts, collections.elements(caller.view, facts));
+      return longCollection(collections, caller.view, facts);
     });
   }
 
@@ -266,7 +267,7 @@ export function answerItem(
   const detailed = () =>
     item.kind === 'dataset'
       ? datasetDetailed(item, deps.datatypes, view.account)
-      : collectionDetailed(item, deps.collections.elements(view, item));
+      : longCollection(deps.collections, view, item);
   if (full && wanted.keys === undefined && wanted.view === undefined) return detailed();
   return chooseKeys(itemSummary(item), detailed, wanted, 'summary');
 }

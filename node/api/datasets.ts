@@ -15,12 +15,13 @@ import { apiErrors } from './errors.js';
 import { classNameOf } from './library-datasets.js';
 import { filters, paging, shape } from './queries.js';
 import { rawData } from './raw-data.js';
-import { collectionDetailed, itemSummary } from './serializers/collection.js';
+import { itemSummary } from './serializers/collection.js';
 import { datasetDetailed } from './serializers/dataset.js';
 import { extraFiles, hashesOf, inheritanceChain, storageDetails } from './serializers/dataset-details.js';
 import { jobMetrics, parametersDisplay, stateOf } from './serializers/job.js';
 import { chooseKeys } from './serializers/keys.js';
 import { copiedDataset } from './serializers/library.js';
+import { longCollection } from './serializers/long-collection.js';
 import { tagTexts } from './tag-texts.js';
 import { sendText } from './text.js';
 import { entityId, entityIdParam, flag, parse } from './validation.js';
@@ -96,9 +97,7 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
     const found = history ? datasets.list(view, history.id, wanted) : datasets.listAll(view, wanted);
     return found.items.map((item) => {
       const detailed = () =>
-        item.kind === 'dataset'
-          ? datasetDetailed(item, datatypes, account)
-          : collectionDetailed(item, collections.elements(view, item));
+        item.kind === 'dataset' ? datasetDetailed(item, datatypes, account) : longCollection(collections, view, item);
       return chooseKeys(itemSummary(item), detailed, query, 'summary');
     });
   });
@@ -199,7 +198,7 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
     const shown = holding.filter((record) => histories.mayReadAround(request.caller, view, record));
     return shown.map(({ id }) => {
       const collection = collections.get(view, id);
-      return collectionDetailed(collection, collections.elements(view, collection));
+      return longCollection(collections, view, collection);
     });
   });
 };

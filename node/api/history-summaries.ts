@@ -1,4 +1,5 @@
 /** What is asked of a history as a whole: how its jobs stand, what to cite, and one change of many items. */
+
 import { z } from 'zod';
 import type { JobRecord } from '../../protocol/account/records.js';
 import type { BulkOperation, ItemRef } from '../datasets/bulk.js';
@@ -7,6 +8,7 @@ import type { CollectionFacts } from '../datasets/facts.js';
 import { requireHistory } from './auth.js';
 import type { Routes } from './context.js';
 import { apiErrors } from './errors.js';
+import { LongList } from './long-json.js';
 import { commaList } from './queries.js';
 import { itemSummary } from './serializers/collection.js';
 import { invocationJobs } from './serializers/invocation.js';
@@ -101,7 +103,7 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
     const changed = refs.filter(({ id }) => !failed.has(id));
     const { view } = caller;
     return {
-      items: changed.map(({ kind, id }) =>
+      items: new LongList(changed, ({ kind, id }) =>
         itemSummary(kind === 'dataset' ? datasets.get(view, id, history) : collections.get(view, id, history)),
       ),
     };

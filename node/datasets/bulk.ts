@@ -1,7 +1,9 @@
 /** Changes of many items at once: for each the entries that make it, or why it cannot be made. Pure. */
+
 import type { Inspected } from '../../protocol/account/entries.js';
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../protocol/account/records.js';
 import type { Draft, JsonObject } from '../../protocol/log/entry.js';
+import type { Step } from '../changes/plan.js';
 import { seenFields } from './looks.js';
 import { datasetsIn } from './places.js';
 
@@ -26,6 +28,27 @@ export function deletion(record: DatasetRecord, purge: boolean): Draft[] {
   if (!record.deleted) drafts.push({ type: 'dataset.updated', payload: { id: record.id, deleted: true } });
   if (purge && !record.purged) drafts.push({ type: 'dataset.purged', payload: { id: record.id } });
   return drafts;
+}
+
+/** The steps of a plan. `errors` gets the items that fail. */
+export function* bulkSteps(
+  view: AccountView,
+  { history, items, action }: { history: string; items: readonly ItemRef[]; action: BulkOperation },
+  seen: ReadonlyMap<string, Inspected | string>,
+  errors: BulkResult['errors'],
+): Iterable<Step | undefined> {
+  const tags = 'tags' in action ? [...action.tags] : undefined;
+  const retag = tags && (action.operation === 'add_tags' ? { add: tags, remove: [] } : { add: [], remove: tags });
+  const isDeep = ['purge', 'change_datatype', 'change_dbkey'].includes(action.operation);
+  for (const item of items) {
+    const collection = isDeep && item.kind === 'collection' ? view.get('collection', item.id) : undefined;
+    // Its elements are read one by one here, and found in memory below.
+    if (collection) for (const _ of datasetsIn(view, collection)) yield;
+    const outcome = bulkDrafts(view, history, item, action, seen);
+    if (typeof outcome === 'string') errors.push({ item, message: outcome });
+    if (typeof outcome === 'string' || outcome.length === 0) yield;
+    else for (const draft of outcome) yield { ...draft, retag };
+  }
 }
 
 /** The entries, or why not. */

@@ -34,17 +34,33 @@ export interface LevelBase {
 
 /** The elements, in entries small enough for the log, and the collections among them. */
 export function levelDrafts(id: string, level: Level, base: LevelBase, made: JsonObject = AT_CREATION): Draft[] {
+  return [...levelSteps(id, level, base, made)];
+}
+
+/** The same, each made when it is asked for. */
+export function* levelSteps(
+  id: string,
+  level: Level,
+  base: LevelBase,
+  made: JsonObject = AT_CREATION,
+): Iterable<Draft> {
   const inner = { ...base, collectionType: base.collectionType.split(':').slice(1).join(':') || 'list' };
-  const drafts: Draft[] = [];
-  const elements = level.map((one): JsonValue => {
+  const elements: JsonValue[] = [];
+  for (const one of level) {
     const { identifier } = one;
-    if ('kind' in one) return { identifier, kind: one.kind, id: one.id };
+    if ('kind' in one) {
+      elements.push({ identifier, kind: one.kind, id: one.id });
+      continue;
+    }
     const innerId = innerCollectionId(id, identifier);
-    const payload = { ...inner, id: innerId, name: identifier, elements: [], parent: id };
-    drafts.push({ type: 'collection.created', payload }, ...levelDrafts(innerId, one.inner, inner, made));
-    return { identifier, kind: 'collection', id: innerId };
-  });
-  return [...drafts, ...elementDrafts(id, elements, made)];
+    yield {
+      type: 'collection.created',
+      payload: { ...inner, id: innerId, name: identifier, elements: [], parent: id },
+    };
+    yield* levelSteps(innerId, one.inner, inner, made);
+    elements.push({ identifier, kind: 'collection', id: innerId });
+  }
+  yield* elementDrafts(id, elements, made);
 }
 
 export function innerCollectionId(parent: string, identifier: string): string {

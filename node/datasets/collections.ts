@@ -1,22 +1,28 @@
 /** Lists and pairs of datasets, and such of lists and pairs. An inner one is a record of its own, with the hid of the outer. */
+
 import { draftOf, type EntryPayload, type SampleSheet } from '../../protocol/account/entries.js';
-import type { AccountView } from '../../protocol/account/records.js';
+import type { AccountView, CollectionRecord } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import type { Draft, JsonObject } from '../../protocol/log/entry.js';
+import type { JsonObject } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { Slices } from '../../protocol/runtime/slices.js';
+import { type ChangeWriter, writerOf } from '../changes/changes.js';
+import type { Step } from '../changes/plan.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
 import type { UnwantedJobs } from '../jobs/unwanted.js';
-import { type Level, levelDrafts } from './collection-drafts.js';
+import { type Level, levelSteps } from './collection-drafts.js';
 import { withFileDrafts } from './content-files.js';
 import { copyDraft } from './copies.js';
 import { datasetErrors } from './errors.js';
 import { type CollectionFacts, collectionFacts, type DatasetFacts, datasetFacts, type JobActivity } from './facts.js';
+import { readElements } from './long-lists.js';
 import { elementsOf, type NewElement, type PlainElement, plainElements } from './new-collection.js';
-import { collectionsIn, datasetsIn, findPlace, NESTING_MAX, type Place, placesIn } from './places.js';
+import { collectionsIn, datasetsIn, eachPlace, findPlace, NESTING_MAX, type Place, placesIn } from './places.js';
 
 export interface CollectionsDeps {
   log: Pick<AccountLog, 'append'>;
+  changes?: ChangeWriter;
   ids: IdSource;
   clock: Clock;
   activity: JobActivity;
@@ -51,15 +57,18 @@ export class Collections {
 
   /** Errors: `datasets/collection-not-found`, `datasets/not-in-history`. */
   get(view: AccountView | undefined, id: string, history?: string): CollectionFacts {
-    const record = view?.get('collection', id);
-    if (view === undefined || record === undefined) throw datasetErrors('collection-not-found', { id });
-    if (history !== undefined && record.history !== history) throw datasetErrors('not-in-history', { id });
-    return collectionFacts(view, record, this.deps.activity);
+    return collectionFacts(view as AccountView, existing(view, id, history), this.deps.activity);
+  }
+
+  /** As `get`, and the records of a large one are read in slices. */
+  async read(view: AccountView, id: string, history?: string): Promise<CollectionFacts> {
+    await readElements(view, existing(view, id, history), new Slices('reading a collection'));
+    return this.get(view, id);
   }
 
   /** The collection itself, or one that is in it at any depth. Errors: `datasets/collection-not-found`. */
   within(view: AccountView | undefined, outer: string, id: string): CollectionFacts {
-    const { record } = this.get(view, outer);
+    const record = existing(view, outer);
     for (const one of collectionsIn(view as AccountView, record)) {
       if (one.id === id) return collectionFacts(view as AccountView, one, this.deps.activity);
     }
@@ -69,6 +78,21 @@ export class Collections {
   /** `depth`: how many levels of inner collections are opened; all unless told. */
   elements(view: AccountView, { record }: Pick<CollectionFacts, 'record'>, depth = NESTING_MAX): ElementFacts[] {
     return placesIn(view, record).map((place) => this.describe(view, place, depth));
+  }
+
+  /** As `elements`, one by one and without opening inner collections; from the place `from` up to and without `to`. */
+  eachElement(
+    view: AccountView,
+    { record }: Pick<CollectionFacts, 'record'>,
+    from?: number,
+    to?: number,
+  ): Iterable<ElementFacts> {
+    const describe = (place: Place) => this.describe(view, place, 0);
+    return {
+      *[Symbol.iterator]() {
+        for (const place of eachPlace(view, record, from, to)) yield describe(place);
+      },
+    };
   }
 
   /** A place in some collection; `outer` is the one in the history. Errors: `datasets/element-not-found`. */
@@ -94,24 +118,16 @@ export class Collections {
   }
 
   /** Errors: those of `plainElements`, `datasets/not-found`, `datasets/purged`, `datasets/not-ready`. */
-  async create(account: string, wanted: NewCollection): Promise<CollectionFacts> {
-    const id = this.deps.ids.next();
-    const { view } = await this.deps.log.append(account, (now) => this.drafts(now, id, wanted));
-    return this.get(view, id);
+  create(account: string, wanted: NewCollection): Promise<CollectionFacts> {
+    return this.make(account, wanted.history, (now, id) => this.steps(now, id, wanted));
   }
 
   /** With copies of its datasets unless they are to be shared. Errors: as `create`. */
-  async copy(
-    account: string,
-    source: string,
-    options: { history: string; copyElements: boolean },
-  ): Promise<CollectionFacts> {
-    const id = this.deps.ids.next();
-    const { view } = await this.deps.log.append(account, (now) => {
-      const { record } = this.get(now, source);
-      const { name, collectionType: type, tags, sheet } = record;
+  copy(account: string, source: string, options: { history: string; copyElements: boolean }): Promise<CollectionFacts> {
+    return this.make(account, options.history, (now, id) => {
+      const { name, collectionType: type, tags, sheet } = existing(now, source);
       const elements = elementsOf(now, source);
-      return this.drafts(now, id, {
+      return this.steps(now, id, {
         ...options,
         name,
         type,
@@ -121,36 +137,52 @@ export class Collections {
         ...(tags ? { tags } : {}),
       });
     });
-    return this.get(view, id);
   }
 
-  private drafts(now: AccountView, id: string, wanted: NewCollection): Draft[] {
+  private async make(
+    account: string,
+    history: string,
+    steps: (now: AccountView, id: string) => Iterable<Step | undefined>,
+  ): Promise<CollectionFacts> {
+    const id = this.deps.ids.next();
+    const view = await writerOf(this.deps).write(account, {
+      name: 'making a collection',
+      makes: { kind: 'collection', id },
+      numbersIn: history,
+      steps: (now) => steps(now, id),
+    });
+    return this.read(view, id);
+  }
+
+  private *steps(now: AccountView, id: string, wanted: NewCollection): Iterable<Step | undefined> {
     const { history, name, type } = wanted;
-    const at = this.deps.clock.now();
-    const plain = plainElements(now, type, wanted.elements);
-    const drafts: Draft[] = [];
+    const { ids, clock } = this.deps;
+    const at = clock.now();
     let hid = now.nextHid(history);
-    const member = (identifier: string, dataset: string): string => {
+    function* member(identifier: string, dataset: string): Generator<Step | undefined, string> {
       const record = now.get('dataset', dataset);
       if (record === undefined) throw datasetErrors('not-found', { id: dataset });
       if (record.purged) throw datasetErrors('purged', { name: record.name });
-      if (wanted.hideSource) drafts.push({ type: 'dataset.updated', payload: { id: dataset, visible: false } });
+      yield wanted.hideSource ? { type: 'dataset.updated', payload: { id: dataset, visible: false } } : undefined;
       if (!wanted.copyElements) return dataset;
-      const copy = this.deps.ids.next();
+      const copy = ids.next();
       const draft = copyDraft(now, record, { id: copy, history, hid, at, sharesJob: true });
       if (draft === undefined) throw datasetErrors('not-ready', { name: record.name, state: 'new' });
-      drafts.push(...withFileDrafts([{ ...draft, payload: { ...draft.payload, visible: false, name: identifier } }]));
+      yield* withFileDrafts([{ ...draft, payload: { ...draft.payload, visible: false, name: identifier } }]);
       hid += 1;
       return copy;
-    };
-    const level = (elements: readonly PlainElement[]): Level =>
-      elements.map((element) =>
-        'dataset' in element
-          ? { identifier: element.identifier, kind: 'dataset', id: member(element.identifier, element.dataset) }
-          : { identifier: element.identifier, inner: level(element.elements) },
-      );
-    const members = level(plain);
-    const created = draftOf('collection.created', {
+    }
+    function* levelOf(elements: readonly PlainElement[]): Generator<Step | undefined, Level> {
+      const level: Level = [];
+      for (const element of elements) {
+        const { identifier } = element;
+        if ('elements' in element) level.push({ identifier, inner: yield* levelOf(element.elements) });
+        else level.push({ identifier, kind: 'dataset', id: yield* member(identifier, element.dataset) });
+      }
+      return level;
+    }
+    const members = yield* levelOf(plainElements(now, type, wanted.elements));
+    yield draftOf('collection.created', {
       id,
       history,
       hid,
@@ -161,7 +193,7 @@ export class Collections {
       ...(wanted.tags ? { tags: [...wanted.tags] } : {}),
       ...(wanted.sheet ? { sheet: wanted.sheet } : {}),
     });
-    return [...drafts, created, ...levelDrafts(id, members, { history, hid, createdAt: at, collectionType: type })];
+    yield* levelSteps(id, members, { history, hid, createdAt: at, collectionType: type });
   }
 
   async update(
@@ -170,28 +202,38 @@ export class Collections {
     change: Omit<EntryPayload<'collection.updated'>, 'id'>,
   ): Promise<CollectionFacts> {
     const { view } = await this.deps.log.append(account, (now) => {
-      requireMutableHistory(now, this.get(now, id).record.history);
+      requireMutableHistory(now, existing(now, id).history);
       const fields: JsonObject = {};
       for (const [field, value] of Object.entries(change)) if (value !== undefined) fields[field] = value;
       return Object.keys(fields).length === 0 ? [] : [{ type: 'collection.updated', payload: { ...fields, id } }];
     });
-    return this.get(view, id);
+    return this.read(view, id);
   }
 
   /** `recursive` deletes the datasets in it too; `purge` purges them. */
   async delete(account: string, id: string, options: { recursive: boolean; purge: boolean }): Promise<CollectionFacts> {
-    const { view } = await this.deps.log.append(account, (now) => {
-      const { record } = this.get(now, id);
-      requireMutableHistory(now, record.history);
-      const drafts: Draft[] = [{ type: 'collection.updated', payload: { id, deleted: true } }];
-      if (!options.recursive && !options.purge) return drafts;
-      for (const dataset of datasetsIn(now, record)) {
-        drafts.push({ type: 'dataset.updated', payload: { id: dataset.id, deleted: true } });
-        if (options.purge) drafts.push({ type: 'dataset.purged', payload: { id: dataset.id } });
-      }
-      return drafts;
+    const view = await writerOf(this.deps).write(account, {
+      name: 'deleting a collection',
+      *steps(now): Iterable<Step> {
+        const record = existing(now, id);
+        requireMutableHistory(now, record.history);
+        yield { type: 'collection.updated', payload: { id, deleted: true } };
+        if (!options.recursive && !options.purge) return;
+        for (const dataset of datasetsIn(now, record)) {
+          yield { type: 'dataset.updated', payload: { id: dataset.id, deleted: true } };
+          if (options.purge) yield { type: 'dataset.purged', payload: { id: dataset.id } };
+        }
+      },
     });
     this.deps.unwanted.deleted(account, [{ kind: 'collection', id }]);
-    return this.get(view, id);
+    return this.read(view, id);
   }
+}
+
+/** Errors: `datasets/collection-not-found`, `datasets/not-in-history`. */
+function existing(view: AccountView | undefined, id: string, history?: string): CollectionRecord {
+  const record = view?.get('collection', id);
+  if (record === undefined) throw datasetErrors('collection-not-found', { id });
+  if (history !== undefined && record.history !== history) throw datasetErrors('not-in-history', { id });
+  return record;
 }

@@ -2,16 +2,19 @@
  * A user's datasets: reading, listing, changing, and opening their content. Every change is an entry of her log; the
  * content is opened from the blob store, and fetched from another holder first when this node does not have it yet.
  */
+
 import { type ContentFile, type EntryPayload, type Inspected, mainFile } from '../../protocol/account/entries.js';
 import { type AccountView, contentOf, type DatasetRecord } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import type { Draft, JsonObject } from '../../protocol/log/entry.js';
+import type { JsonObject } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
+import { Slices } from '../../protocol/runtime/slices.js';
+import { type ChangeWriter, writerOf } from '../changes/changes.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
 import type { UnwantedJobs } from '../jobs/unwanted.js';
-import { type BulkOperation, type BulkResult, bulkDrafts, deletion, type ItemRef } from './bulk.js';
+import { type BulkOperation, type BulkResult, bulkSteps, deletion, type ItemRef } from './bulk.js';
 import { withFileDrafts } from './content-files.js';
 import type { ContentsPage, ContentsQuery } from './contents.js';
 import { copyDraft } from './copies.js';
@@ -26,6 +29,7 @@ import { decodeText } from './text-encoding.js';
 
 export interface DatasetsDeps extends DatasetFilesDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
+  changes?: ChangeWriter;
   ids: IdSource;
   clock: Clock;
   activity: JobActivity;
@@ -191,18 +195,19 @@ export class Datasets {
   async deleteAll(account: string, ids: readonly string[], options: { purge: boolean }): Promise<BulkResult> {
     if (ids.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
     const errors: BulkResult['errors'] = [];
-    await this.deps.log.append(account, (now) =>
-      ids.flatMap((id) => {
-        const record = now.get('dataset', id);
-        const history = record && now.get('history', record.history);
-        if (record && !history?.purged && !history?.archived) return deletion(record, options.purge);
-        errors.push({
-          item: { kind: 'dataset', id },
-          message: record ? 'Its history cannot be changed any more.' : 'There is no such dataset.',
-        });
-        return [];
-      }),
-    );
+    await writerOf(this.deps).write(account, {
+      name: 'deleting datasets',
+      *steps(now) {
+        for (const id of ids) {
+          yield;
+          const record = now.get('dataset', id);
+          const history = record && now.get('history', record.history);
+          const message = record ? 'Its history cannot be changed any more.' : 'There is no such dataset.';
+          if (record && !history?.purged && !history?.archived) yield* deletion(record, options.purge);
+          else errors.push({ item: { kind: 'dataset', id }, message });
+        }
+      },
+    });
     this.deps.unwanted.deleted(
       account,
       ids.map((id) => ({ kind: 'dataset', id })),
@@ -236,7 +241,7 @@ export class Datasets {
     return this.get(view, copy);
   }
 
-  /** Each item succeeds or fails for itself; what succeeds is one atomic change. */
+  /** Each item succeeds or fails for itself; a crash leaves all that succeeds or none of it. */
   async bulk(account: string, history: string, items: readonly ItemRef[], action: BulkOperation): Promise<BulkResult> {
     if (items.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
     const seen = new Map<string, Inspected | string>();
@@ -245,22 +250,15 @@ export class Datasets {
       await this.lookAtAll(account, items, action.datatype, seen);
     }
     const errors: BulkResult['errors'] = [];
-    let successes = 0;
-    await this.deps.log.append(account, (now) => {
-      requireMutableHistory(now, history);
-      const drafts: Draft[] = [];
-      for (const item of items) {
-        const outcome = bulkDrafts(now, history, item, action, seen);
-        if (typeof outcome === 'string') errors.push({ item, message: outcome });
-        else {
-          drafts.push(...outcome);
-          successes += 1;
-        }
-      }
-      return drafts;
+    await writerOf(this.deps).write(account, {
+      name: 'changing many items',
+      steps(now) {
+        requireMutableHistory(now, history);
+        return bulkSteps(now, { history, items, action }, seen, errors);
+      },
     });
     if (action.operation === 'delete' || action.operation === 'purge') this.deps.unwanted.deleted(account, items);
-    return { successes, errors };
+    return { successes: items.length - errors.length, errors };
   }
 
   /**
@@ -319,11 +317,9 @@ export class Datasets {
   ): Promise<void> {
     const view = await this.deps.log.view(account);
     const until = this.deps.clock.monotonic() + BULK_LOOK_MS;
-    const records = items.flatMap(({ kind, id }) => {
-      const record = view.get(kind, id);
-      return record && 'elements' in record ? [...datasetsIn(view, record)] : (record ?? []);
-    });
-    for (const record of records) {
+    const slices = new Slices('looking at many datasets');
+    for (const record of datasetsAmong(view, items)) {
+      if (slices.isDue()) await slices.pause();
       const { id } = record;
       if (record.purged || seen.has(id)) continue;
       const content = contentOf(view, record);
@@ -342,6 +338,13 @@ export class Datasets {
     if (extension !== 'auto' && this.deps.datatypes.get(extension) === undefined) {
       throw datasetErrors('unknown-datatype', { extension });
     }
+  }
+}
+
+function* datasetsAmong(view: AccountView, items: readonly ItemRef[]): Iterable<DatasetRecord> {
+  for (const { kind, id } of items) {
+    const record = view.get(kind, id);
+    if (record) yield* 'elements' in record ? datasetsIn(view, record) : [record];
   }
 }
 

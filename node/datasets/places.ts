@@ -19,10 +19,16 @@ export interface Place {
 export const NESTING_MAX = 8;
 
 export function placesIn(view: AccountView, record: CollectionRecord): Place[] {
-  return record.elements.map(({ identifier, kind, id }, index) => {
+  return [...eachPlace(view, record)];
+}
+
+/** From the place `from` up to and without `to`. Each is read when it is asked for. */
+export function* eachPlace(view: AccountView, record: CollectionRecord, from = 0, to?: number): Iterable<Place> {
+  for (const [at, { identifier, kind, id }] of record.elements.slice(from, to).entries()) {
+    const index = from + at;
     const place: Place = {
       get id() {
-        return idsOf(record)[index] as string;
+        return known.get(record)?.[index] ?? placeId(record.id, index);
       },
       index,
       identifier,
@@ -34,8 +40,8 @@ export function placesIn(view: AccountView, record: CollectionRecord): Place[] {
       const collection = view.get('collection', id);
       if (collection) place.collection = collection;
     }
-    return place;
-  });
+    yield place;
+  }
 }
 
 /** Every dataset of a collection in order, those of inner collections included; one that stands in two places twice. */
@@ -65,7 +71,7 @@ export function* collectionsIn(view: AccountView, record: CollectionRecord, dept
 export function findPlace(view: AccountView, id: string): { place: Place; outer: CollectionRecord } | undefined {
   for (const record of view.list('collection')) {
     const index = idsOf(record).indexOf(id);
-    const place = index < 0 ? undefined : placesIn(view, record)[index];
+    const [place] = index < 0 ? [] : eachPlace(view, record, index, index + 1);
     if (place) return { place, outer: outermost(view, record) };
   }
   return undefined;

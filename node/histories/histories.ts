@@ -2,19 +2,22 @@
  * A user's histories. Every change is an entry of her account's log; what is read is the folded view. Whether something
  * may be changed is decided here, shapes are the door's business.
  */
+
 import type { EntryPayload } from '../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord, HistoryRecord } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { Draft, JsonObject } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { type ChangeWriter, writerOf } from '../changes/changes.js';
 import { datasetErrors } from '../datasets/errors.js';
 import type { JobActivity } from '../datasets/facts.js';
 import { jobErrors } from '../jobs/errors.js';
 import { type Community, mayRead, mayReadDataset, type Reader } from './access.js';
 import { historyErrors } from './errors.js';
-import { itemCopies } from './item-copies.js';
+import { itemCopySteps } from './item-copies.js';
 import { requireMutable } from './mutable.js';
 import { type AtOtherHomes, type OwnedHistory, Owners } from './owners.js';
+import { historyDeletion } from './purge.js';
 import { asksForSize, type HistoryQuery, selectHistories } from './selection.js';
 import { Sharing } from './sharing.js';
 import { ShownThings } from './shown-things.js';
@@ -33,6 +36,7 @@ export interface IdSource {
 
 export interface HistoriesDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times'>;
+  changes?: ChangeWriter;
   ids: IdSource;
   clock: Clock;
   activity: JobActivity;
@@ -117,9 +121,7 @@ export class Histories {
   }
 
   delete(account: string, id: string, options: { purge: boolean }): Promise<HistoryRecord> {
-    return this.changeEach(account, [id], (record, now) => deletion(now, record, options.purge)).then(
-      ([record]) => record!,
-    );
+    return this.deleteAll(account, [id], options).then(([record]) => record!);
   }
 
   undelete(account: string, id: string): Promise<HistoryRecord> {
@@ -127,8 +129,18 @@ export class Histories {
   }
 
   /** All or none: one unknown id refuses the whole batch. */
-  deleteAll(account: string, ids: readonly string[], options: { purge: boolean }): Promise<HistoryRecord[]> {
-    return this.changeEach(account, ids, (record, now) => deletion(now, record, options.purge));
+  async deleteAll(account: string, ids: readonly string[], { purge }: { purge: boolean }): Promise<HistoryRecord[]> {
+    const write = () =>
+      writerOf(this.deps).write(account, {
+        name: 'deleting histories',
+        *steps(now) {
+          for (const id of new Set(ids)) yield* historyDeletion(now, own(now, id), purge);
+        },
+      });
+    const view = await write();
+    // A job may have put datasets into one while its slices were written.
+    if (purge) await write();
+    return ids.map((id) => own(view, id));
   }
 
   undeleteAll(account: string, ids: readonly string[]): Promise<HistoryRecord[]> {
@@ -163,20 +175,25 @@ export class Histories {
     options: { name?: string | undefined; includeDeleted: boolean },
   ): Promise<HistoryRecord> {
     const id = this.deps.ids.next();
-    const { view } = await this.deps.log.append(account, (now) => {
-      const { name: old, annotation, tags, genomeBuild } = source.record;
-      return [
-        this.creation(now, id, {
-          name: options.name || `Copy of '${old}'`,
-          ...(annotation ? { annotation } : {}),
-          ...(tags ? { tags } : {}),
-          ...(genomeBuild ? { genomeBuild } : {}),
-        }),
-        ...itemCopies(source, {
-          ...{ account, history: id, includeDeleted: options.includeDeleted, community: this.community },
-          ...{ at: this.deps.clock.now(), nextId: () => this.deps.ids.next() },
-        }),
-      ];
+    const { name: old, annotation, tags, genomeBuild } = source.record;
+    const creation = (now: AccountView) =>
+      this.creation(now, id, {
+        name: options.name || `Copy of '${old}'`,
+        ...(annotation ? { annotation } : {}),
+        ...(tags ? { tags } : {}),
+        ...(genomeBuild ? { genomeBuild } : {}),
+      });
+    const copies = itemCopySteps(source, {
+      ...{ account, history: id, includeDeleted: options.includeDeleted, community: this.community },
+      ...{ at: this.deps.clock.now(), nextId: () => this.deps.ids.next() },
+    });
+    const view = await writerOf(this.deps).write(account, {
+      name: 'copying a history',
+      makes: { kind: 'history', id },
+      *steps(now) {
+        yield creation(now);
+        yield* copies;
+      },
     });
     return own(view, id);
   }
@@ -187,13 +204,17 @@ export class Histories {
     store: ReadStore,
     { job, ...said }: { job: string; node: string; discarded?: Discarded | undefined },
   ): Promise<HistoryRecord> {
-    const { ids, clock, log } = this.deps;
+    const { ids, clock } = this.deps;
     const id = ids.next();
     const now = clock.now();
-    const { view } = await log.append(account, () => [
-      ...storeDrafts(store, { ...said, history: id, now, nextId: () => ids.next() }),
-      ...importJob(job, id, now, said.node),
-    ]);
+    const view = await writerOf(this.deps).write(account, {
+      name: 'importing a history',
+      makes: { kind: 'history', id },
+      steps: () => [
+        ...storeDrafts(store, { ...said, history: id, now, nextId: () => ids.next() }),
+        ...importJob(job, id, now, said.node),
+      ],
+    });
     return own(view, id);
   }
 
@@ -438,18 +459,6 @@ function own(view: AccountView, id: string): HistoryRecord {
 
 function currentDraft(account: string, history: string): Draft {
   return { type: 'account.updated', payload: { id: account, currentHistory: history } };
-}
-
-function deletion(view: AccountView, record: HistoryRecord, purge: boolean): Draft[] {
-  const drafts: Draft[] = [];
-  if (!record.deleted) drafts.push({ type: 'history.updated', payload: { id: record.id, deleted: true } });
-  if (!purge || record.purged) return drafts;
-  drafts.push({ type: 'history.purged', payload: { id: record.id } });
-  // What is in it no longer counts as used either.
-  for (const dataset of view.items(record.id).datasets) {
-    if (!dataset.purged) drafts.push({ type: 'dataset.purged', payload: { id: dataset.id } });
-  }
-  return drafts;
 }
 
 function undeletion(record: HistoryRecord): Draft[] {

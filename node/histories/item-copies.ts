@@ -2,14 +2,17 @@
  * What is in a history, as entries of a copy of it. A copy shares the content: of a finished dataset its blobs, of an unfinished
  * one of the same account the job that decides. Pure but for the ids.
  */
+
 import { draftOf } from '../../protocol/account/entries.js';
-import { hidOf } from '../../protocol/account/records.js';
+import { type DatasetRecord, hidOf } from '../../protocol/account/records.js';
 import type { Draft } from '../../protocol/log/entry.js';
-import { levelDrafts, levelOf } from '../datasets/collection-drafts.js';
+import type { Step } from '../changes/plan.js';
+import { levelOf, levelSteps } from '../datasets/collection-drafts.js';
 import { withFileDrafts } from '../datasets/content-files.js';
 import { copyDraft } from '../datasets/copies.js';
 import { type Community, hasAccess } from './access.js';
 import { historyErrors } from './errors.js';
+import { itemsIn } from './item-walk.js';
 import type { OwnedHistory } from './owners.js';
 
 /** What one copy may bring along. */
@@ -25,19 +28,25 @@ export interface CopiedTo {
 }
 
 /** Errors: `histories/too-large`. */
-export function itemCopies(
+export function itemCopies(source: OwnedHistory, to: CopiedTo): Draft[] {
+  return [...itemCopySteps(source, to)].filter((step) => step !== undefined);
+}
+
+/** The same as steps of a plan. */
+export function* itemCopySteps(
   source: OwnedHistory,
   { account, history, includeDeleted, community, at, nextId }: CopiedTo,
-): Draft[] {
+): Iterable<Step | undefined> {
   const sharesJob = source.account === account;
-  const drafts: Draft[] = [];
-  const items = source.view.items(source.record.id);
-  const wanted = items.datasets
-    .filter((dataset) => !dataset.purged && (includeDeleted || !dataset.deleted))
+  const wanted: DatasetRecord[] = [];
+  for (const dataset of itemsIn(source.view, source.record.id, 'dataset')) {
+    yield;
+    if (dataset.purged || (dataset.deleted && !includeDeleted)) continue;
     // A copy has the bytes for good.
-    .filter((dataset) => sharesJob || hasAccess(account, source.view, dataset, community))
-    .sort((a, b) => hidOf(a) - hidOf(b));
-  if (wanted.length > ITEMS_MAX) throw historyErrors('too-large', { name: source.record.name, max: ITEMS_MAX });
+    if (sharesJob || hasAccess(account, source.view, dataset, community)) wanted.push(dataset);
+    if (wanted.length > ITEMS_MAX) throw historyErrors('too-large', { name: source.record.name, max: ITEMS_MAX });
+  }
+  wanted.sort((a, b) => hidOf(a) - hidOf(b));
   const copies = new Map<string, string>();
   for (const dataset of wanted) {
     const copy = copyDraft(source.view, dataset, {
@@ -49,27 +58,25 @@ export function itemCopies(
     });
     if (copy === undefined) continue;
     copies.set(dataset.id, String(copy.payload.id));
-    drafts.push(...withFileDrafts([copy]));
+    yield* withFileDrafts([copy]);
   }
-  for (const collection of items.collections) {
+  for (const collection of itemsIn(source.view, source.record.id, 'collection')) {
+    yield;
     if (collection.deleted && !includeDeleted) continue;
     const level = levelOf(source.view, collection, (dataset) => copies.get(dataset));
     if (level === undefined) continue;
     const { name, collectionType } = collection;
     const copy = nextId();
     const base = { history, hid: hidOf(collection), createdAt: at, collectionType };
-    drafts.push(
-      draftOf('collection.created', {
-        ...base,
-        id: copy,
-        name,
-        elements: [],
-        ...(collection.tags ? { tags: collection.tags } : {}),
-        ...(collection.sheet ? { sheet: collection.sheet } : {}),
-        ...(collection.visible === undefined ? {} : { visible: collection.visible }),
-      }),
-    );
-    drafts.push(...levelDrafts(copy, level, base));
+    yield draftOf('collection.created', {
+      ...base,
+      id: copy,
+      name,
+      elements: [],
+      ...(collection.tags ? { tags: collection.tags } : {}),
+      ...(collection.sheet ? { sheet: collection.sheet } : {}),
+      ...(collection.visible === undefined ? {} : { visible: collection.visible }),
+    });
+    yield* levelSteps(copy, level, base);
   }
-  return drafts;
 }

@@ -4,14 +4,18 @@
  * Whoever is given a history does not thereby get the datasets in it that are restricted: the owner is asked first, and
  * opens them to everybody or to those users alone (by a role of them together), or shares without them.
  */
+
 import type { AccountView, DatasetRecord, HistoryRecord } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { Draft } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { derivedId } from '../../protocol/wire/ids.js';
+import { type ChangeWriter, writerOf } from '../changes/changes.js';
+import type { Step } from '../changes/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { type Community, hasAccess, mayManage, type Reader } from './access.js';
 import { historyErrors } from './errors.js';
+import { itemsIn } from './item-walk.js';
 import type { Person, ShownThings } from './shown-things.js';
 
 export type ShareOption = 'make_public' | 'make_accessible_to_shared' | 'no_changes';
@@ -37,6 +41,7 @@ export class Sharing {
   constructor(
     private readonly deps: {
       log: Pick<AccountLog, 'append' | 'view'>;
+      changes?: ChangeWriter;
       clock: Clock;
       community: Community;
       shown: Pick<ShownThings<'history'>, 'sharing'>;
@@ -51,13 +56,19 @@ export class Sharing {
     option: ShareOption | undefined,
   ): Promise<ShareReport> {
     let report: ShareReport = { isShared: false, closed: [], accessible: 0, problems: [] };
-    await this.deps.log.append(account, (now) => {
+    const { community, shown } = this.deps;
+    const opened = this.opened.bind(this);
+    function* steps(now: AccountView): Iterable<Step | undefined> {
       const record = owned(now, id);
       const added = people.filter((person) => !Object.hasOwn(record.sharedWith, person.account));
-      const datasets = now.items(id).datasets.filter(({ purged }) => !purged);
-      const closed = datasets.filter((one) =>
-        added.some((person) => !hasAccess(person.account, now, one, this.deps.community)),
-      );
+      const datasets: DatasetRecord[] = [];
+      const closed: DatasetRecord[] = [];
+      for (const one of itemsIn(now, id, 'dataset')) {
+        yield;
+        if (one.purged) continue;
+        datasets.push(one);
+        if (added.some((person) => !hasAccess(person.account, now, one, community))) closed.push(one);
+      }
       const problems = added.length > 0 && datasets.length === 0 ? ['You cannot share an empty history.'] : [];
       const isShared = problems.length === 0 && (closed.length === 0 || option !== undefined);
       report = {
@@ -66,19 +77,25 @@ export class Sharing {
         accessible: datasets.length - closed.length,
         problems,
       };
-      if (!isShared) return [];
+      if (!isShared) return;
       const readers = people.map((one) => one.account);
-      return [...this.opened(now, closed, readers, option), ...this.deps.shown.sharing(record, people)];
-    });
+      yield* opened(now, closed, readers, option);
+      yield* shown.sharing(owned(now, id), people);
+    }
+    await writerOf(this.deps).write(account, { name: 'sharing a history', steps });
     return report;
   }
 
   /** Before a history is for everybody: what is restricted in it is no longer. */
   async openDatasets(account: string, id: string): Promise<void> {
-    await this.deps.log.append(account, (now) => {
-      owned(now, id);
-      const closed = now.items(id).datasets.filter((one) => !one.purged && one.access?.length);
-      return withAccess(closed, []);
+    await writerOf(this.deps).write(account, {
+      name: 'opening the datasets of a history',
+      *steps(now) {
+        owned(now, id);
+        for (const one of itemsIn(now, id, 'dataset')) {
+          yield !one.purged && one.access?.length ? withAccess([one], [])[0] : undefined;
+        }
+      },
     });
   }
 
@@ -88,26 +105,34 @@ export class Sharing {
    */
   async closeHistories(account: string, id: string | undefined): Promise<boolean> {
     let wasShared = false;
-    await this.deps.log.append(account, (now) => {
+    function* steps(now: AccountView): Iterable<Step | undefined> {
       const histories = id === undefined ? [...now.list('history')] : [owned(now, id)];
-      const datasets = histories.flatMap((one) => now.items(one.id).datasets.filter(({ purged }) => !purged));
-      if (datasets.length > DATASETS_MAX) throw historyErrors('too-many-datasets', { max: DATASETS_MAX });
-      const drafts = withAccess(datasets, [account]);
+      // The histories are closed first: that takes most from other people, and what is made meanwhile is closed too.
       for (const { id: history, importable, published, sharedWith, newAccess } of histories) {
         const users = Object.keys(sharedWith);
         const isShared = Boolean(importable || published || users.length > 0);
         wasShared ||= isShared;
-        if (users.length > 0) drafts.push({ type: 'history.shared', payload: { id: history, with: asNull(users) } });
+        if (users.length > 0) yield { type: 'history.shared', payload: { id: history, with: asNull(users) } };
         if (!isShared && newAccess?.join() === account) continue;
         const payload = {
           id: history,
           newAccess: [account],
           ...(isShared ? { importable: false, published: false } : {}),
         };
-        drafts.push({ type: 'history.updated', payload });
+        yield { type: 'history.updated', payload };
       }
-      return drafts;
-    });
+      let datasets = 0;
+      for (const history of histories) {
+        for (const one of itemsIn(now, history.id, 'dataset')) {
+          if (!one.purged && ++datasets > DATASETS_MAX) throw historyErrors('too-many-datasets', { max: DATASETS_MAX });
+          yield one.purged ? undefined : withAccess([one], [account])[0];
+        }
+      }
+    }
+    const write = () => writerOf(this.deps).write(account, { name: 'closing histories', steps });
+    await write();
+    // A dataset may have been made while the first plan was.
+    await write();
     return wasShared;
   }
 

@@ -3,11 +3,14 @@
  * and accounts, it sees in the log, whichever way that came. What can be undeleted it is told of: a script that only sets
  * `deleted` may take it back, and finds the job as it was, as in Galaxy.
  */
+
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { AccountLog, Applied, LeaseSource } from '../../protocol/log/account-log.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import { jobsMaking } from '../datasets/places.js';
+import { itemsIn } from '../histories/item-walk.js';
 import type { JobService } from './job.js';
 
 export interface UnwantedJobsDeps {
@@ -21,6 +24,8 @@ export interface Gone {
   kind: 'dataset' | 'collection' | 'history' | 'account';
   id: string;
 }
+
+const ENDING = 'ending jobs whose outputs were deleted';
 
 export class UnwantedJobs implements Part {
   private readonly background: Background;
@@ -46,10 +51,15 @@ export class UnwantedJobs implements Part {
   deleted(account: string, items: readonly Gone[]): void {
     // Only its home decides about a job.
     if (items.length === 0 || this.deps.leases.current(account) === undefined) return;
-    this.background.run('ending jobs whose outputs were deleted', async () => {
+    this.background.run(ENDING, async () => {
       const view = await this.deps.log.view(account);
-      const jobs = new Set(items.flatMap((item) => jobsBehind(view, item)));
+      const slices = new Slices(ENDING);
+      const jobs = new Set<string>();
+      await slices.each(items, (item) => {
+        for (const job of jobsBehind(view, item)) jobs.add(job);
+      });
       for (const id of jobs) {
+        if (slices.isDue()) await slices.pause();
         const job = view.get('job', id);
         const reason = job && whyUnwanted(view, job);
         if (reason !== undefined) await this.deps.jobs.cancel(account, id, reason);
@@ -77,7 +87,7 @@ function jobsBehind(view: AccountView, { kind, id }: Gone): string[] {
       return collection === undefined ? [] : [...jobsMaking(view, collection)];
     }
     case 'history':
-      return view.items(id).collections.flatMap((collection) => [...jobsMaking(view, collection)]);
+      return [...itemsIn(view, id, 'collection')].flatMap((collection) => [...jobsMaking(view, collection)]);
     case 'account':
       return view.openJobs().map(({ id: job }) => job);
   }

@@ -35,6 +35,8 @@ export interface AccountView {
   list<K extends RecordKind>(kind: K): Iterable<Records[K]>;
   /** Datasets and collections of one history, without order. The datasets are read when they are first asked for. */
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] };
+  /** Their ids, without reading a record. `get` gives nothing for one whose creation has not arrived. */
+  itemIds(history: string, kind: 'dataset' | 'collection'): string[];
   /** The largest `applied` of the history and everything in it: what the client's poll compares. 0 when unknown. */
   changedAt(history: string): number;
   /** The largest hid seen in that history + 1. */

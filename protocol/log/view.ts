@@ -139,6 +139,10 @@ export class FoldedView implements AccountView {
     return outline === undefined || outline.hidden ? 0 : (this.times.get(`history/${history}`) ?? 0);
   }
 
+  itemIds(history: string, kind: 'dataset' | 'collection'): string[] {
+    return [...(this.outlines.itemsOf(history)?.[`${kind}s`] ?? [])];
+  }
+
   nextHid(history: string): number {
     return (this.outlines.itemsOf(history)?.hidMax ?? 0) + 1;
   }

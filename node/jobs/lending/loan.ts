@@ -63,6 +63,8 @@ export function viewOfRecords(
       datasets: list('dataset').filter((one) => one.history === history),
       collections: list('collection').filter((one) => one.history === history && one.parent === undefined),
     }),
+    itemIds: (history, kind) =>
+      list(kind).flatMap((one) => (one.history === history && !('parent' in one && one.parent) ? [one.id] : [])),
     openJobs: () => [own],
     madeBy: (id) => (id === job.id ? Object.values(job.outputs) : []),
     // Nothing is added to these histories here, and nobody is shown them.

@@ -1,0 +1,19 @@
+/** A collection with its elements, which are looked at only when they are sent. The JSON is that of `collectionDetailed`. */
+import type { SampleSheet } from '../../../protocol/account/entries.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { Collections, ElementFacts } from '../../datasets/collections.js';
+import type { CollectionFacts } from '../../datasets/facts.js';
+import { LongList } from '../long-json.js';
+import { collectionDetailed, collectionElement } from './collection.js';
+
+type Elements = Pick<Collections, 'eachElement'>;
+
+export function longCollection(collections: Elements, view: AccountView, facts: CollectionFacts) {
+  const elementsOf = (one: CollectionFacts, sheet?: SampleSheet): LongList<ElementFacts, object> =>
+    new LongList(collections.eachElement(view, one), (element) => {
+      const shaped = collectionElement(element, facts.id, sheet);
+      if (element.collection === undefined) return shaped;
+      return { ...shaped, object: { ...shaped.object, elements: elementsOf(element.collection) } };
+    });
+  return { ...collectionDetailed(facts, []), elements: elementsOf(facts, facts.record.sheet) };
+}

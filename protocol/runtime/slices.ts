@@ -1,0 +1,73 @@
+/**
+ * Long work in memory, cut so that others have their turn (docs/decisions/051-slices.md). Slices are counted and not timed,
+ * so the same work is cut at the same places on every machine and in the simulator.
+ */
+import { nextTurn } from './clock.js';
+import { markWork } from './work-marks.js';
+
+/** A step may read a record from the disk. So many of those take some 15 ms. */
+export const STEPS_PER_TURN = 200;
+/** A comparison in memory costs about a twentieth of such a step. */
+const COMPARISONS_PER_TURN = 20 * STEPS_PER_TURN;
+
+export class Slices {
+  private steps = 0;
+
+  /** `name` is a fixed text: the log gives it when a slice was too long. */
+  constructor(private readonly name: string) {}
+
+  /** Counts steps. True means that it is time for `pause`. */
+  isDue(steps = 1): boolean {
+    this.steps += steps;
+    return this.steps >= STEPS_PER_TURN;
+  }
+
+  async pause(): Promise<void> {
+    this.steps = 0;
+    await nextTurn();
+    markWork(this.name, 'runs');
+  }
+
+  /** A lazy iterable does its own work in the slices too. */
+  async each<T>(items: Iterable<T>, visit: (item: T) => void = () => {}): Promise<void> {
+    for (const item of items) {
+      visit(item);
+      if (this.isDue()) await this.pause();
+    }
+  }
+
+  async filter<T>(items: Iterable<T>, keeps: (item: T) => boolean): Promise<T[]> {
+    const kept: T[] = [];
+    await this.each(items, (item) => keeps(item) && kept.push(item));
+    return kept;
+  }
+
+  /** A stable merge sort. It gives the order that `Array.prototype.sort` gives. */
+  async sorted<T>(items: readonly T[], compare: (a: T, b: T) => number): Promise<T[]> {
+    let runs: T[][] = [];
+    for (let first = 0; first < items.length; first += STEPS_PER_TURN) {
+      if (first > 0) await this.pause();
+      runs.push(items.slice(first, first + STEPS_PER_TURN).sort(compare));
+    }
+    while (runs.length > 1) {
+      const longer: T[][] = [];
+      for (let at = 0; at < runs.length; at += 2) {
+        longer.push(await this.merged(runs[at] ?? [], runs[at + 1] ?? [], compare));
+      }
+      runs = longer;
+    }
+    return runs[0] ?? [];
+  }
+
+  private async merged<T>(left: T[], right: T[], compare: (a: T, b: T) => number): Promise<T[]> {
+    // Most lists are in order already.
+    if (right.length === 0 || compare(left.at(-1) as T, right[0] as T) <= 0) return left.concat(right);
+    const all: T[] = [];
+    let [l, r] = [0, 0];
+    while (l < left.length && r < right.length) {
+      all.push((compare(left[l] as T, right[r] as T) <= 0 ? left[l++] : right[r++]) as T);
+      if (this.isDue(STEPS_PER_TURN / COMPARISONS_PER_TURN)) await this.pause();
+    }
+    return all.concat(left.slice(l), right.slice(r));
+  }
+}
