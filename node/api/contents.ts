@@ -1,4 +1,5 @@
 /** /api/histories/{id}/contents */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { BulkOperation, ItemRef } from '../datasets/bulk.js';
@@ -13,6 +14,7 @@ import type { ApiDeps, Routes } from './context.js';
 import { datasetChange, updateDataset } from './datasets.js';
 import { apiErrors } from './errors.js';
 import { folderIdIn } from './library-folders.js';
+import { LongList } from './long-json.js';
 import { commaList, filters, paging, shape } from './queries.js';
 import { itemSummary } from './serializers/collection.js';
 import { datasetClosed, datasetDetailed } from './serializers/dataset.js';
@@ -101,9 +103,9 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     const query = parse(listQuery, request.query);
     const { view, record } = await readable(request);
     await histories.catchUp(view, [record]);
-    const found = datasets.list(view, record.id, coreQuery(query, only));
+    const found = await datasets.longPage(view, record.id, coreQuery(query, only));
     const isDetailed = detailChooser(query, deps.clock.now());
-    const answers = found.items.map((item) => {
+    const answers = new LongList(found.items, (item) => {
       const isClosed = item.kind === 'dataset' && !histories.mayRead(request.caller, view, item.record);
       return isClosed ? datasetClosed(item) : answerItem(deps, view, item, query, isDetailed(item));
     });
@@ -121,7 +123,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
       if (!request.headers.accept?.includes('vnd.galaxy.history.contents.stats+json')) return answers;
       reply.type('application/vnd.galaxy.history.contents.stats+json');
       const stats = { total_matches: found.total, total_size: found.size };
-      return JSON.stringify({ stats, contents: answers });
+      return { stats, contents: answers };
     });
 
     app.post(`/api/histories/:history/contents${path}`, async (request) => {
@@ -173,9 +175,9 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     if (!body.items?.length) await histories.catchUp(caller.view, [history]);
     const items: ItemRef[] = body.items?.length
       ? body.items.map(({ id, history_content_type: type }) => ({ kind: kindOf(type), id }))
-      : datasets
-          .list(caller.view, history.id, coreQuery(parse(listQuery, request.query), undefined))
-          .items.map(({ kind, id }) => ({ kind, id }));
+      : (
+          await datasets.longPage(caller.view, history.id, coreQuery(parse(listQuery, request.query), undefined))
+        ).refs();
     const result = await datasets.bulk(caller.account, history.id, items, bulkOperation(body));
     return {
       success_count: result.successes,

@@ -42,8 +42,7 @@ export const customBuildRoutes: Routes<'accounts' | 'histories' | 'datasets' | '
   // What that page offers to make one of.
   app.get('/api/histories/:id/custom_builds_metadata', async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
-    const fasta = datasets
-      .items(view, record.id)
+    const fasta = (await datasets.allItems(view, record.id))
       .filter((one) => one.kind === 'dataset' && one.extension === 'fasta' && !one.deleted && one.state === 'ok')
       .sort((a, b) => b.hid - a.hid)
       .map(({ id, hid, record: { name } }) => ({ label: `${hid}: ${name}`, value: id }));

@@ -1,4 +1,5 @@
 /** /api/datasets */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { HASH_NAMES } from '../../protocol/account/entries.js';
@@ -13,6 +14,7 @@ import { requireHistory } from './auth.js';
 import type { ApiDeps, Routes } from './context.js';
 import { apiErrors } from './errors.js';
 import { classNameOf } from './library-datasets.js';
+import { LongList } from './long-json.js';
 import { filters, paging, shape } from './queries.js';
 import { rawData } from './raw-data.js';
 import { itemSummary } from './serializers/collection.js';
@@ -94,8 +96,8 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
     };
     const history = query.history_id === undefined ? undefined : histories.own(view, query.history_id);
     await histories.catchUp(view, history ? [history] : view.list('history'));
-    const found = history ? datasets.list(view, history.id, wanted) : datasets.listAll(view, wanted);
-    return found.items.map((item) => {
+    const found = await datasets.longPage(view, history?.id, wanted);
+    return new LongList(found.items, (item) => {
       const detailed = () =>
         item.kind === 'dataset' ? datasetDetailed(item, datatypes, account) : longCollection(collections, view, item);
       return chooseKeys(itemSummary(item), detailed, query, 'summary');

@@ -32,9 +32,9 @@ export const historyGraphRoutes: Routes<'histories' | 'datasets' | 'toolbox'> = 
     const wish = parse(query, said);
     const seed = pair('seed', wish.seed_src, wish.seed_id);
     const around = pair('seed_scope', wish.seed_scope_src, wish.seed_scope_id);
-    const items = datasets
-      .items(view, record.id)
-      .filter((item) => item.kind === 'collection' || histories.mayRead(caller, view, item.record));
+    const items = (await datasets.allItems(view, record.id)).filter(
+      (item) => item.kind === 'collection' || histories.mayRead(caller, view, item.record),
+    );
     const graph = historyGraph(view, items, {
       limit: wish.limit,
       includeDeleted: wish.include_deleted,

@@ -2,9 +2,11 @@
 
 import { z } from 'zod';
 import type { JobRecord } from '../../protocol/account/records.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import type { BulkOperation, ItemRef } from '../datasets/bulk.js';
 import { BULK_ITEMS_MAX } from '../datasets/datasets.js';
 import type { CollectionFacts } from '../datasets/facts.js';
+import { itemsIn } from '../histories/item-walk.js';
 import { requireHistory } from './auth.js';
 import type { Routes } from './context.js';
 import { apiErrors } from './errors.js';
@@ -73,12 +75,11 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/histories/:id/citations', async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
-    const used = new Map(
-      datasets.items(view, record.id).flatMap((item) => {
-        const job = item.kind === 'dataset' ? item.job : undefined;
-        return job ? [[JSON.stringify([job.tool, job.toolVersion]), job] as const] : [];
-      }),
-    );
+    const used = new Map<string, JobRecord>();
+    await new Slices('finding citations').each(itemsIn(view, record.id, 'dataset'), (dataset) => {
+      const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
+      if (job) used.set(JSON.stringify([job.tool, job.toolVersion]), job);
+    });
     const citations = Array.from(used.values()).flatMap((job) => toolOf(toolbox, job)?.citations ?? []);
     const once = new Map(citations.map((one) => [one.content, one]));
     return Array.from(once.values(), ({ type, content }) => ({ format: 'bibtex', type, content }));

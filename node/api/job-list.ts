@@ -1,6 +1,8 @@
 /** GET /api/jobs: one's own jobs, and for an administrator everybody's at home here. */
+
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import { catchUpJobs, newestFirst, selectJobs } from '../datasets/job-queries.js';
 import { jobsMaking } from '../datasets/places.js';
 import { page, parseTime } from '../histories/query.js';
@@ -10,6 +12,7 @@ import { shortToolId } from '../toolbox/tool-address.js';
 import { requireSomebody } from './auth.js';
 import type { Caller, Routes } from './context.js';
 import { apiErrors } from './errors.js';
+import { LongList } from './long-json.js';
 import { paging } from './queries.js';
 import { adminJob, type JobFacts, jobSummary, stateOf } from './serializers/job.js';
 import { viewsAsked } from './users.js';
@@ -48,6 +51,7 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
     const offset = query.offset ?? 0;
     const orderBy = query.order_by ?? 'update_time';
     const found: JobFacts[] = [];
+    const slices = new Slices('listing jobs');
     for await (const view of viewsAsked(accounts, caller, query.user_id)) {
       const email = view.get('account', view.account)?.email;
       const wanted = {
@@ -66,11 +70,11 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
       };
       await catchUpJobs(view, wanted);
       const records = selectJobs(view, wanted, (record) => stateOf({ record, local: jobs.local(record.id) }));
-      found.push(...records.map((record) => ({ view, record, local: jobs.local(record.id) })));
+      await slices.each(records, (record) => found.push({ view, record, local: jobs.local(record.id) }));
     }
     const order = newestFirst(orderBy);
-    found.sort((a, b) => order(a.record, b.record));
-    return page(found, offset, limit).map((facts) => ({
+    const sorted = await slices.sorted(found, (a, b) => order(a.record, b.record));
+    return new LongList(page(sorted, offset, limit), (facts) => ({
       ...(isFull ? adminJob(facts) : jobSummary(facts)),
       ...(query.user_details || isFull
         ? { user_email: facts.view.get('account', facts.view.account)?.email ?? null }

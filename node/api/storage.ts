@@ -1,8 +1,10 @@
 /** /api/storage: what a user has put away and may purge, so that she gets room. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
 import { type AccountView, lastChange } from '../../protocol/account/records.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import { requireAccount } from './auth.js';
 import type { ApiDeps, Routes } from './context.js';
 import { galaxyTime } from './serializers/time.js';
@@ -18,8 +20,10 @@ const listQuery = z.object({
 });
 const cleanupBody = z.object({ item_ids: z.array(entityId).max(10_000) });
 
+const NAME = 'listing what was put away';
+
 export const storageRoutes: Routes<Uses> = (app, deps) => {
-  const lists: [path: string, items: (view: AccountView) => Item[]][] = [
+  const lists: [path: string, items: (view: AccountView) => Item[] | Promise<Item[]>][] = [
     ['datasets/discarded', (view) => discardedDatasets(deps, view)],
     ['histories/discarded', (view) => storedHistories(deps, view, 'deleted')],
     ['histories/archived', (view) => storedHistories(deps, view, 'archived')],
@@ -29,16 +33,16 @@ export const storageRoutes: Routes<Uses> = (app, deps) => {
       const { offset = 0, limit = 100, order = 'update_time-dsc' } = parse(listQuery, request.query);
       const [field, direction] = order.split('-') as ['name' | 'size' | 'update_time', string];
       const compare = (a: Item, b: Item) => (a[field] < b[field] ? -1 : Number(a[field] > b[field]));
-      const found = items(requireAccount(request).view).sort(compare);
+      const found = await new Slices(NAME).sorted(await items(requireAccount(request).view), compare);
       return (direction === 'dsc' ? found.reverse() : found).slice(offset, offset + limit);
     });
     app.get(`/api/storage/${path}/summary`, async (request) => {
-      const found = items(requireAccount(request).view);
+      const found = await items(requireAccount(request).view);
       return { total_items: found.length, total_size: found.reduce((sum, { size }) => sum + size, 0) };
     });
   }
 
-  const cleanups: [path: string, items: (view: AccountView) => Item[], purge: Purge][] = [
+  const cleanups: [path: string, items: (view: AccountView) => Item[] | Promise<Item[]>, purge: Purge][] = [
     [
       '/api/storage/datasets',
       (view) => discardedDatasets(deps, view),
@@ -54,7 +58,7 @@ export const storageRoutes: Routes<Uses> = (app, deps) => {
     app.delete(path, async (request) => {
       const { account, view } = requireAccount(request);
       const wanted = new Set(parse(cleanupBody, request.body).item_ids);
-      const known = new Map(items(view).map((item) => [item.id, item]));
+      const known = new Map((await items(view)).map((item) => [item.id, item]));
       const result = {
         total_item_count: wanted.size,
         success_item_count: 0,
@@ -88,16 +92,20 @@ async function tried(act: () => Promise<unknown>): Promise<string | undefined> {
   }
 }
 
-function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: AccountView): Item[] {
-  return [...view.list('dataset')]
-    .filter((record) => record.deleted && !record.purged)
-    .map((record) => ({
+async function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: AccountView): Promise<Item[]> {
+  const items: Item[] = [];
+  await new Slices(NAME).each(view.list('dataset'), (record) => {
+    if (!record.deleted || record.purged) return;
+    const { size } = datasets.facts(view, record);
+    items.push({
       id: record.id,
       name: record.name,
       type: 'dataset',
-      size: datasets.facts(view, record).size,
+      size,
       update_time: galaxyTime(lastChange(record)),
-    }));
+    });
+  });
+  return items;
 }
 
 function storedHistories({ histories }: Pick<ApiDeps, Uses>, view: AccountView, mark: 'deleted' | 'archived'): Item[] {

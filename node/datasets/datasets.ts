@@ -23,6 +23,7 @@ import type { Datatypes } from './datatypes.js';
 import { datasetErrors } from './errors.js';
 import { type DatasetFacts, datasetFacts, historyItems, type ItemFacts, type JobActivity } from './facts.js';
 import { listItems } from './listing.js';
+import { allItems, type LongPage, longPage } from './long-lists.js';
 import { look, type SeenFile, seenFields, wronglyPacked } from './looks.js';
 import { datasetsIn } from './places.js';
 import { decodeText } from './text-encoding.js';
@@ -96,6 +97,17 @@ export class Datasets {
 
   list(view: AccountView, history: string, query: ContentsQuery): ContentsPage {
     return listItems(view, [history], query, this.deps.activity);
+  }
+
+  /** As `items`, in slices. */
+  allItems(view: AccountView, history: string): Promise<ItemFacts[]> {
+    return allItems(view, [history], this.deps.activity);
+  }
+
+  /** As `list`, for a page of any length; without a history as `listAll`. */
+  longPage(view: AccountView, history: string | undefined, query: ContentsQuery): Promise<LongPage> {
+    const histories = history === undefined ? Array.from(view.list('history'), ({ id }) => id) : [history];
+    return longPage(view, histories, query, this.deps.activity);
   }
 
   /** Datasets and collections of every history. */

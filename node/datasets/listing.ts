@@ -32,7 +32,7 @@ export function listItems(
   return { items: rows.map((row) => factsOf(view, row, activity)), total, size };
 }
 
-function factsOf(view: AccountView, row: ItemRow, activity: JobActivity): ItemFacts {
+export function factsOf(view: AccountView, row: ItemRow, activity: JobActivity): ItemFacts {
   if (row.kind === 'collection') return row.facts();
   const record = view.get('dataset', row.id);
   if (record === undefined) throw new Error(`dataset ${row.id} has a row and no record`);

@@ -1,9 +1,78 @@
-/** Reads many records in slices, so that what needs them all at once finds them in memory. */
+/** Lists of items of any length, read in slices so that others have their turn. */
+
 import type { AccountView, CollectionRecord } from '../../protocol/account/records.js';
-import type { Slices } from '../../protocol/runtime/slices.js';
+import { Slices } from '../../protocol/runtime/slices.js';
+import { itemsIn } from '../histories/item-walk.js';
+import { page } from '../histories/query.js';
+import { talliesOf } from '../histories/tallies.js';
+import type { ItemRef } from './bulk.js';
+import { asksForRelated, type ContentsPage, type ContentsQuery, compileQuery, selectItems } from './contents.js';
+import { collectionFacts, datasetFacts, type ItemFacts, type JobActivity } from './facts.js';
+import type { ItemRow } from './item-row.js';
+import { factsOf } from './listing.js';
 import { datasetsIn } from './places.js';
 
-/** The datasets of a collection, however deep, and their jobs. */
+/** Which items it has, and their order, are settled. What each one says is read when its turn comes. */
+export interface LongPage extends Omit<ContentsPage, 'items'> {
+  items: Iterable<ItemFacts>;
+  /** It reads no record. */
+  refs(): ItemRef[];
+}
+
+/** As `listItems`, once the tallies have caught up. Errors: `histories/bad-filter`, `histories/bad-order`. */
+export async function longPage(
+  view: AccountView,
+  histories: readonly string[],
+  query: ContentsQuery,
+  activity: JobActivity,
+): Promise<LongPage> {
+  const tallies = asksForRelated(query) ? undefined : talliesOf(view, activity);
+  if (tallies === undefined) {
+    const found = selectItems(await allItems(view, histories, activity), query, view);
+    return { ...found, refs: () => found.items.map(refOf) };
+  }
+  const wanted = compileQuery(query);
+  const all = histories.map((history) => tallies.of(history).now().blocks);
+  const only = all.length === 1 && wanted.byHid !== undefined ? all[0] : undefined;
+  const sorted = async (kept: ItemRow[]) => ({
+    rows: page(await new Slices(LISTING).sorted(kept, wanted.order), wanted.offset, wanted.limit),
+    total: kept.length,
+    size: kept.reduce((sum, row) => sum + row.size, 0),
+  });
+  const { rows, total, size } = only?.select(wanted) ?? (await sorted(all.flatMap((one) => one.matching(wanted))));
+  const items = {
+    *[Symbol.iterator]() {
+      for (const row of rows) yield factsOf(view, row, activity);
+    },
+  };
+  return { items, refs: () => rows.map(refOf), total, size };
+}
+
+const LISTING = 'listing items';
+
+function refOf({ kind, id }: ItemRef): ItemRef {
+  return { kind, id };
+}
+
+/** As `historyItems`. */
+export async function allItems(
+  view: AccountView,
+  histories: readonly string[],
+  activity: JobActivity,
+): Promise<ItemFacts[]> {
+  const slices = new Slices(LISTING);
+  const items: ItemFacts[] = [];
+  for (const history of histories) {
+    await slices.each(itemsIn(view, history, 'dataset'), (record) => items.push(datasetFacts(view, record, activity)));
+    for (const record of itemsIn(view, history, 'collection')) {
+      await readElements(view, record, slices);
+      items.push(collectionFacts(view, record, activity));
+    }
+  }
+  return items;
+}
+
+/** Reads the datasets of a collection and their jobs, so that what needs them all at once finds them in memory. */
 export function readElements(view: AccountView, record: CollectionRecord, slices: Slices): Promise<void> {
   return slices.each(datasetsIn(view, record), ({ job }) => job !== undefined && view.get('job', job));
 }

@@ -29,17 +29,11 @@ export class Slices {
   }
 
   /** A lazy iterable does its own work in the slices too. */
-  async each<T>(items: Iterable<T>, visit: (item: T) => void = () => {}): Promise<void> {
+  async each<T>(items: Iterable<T>, visit: (item: T) => void): Promise<void> {
     for (const item of items) {
       visit(item);
       if (this.isDue()) await this.pause();
     }
-  }
-
-  async filter<T>(items: Iterable<T>, keeps: (item: T) => boolean): Promise<T[]> {
-    const kept: T[] = [];
-    await this.each(items, (item) => keeps(item) && kept.push(item));
-    return kept;
   }
 
   /** A stable merge sort. It gives the order that `Array.prototype.sort` gives. */
