@@ -141,15 +141,14 @@ function isPopulated({ population, states }: CollectionFacts): boolean {
 }
 
 function elementObject(facts: DatasetFacts): NonNullable<Element['object']> {
-  return {
-    ...datasetSummary(facts),
+  return Object.assign(datasetSummary(facts), {
     model_class: 'HistoryDatasetAssociation',
     hda_ldda: 'hda',
     accessible: true,
     file_ext: facts.extension,
     file_size: facts.size,
     peek: null,
-  };
+  } as const);
 }
 
 export function itemSummary(item: ItemFacts): HDASummary | HDCASummary {

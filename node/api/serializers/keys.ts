@@ -19,7 +19,10 @@ export function chooseKeys<S extends object, D extends object>(
   const named = view ?? (keys === undefined ? usual : undefined);
   const base = named === undefined ? {} : named === 'summary' ? summary : detailed();
   if (keys === undefined) return base as S | D;
-  const all = { ...summary, ...detailed() } as Record<string, unknown>;
-  const picked = keys.filter((key) => Object.hasOwn(all, key)).map((key) => [key, all[key]]);
+  const sources = [base === summary || named === undefined ? detailed() : base, summary] as Record<string, unknown>[];
+  const picked = keys.flatMap((key) => {
+    const source = sources.find((one) => Object.hasOwn(one, key));
+    return source === undefined ? [] : [[key, source[key]]];
+  });
   return { ...base, ...Object.fromEntries(picked) } as Partial<S & D>;
 }
