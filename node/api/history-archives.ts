@@ -106,19 +106,19 @@ function exportOf(history: string, asked: z.output<typeof exportBody>): object {
   };
 }
 
-function send(
+async function send(
   deps: Pick<ApiDeps, InvocationArchiveUses>,
   request: FastifyRequest,
   reply: FastifyReply,
   view: AccountView,
   wanted: Wanted,
-): unknown {
+): Promise<unknown> {
   const { histories, datasets } = deps;
   if (wanted.of === 'collection') return sendCollection(deps, request, reply, view, wanted.collection);
   if (wanted.of === 'invocation') return sendInvocation(deps, reply, view, wanted);
   if (wanted.of === 'item') return sendItem(deps, reply, view, wanted);
   const history = histories.own(view, wanted.history);
-  const items = datasets.items(view, history.id).sort((a, b) => a.hid - b.hid);
+  const items = (await datasets.allItems(view, history.id)).sort((a, b) => a.hid - b.hid);
   const members = historyMembers(view, history, items, (id) => datasets.get(view, id), wanted);
   const { name, annotation } = history;
   const description = annotation || `The Galaxy history "${name}" with its datasets`;

@@ -182,6 +182,8 @@ export class Changes implements ChangeWriter, Part {
   private async finish(account: string, change: string, signal: AbortSignal): Promise<void> {
     const { store, leases, logger } = this.deps;
     const slices = new Slices(FINISHING);
+    // Only after a write that succeeded does the store know what became of one that failed.
+    await store.commit([{ ns: NS, key: change, delete: true }]);
     const keys: string[] = [];
     for await (const [key] of store.iterate(NS, below(change))) keys.push(key);
     for (const [index, key] of keys.entries()) {

@@ -14,7 +14,7 @@ import type { JobActivity } from '../datasets/facts.js';
 import { jobErrors } from '../jobs/errors.js';
 import { type Community, mayRead, mayReadDataset, type Reader } from './access.js';
 import { historyErrors } from './errors.js';
-import { itemCopySteps } from './item-copies.js';
+import { itemCopies } from './item-copies.js';
 import { requireMutable } from './mutable.js';
 import { type AtOtherHomes, type OwnedHistory, Owners } from './owners.js';
 import { historyDeletion } from './purge.js';
@@ -183,7 +183,7 @@ export class Histories {
         ...(tags ? { tags } : {}),
         ...(genomeBuild ? { genomeBuild } : {}),
       });
-    const copies = itemCopySteps(source, {
+    const copies = itemCopies(source, {
       ...{ account, history: id, includeDeleted: options.includeDeleted, community: this.community },
       ...{ at: this.deps.clock.now(), nextId: () => this.deps.ids.next() },
     });

@@ -5,7 +5,6 @@
 
 import { draftOf } from '../../protocol/account/entries.js';
 import { type DatasetRecord, hidOf } from '../../protocol/account/records.js';
-import type { Draft } from '../../protocol/log/entry.js';
 import type { Step } from '../changes/plan.js';
 import { levelOf, levelSteps } from '../datasets/collection-drafts.js';
 import { withFileDrafts } from '../datasets/content-files.js';
@@ -28,12 +27,7 @@ export interface CopiedTo {
 }
 
 /** Errors: `histories/too-large`. */
-export function itemCopies(source: OwnedHistory, to: CopiedTo): Draft[] {
-  return [...itemCopySteps(source, to)].filter((step) => step !== undefined);
-}
-
-/** The same as steps of a plan. */
-export function* itemCopySteps(
+export function* itemCopies(
   source: OwnedHistory,
   { account, history, includeDeleted, community, at, nextId }: CopiedTo,
 ): Iterable<Step | undefined> {

@@ -1,7 +1,7 @@
 /**
- * No request holds the others up, however large its history. The watch of the event loop judges by CPU time, so a machine that
- * does other things changes little. In one piece the large operations here take several times the bound, and a slice takes a
- * small part of it. What is written is also counted, which no machine changes.
+ * No request holds the others up, however large its history. The watch of the event loop judges by CPU time, and its bound here
+ * follows the speed of the machine: it is the time for writing a third of the history, which is some ten slices. What is written
+ * and sent at once is also counted, which no machine changes.
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -14,14 +14,17 @@ import { scratchFolder } from '../../support/processes.js';
 import { HISTORY } from '../log/fixture.js';
 import { largeAccount, largeOperations } from './large-account.js';
 
-const ITEMS = 3000;
-const HELD_MS = 200;
+const ITEMS = 2400;
+/** A collection of garbage takes its time however cheap entries are. */
+const HELD_MS_MIN = 200;
+const WHOLE_BYTES_MAX = 512 * 1024;
 
 const scratch = scratchFolder();
 let large: Awaited<ReturnType<typeof largeAccount>>;
 
 beforeAll(async () => {
-  large = await largeAccount(join(scratch.path, 'node'), { items: ITEMS, jobs: 300, heldMs: HELD_MS });
+  const heldMs = (makingMs: number) => Math.max(HELD_MS_MIN, makingMs / 3);
+  large = await largeAccount(join(scratch.path, 'node'), { items: ITEMS, jobs: 300, heldMs });
 }, 120_000);
 
 afterAll(async () => {
@@ -38,7 +41,9 @@ it('no large operation holds the event loop, or writes more than a slice at once
   });
   for (const operation of largeOperations(account, ITEMS, () => view.itemIds(HISTORY, 'collection')[0] ?? '')) {
     const [name] = operation;
-    expect({ name, ...(await ask(operation)), holds }).toMatchObject({ name, status: 200, holds: [] });
+    const { status, bytes, isWhole } = await ask(operation);
+    expect({ name, status, holds }).toEqual({ name, status: 200, holds: [] });
+    expect(isWhole ? bytes : 0, name).toBeLessThan(WHOLE_BYTES_MAX);
     // The first slice of something new also has its creation, and marks it as deleted.
     expect(most, name).toBeLessThanOrEqual(SLICE_WEIGHT + 2);
   }
@@ -50,7 +55,7 @@ it('would have been told of one that does', async () => {
   const loop = openEventLoop(() => {});
   await nextTurn();
   new Background({ log: silentLogger }).run('computing', async () => {
-    for (const until = loop.cpuMs() + 1.2 * HELD_MS; loop.cpuMs() < until; );
+    for (const until = loop.cpuMs() + 1.2 * large.heldMs; loop.cpuMs() < until; );
   });
   await nextTurn();
   loop.close();

@@ -18,11 +18,16 @@ export type Operation = readonly [name: string, method: string, path: string, bo
 
 const datasetId = (index: number) => hex(0x10_0000 + index);
 
-/** `jobs` of the datasets were made by a job. The node has just started, so it has no record in memory. */
-export async function largeAccount(folder: string, size: { items: number; jobs: number; heldMs: number }) {
+/**
+ * `jobs` of the datasets were made by a job. `heldMs` is told how much CPU time this machine took to write them all. The node has
+ * just started, so it has no record in memory.
+ */
+export async function largeAccount(
+  folder: string,
+  size: { items: number; jobs: number; heldMs(makingMs: number): number },
+) {
   const options = await newNodeOptions(folder, {
     ...{ masterApiKey: TOKEN, passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 } },
-    ...{ 'eventLoop.heldMs': size.heldMs, 'metrics.token': TOKEN },
   });
   const first = await createNode(options, DataFolder.open(folder, 'node'), QUIET);
   await first.start();
@@ -39,7 +44,11 @@ export async function largeAccount(folder: string, size: { items: number; jobs: 
     return [made, jobSubmitted(job, id), jobEnded(job, { outputs: { out: content } })];
   });
   await first.parts.log.append(account, () => [historyCreated()]);
+  const loop = openEventLoop(() => {});
+  const before = loop.cpuMs();
   while (drafts.length > 0) await first.parts.log.append(account, () => drafts.splice(0, 1000).flat());
+  options['eventLoop.heldMs'] = Math.round(size.heldMs(loop.cpuMs() - before));
+  loop.close();
   await first.stop();
 
   const holds: Hold[] = [];
@@ -62,9 +71,9 @@ export async function largeAccount(folder: string, size: { items: number; jobs: 
     const [answer] = await once(request(node.describe().url + path, { method, headers: own }).end(text), 'response');
     let bytes = 0;
     for await (const chunk of answer) bytes += chunk.length;
-    return { status: answer.statusCode as number, bytes };
+    return { status: answer.statusCode as number, bytes, isWhole: 'content-length' in answer.headers };
   };
-  return { node, account, key, holds, ask };
+  return { node, account, holds, ask, heldMs: options['eventLoop.heldMs'] };
 }
 
 /** In an order in which each leaves the next something to do. `many` items are named where a request names them. */

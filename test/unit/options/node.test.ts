@@ -7,9 +7,11 @@ import { createDoors, type DoorsDeps } from '../../../node/doors.js';
 import type { RunEvents, RunSpec } from '../../../node/jobs/run-spec.js';
 import { createNode, type GalaxyNode } from '../../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
-import { systemClock } from '../../../protocol/runtime/clock.js';
+import { nextTurn, systemClock } from '../../../protocol/runtime/clock.js';
 import { loadConfig } from '../../../protocol/runtime/config.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
+import { openEventLoop } from '../../../protocol/runtime/event-loop.js';
+import { Background } from '../../../protocol/runtime/lifecycle.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
@@ -59,7 +61,7 @@ beforeAll(async () => {
     loadConfig(NODE_OPTIONS, sources),
     DataFolder.open(dataFolder, 'node'),
     {
-      ...{ clock: systemClock, random: systemRandom, logger: silentLogger, sources },
+      ...{ clock: systemClock, random: systemRandom, logger: silentLogger, sources, eventLoop: openEventLoop },
       ...{ bundledTools: false, visualizations: false },
       // Its runs never end.
       createExecutor: (_deps, options) => ({
@@ -228,6 +230,23 @@ it('Tool Sheds, the tables of another Galaxy, and the token of the metrics', asy
   const scrape = (token: string) => statusOf('/metrics', { headers: { authorization: `Bearer ${token}` } });
   await set('metrics.token', 'the-second-token-of-metrics');
   expect([await scrape('the-first-token-of-metrics'), await scrape('the-second-token-of-metrics')]).toEqual([401, 200]);
+});
+
+it('what counts as holding the event loop', async () => {
+  const isCounted = async () => {
+    const loop = openEventLoop(() => {});
+    await nextTurn();
+    new Background({ log: silentLogger }).run('computing', async () => {
+      for (const until = loop.cpuMs() + 70; loop.cpuMs() < until; );
+    });
+    await nextTurn();
+    loop.close();
+    return (await node.parts.monitor.metrics?.scrape())?.text.includes('work="computing"');
+  };
+  await set('eventLoop.heldMs', 0);
+  expect(await isCounted()).toBe(false);
+  await set('eventLoop.heldMs', 20);
+  expect(await isCounted()).toBe(true);
 });
 
 it('how much is taken', async () => {
