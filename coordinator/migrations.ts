@@ -1,4 +1,5 @@
 /** The migrations of a coordinator's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
+import { writeOutSmallBlobs } from '../protocol/blobs/format-2.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../protocol/log/format-2.js';
 import type { Migration } from '../protocol/runtime/formats/migration.js';
 import type { CoordinatorOptions } from './options.js';
@@ -12,7 +13,7 @@ export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'reposit
       to: 2,
       versionBefore: '0.1.0',
       forward: [indexAccounts],
-      back: [dropAccountIndexes],
+      back: [writeOutSmallBlobs, dropAccountIndexes],
       filesAway: async () => (options['repository.s3.endpoint'] === null ? [] : [inBucket]),
       obstacles: logObstacles,
     },

@@ -1,5 +1,5 @@
 /** The migrations of a node's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
-
+import { writeOutSmallBlobs } from '../protocol/blobs/format-2.js';
 import { sharedPlaces } from '../protocol/blobs/shared-folder.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../protocol/log/format-2.js';
 import { counted } from '../protocol/runtime/amounts.js';
@@ -41,7 +41,11 @@ export const NODE_MIGRATIONS: readonly Migration[] = [
     to: 2,
     versionBefore: '0.1.0',
     forward: [indexAccounts, ledgerStep('indexing who holds which copies', (table) => table.start())],
-    back: [dropAccountIndexes, ledgerStep('writing out who holds which copies', (table) => table.giveBack())],
+    back: [
+      writeOutSmallBlobs,
+      dropAccountIndexes,
+      ledgerStep('writing out who holds which copies', (table) => table.giveBack()),
+    ],
     filesAway: async (folder) =>
       (await sharedPlaces(folder.path)).map(
         (place) => `its files are in ${place} (remove storage.sharedFolder, start the node once, and stop it)`,

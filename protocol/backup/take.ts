@@ -5,7 +5,7 @@
 import { lstat, readFile, realpath, stat } from 'node:fs/promises';
 import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { BlobRef } from '../blobs/blob.js';
-import { recordedBlob } from '../blobs/blob-index.js';
+import { blobInRow, recordedBlob } from '../blobs/blob-index.js';
 import type { Bucket } from '../blobs/offsite.js';
 import { blobFoldersOf } from '../blobs/shared-folder.js';
 import { DataFolder } from '../runtime/data-folder.js';
@@ -26,7 +26,7 @@ import { type Pruned, prune } from './prune.js';
 import { bytesOfRow } from './rows.js';
 import { runningSource } from './running-source.js';
 import { type Amount, type Snapshot, snapshotSchema, type Table } from './snapshot.js';
-import type { Source } from './source.js';
+import { inRanges, type Source } from './source.js';
 import { stoppedSource } from './stopped-source.js';
 import { blobsOf, entriesOf, lackingOf, TableWriter } from './tables.js';
 import { jsonIn, named, Target, targetError } from './target.js';
@@ -118,6 +118,8 @@ async function withSource(deps: BackupDeps, target: Target, options: BackupOptio
 
 class Backup {
   private readonly notes: string[] = [];
+  /** Small blobs whose files a power cut may have taken, and no start has made again. The blob store's backlog bounds them. */
+  private readonly unsynced = new Map<string, Uint8Array>();
 
   constructor(
     private readonly deps: BackupDeps,
@@ -241,9 +243,13 @@ class Backup {
       const blobs: Amount = { files: 0, bytes: 0 };
       for (let rows = await source.rows(); rows.length > 0; rows = await source.rows()) {
         for (const row of rows) {
-          await store.add(row);
+          const place = placeOfRow(row);
+          // The target gets such a blob as a file, like every other.
+          const small = this.options.skipBucket ? undefined : blobInRow(place);
+          if (small === undefined) await store.add(row);
+          else if (!source.isRunning) this.unsynced.set(small, new Uint8Array(row[1]));
           // Blobs that are known to be damaged count too: the target may have the last good copy, and must keep it.
-          const ref = this.options.skipBucket ? undefined : recordedBlob(placeOfRow(row), row[1]);
+          const ref = this.options.skipBucket ? undefined : recordedBlob(place, row[1]);
           if (ref === undefined) continue;
           await list.addJson(ref.blob, ref.size);
           blobs.files += 1;
@@ -286,9 +292,13 @@ class Backup {
   /** From the first place that has it whole. Gives why none has. */
   private async copyBlob(ref: BlobRef, folders: readonly string[], onBytes: (bytes: number) => void) {
     const { fromBucket } = this.source;
+    const unsynced = this.unsynced.get(ref.blob);
     const places: (() => AsyncIterable<Uint8Array>)[] = [
       ...folders.map((folder) => () => piecesIn(join(folder, ref.blob.slice(-2), ref.blob), CHUNK_BYTES)),
       ...(fromBucket === undefined ? [] : [() => fromBucket(ref)]),
+      ...(unsynced === undefined
+        ? []
+        : [() => inRanges(ref.size, async ({ start, end }) => unsynced.subarray(start, end))]),
     ];
     let reason = 'it is missing';
     for (const content of places) {

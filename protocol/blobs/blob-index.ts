@@ -1,16 +1,19 @@
 /**
  * Which blobs are here: records in the Store, and the ids with their sizes in memory so that `has` needs no disk (about
  * 130 bytes each; a million fit). Manifests stand in a namespace of their own, so that a start does not read them; a
- * manifest of a very large blob is cut into pieces.
+ * manifest of a very large blob is cut into pieces. A small blob has a row with its bytes until its file is synced (backlog.ts).
  */
 import { z } from 'zod';
 import type { Store, StoreOp } from '../runtime/store.js';
 import type { BlobId, BlobRef, DamagedBlob, KeptBlob } from './blob.js';
 import { blobErrors } from './errors.js';
-import { manifestLength } from './manifest.js';
+import { describeSmall, manifestLength } from './manifest.js';
 
 export const BLOB_NAMESPACE = 'blob';
 export const MANIFEST_NAMESPACE = 'blob-manifest';
+export const BYTES_NAMESPACE = 'blob-bytes';
+/** A blob of at most so many bytes is small: writing them twice costs less than syncing its file and its folder. */
+export const SMALL_BYTES_MAX = 32 * 1024;
 const PIECE_BYTES = 1024 * 1024;
 /** A promise that follows another so soon is not written down again. */
 const PROMISE_MS = 60_000;
@@ -24,6 +27,12 @@ const recordSchema = z.object({
 });
 
 type BlobRecord = z.output<typeof recordSchema>;
+
+export interface NewBlob extends BlobRef {
+  manifest: Uint8Array;
+  /** Given when its file is not synced. */
+  bytes?: Uint8Array;
+}
 
 export class BlobIndex {
   private readonly sizes = new Map<BlobId, number>();
@@ -71,9 +80,10 @@ export class BlobIndex {
   }
 
   /** One fsynced batch for all of them. */
-  async record(blobs: readonly (BlobRef & { manifest: Uint8Array })[], addedAt: number): Promise<void> {
+  async record(blobs: readonly NewBlob[], addedAt: number): Promise<void> {
     const ops: StoreOp[] = [];
-    for (const { blob, size, manifest } of blobs) {
+    for (const { blob, size, manifest, bytes } of blobs) {
+      if (bytes !== undefined) ops.push({ ns: BYTES_NAMESPACE, key: blob, value: bytes });
       ops.push({ ns: BLOB_NAMESPACE, key: blob, value: JSON.stringify({ size, addedAt, state: 'here' }) });
       for (let start = 0, piece = 0; start < manifest.length; start += PIECE_BYTES, piece++) {
         const value = manifest.subarray(start, start + PIECE_BYTES);
@@ -98,6 +108,20 @@ export class BlobIndex {
       pieces.push(bytes);
     }
     return pieces.length === 1 ? (pieces[0] as Uint8Array) : new Uint8Array(Buffer.concat(pieces));
+  }
+
+  /** The bytes of a small blob whose file may not be synced. A row that does not match its name counts as none. */
+  async row(id: BlobId): Promise<Uint8Array | undefined> {
+    const bytes = await this.deps.store.get(BYTES_NAMESPACE, id);
+    return bytes !== undefined && describeSmall(bytes).blob === id ? bytes : undefined;
+  }
+
+  async *rowIds(): AsyncGenerator<BlobId, void, undefined> {
+    for await (const [id] of this.deps.store.iterate(BYTES_NAMESPACE)) yield id;
+  }
+
+  async dropRows(ids: readonly BlobId[]): Promise<void> {
+    if (ids.length > 0) await this.deps.store.commit(ids.map((key) => ({ ns: BYTES_NAMESPACE, key, delete: true })));
   }
 
   /** When it came, or was last promised to stay. Undefined: it is not here. */
@@ -130,6 +154,7 @@ export class BlobIndex {
     this.sizes.delete(id);
     this.total -= size;
     const ops: StoreOp[] = [{ ns: BLOB_NAMESPACE, key: id, delete: true }];
+    if (size <= SMALL_BYTES_MAX) ops.push({ ns: BYTES_NAMESPACE, key: id, delete: true });
     for (let start = 0, piece = 0; start < manifestLength(size); start += PIECE_BYTES, piece++) {
       ops.push({ ns: MANIFEST_NAMESPACE, key: pieceKey(id, piece), delete: true });
     }
@@ -175,6 +200,11 @@ export class BlobIndex {
 /** The blob that a row of the store says should be here, be it whole or damaged; undefined for every other row. */
 export function recordedBlob({ ns, key }: { ns: string; key: string }, value: Uint8Array): BlobRef | undefined {
   return ns === BLOB_NAMESPACE ? { blob: key, size: readRecord(key, value).size } : undefined;
+}
+
+/** The small blob whose bytes a row of the store holds; undefined for every other row. */
+export function blobInRow({ ns, key }: { ns: string; key: string }): BlobId | undefined {
+  return ns === BYTES_NAMESPACE ? key : undefined;
 }
 
 function pieceKey(id: BlobId, piece: number): string {

@@ -3,20 +3,19 @@
  * the Store. Folder: `<last two letters of the id>/<id>`, `tmp/` (emptied at each start), `partial/` (fetches that go
  * on after a crash), `quarantine/` (damaged files, for a person to look at).
  *
- * Order of every way in: write aside, fsync, rename, fsync the folder, record. Rejected: chunks as files or as values of
- * the key-value store (tools could not open them), and hard links to files that someone may still write.
+ * Order of every way in: write aside, fsync, rename, fsync the folder, record; shelf.ts has a shorter one for small blobs.
+ * Rejected: chunks as files, or only as values of the key-value store (tools could not open them), and hard links to files
+ * that someone may still write.
  */
-import { constants } from 'node:fs';
-import { type FileHandle, lstat, open, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
-import { join, resolve, sep } from 'node:path';
-import { blake3 } from '../runtime/blake3.js';
+import { open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logger.js';
-import { type Random, randomHex } from '../runtime/random.js';
+import type { Random } from '../runtime/random.js';
 import type { Store } from '../runtime/store.js';
 import { Limit } from '../runtime/waiting/limit.js';
-import { CHUNK_BYTES } from '../wire/limits.js';
+import { Backlog } from './backlog.js';
 import type {
   BlobFile,
   BlobId,
@@ -30,22 +29,23 @@ import type {
   PartialBlob,
   Reinstated,
 } from './blob.js';
-import { BlobIndex } from './blob-index.js';
-import { abortable, chunksOf } from './chunker.js';
-import { asSpaceError, type Disk, errnoOf, systemDisk } from './disk.js';
+import { BlobIndex, SMALL_BYTES_MAX } from './blob-index.js';
+import { type Disk, errnoOf, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
+import { Intake } from './intake.js';
 import { Keeping } from './keeping.js';
-import { encodeManifest, manifestId, parseManifest, verifyManifest } from './manifest.js';
+import { parseManifest, verifyManifest } from './manifest.js';
 import { type Bucket, Offsite } from './offsite.js';
 import { PartialFile, type PartialPaths, presentBytes, readProgress } from './partial.js';
-import { type HashedFile, HashList, hashHandle, readFully, recover, reinstate } from './recover.js';
+import { readFully, recover, reinstate } from './recover.js';
 import { Shelf } from './shelf.js';
 import { Siblings } from './siblings.js';
+import { SmallPartial } from './small-partial.js';
 import { type Reservation, Space, type SpaceOptions } from './space.js';
 
 const READ_BYTES = 256 * 1024;
 const CACHE_BYTES = 10 * 2 ** 30;
-/** Small files that are written and synced at the same time. */
+/** Files of one chunk that are written and synced at the same time. */
 const WRITES_AT_ONCE = 32;
 
 export interface BlobStoreDeps {
@@ -73,19 +73,23 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
   const disk = deps.disk ?? systemDisk;
   const index = await BlobIndex.load(deps);
   const keeping = new Keeping({ index, clock: deps.clock });
-  const { bucket, clock, log } = deps;
+  const { bucket, clock, random, log } = deps;
   const path = (id: BlobId): string => shelf.path(id);
   const offsite =
     bucket && new Offsite({ bucket, index, path, clock, log }, { cacheBytes: options.cacheBytes ?? CACHE_BYTES });
-  const shelf = new Shelf({ index, keeping, disk, clock, log, offsite }, folder);
+  const backlog: Backlog = new Backlog({ index, keeping, disk, path, tempFile: () => shelf.tempFile(), clock, log });
+  // Siblings link to a file and count on it, and a bucket is given a file before it is recorded.
+  const create = bucket === undefined && options.shared === undefined ? disk.create?.bind(disk) : undefined;
+  const small = create && { backlog, create };
+  const shelf = new Shelf({ index, keeping, disk, clock, random, log, offsite, small }, folder);
   await shelf.createFolders();
-  const elsewhere = await recover({ index, shelf, clock, log, offsite }, folder);
+  const elsewhere = await recover({ index, shelf, backlog, clock, log, offsite }, folder);
   if (offsite !== undefined) {
     offsite.start([...index.ids()].filter((id) => !elsewhere.has(id)));
     shelf.onAdded(({ blob }) => offsite.added(blob));
   }
   const blobs = new FileBlobStore(
-    { ...deps, disk, index, keeping, shelf, offsite },
+    { ...deps, disk, index, keeping, shelf, backlog, offsite },
     {
       ...options,
       folder,
@@ -103,9 +107,9 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
 
 class FileBlobStore implements BlobStore {
   private readonly space: Space;
-  private readonly partials = new Map<BlobId, PartialFile | undefined>();
+  private readonly partials = new Map<BlobId, PartialBlob | undefined>();
   private readonly writes = new Limit(WRITES_AT_ONCE);
-  private readonly uploads = new Set<AbortController>();
+  private readonly intake: Intake;
   readonly open?: (id: BlobId) => Promise<BlobFile>;
   readonly problem?: () => string | null;
   readonly comparison?: () => { isUnderWay: boolean; missing: number };
@@ -120,6 +124,7 @@ class FileBlobStore implements BlobStore {
       index: BlobIndex;
       keeping: Keeping;
       shelf: Shelf;
+      backlog: Backlog;
       offsite: Offsite | undefined;
     },
     private readonly options: BlobStoreOptions,
@@ -132,7 +137,7 @@ class FileBlobStore implements BlobStore {
     }
     if (options.shared !== undefined) {
       const siblings = new Siblings(
-        { ...deps, tempFile: () => this.tempFile(), copy: (...given) => this.copyAside(...given) },
+        { ...deps, tempFile: () => deps.shelf.tempFile(), copy: (...given) => this.intake.copyAside(...given) },
         options.folder,
       );
       this.siblings = siblings;
@@ -143,6 +148,7 @@ class FileBlobStore implements BlobStore {
       { freeBytes: () => disk.freeBytes(options.folder), storedBytes: () => index.bytes },
       options,
     );
+    this.intake = new Intake({ ...deps, space: this.space, writes: this.writes }, options.folder);
   }
 
   has(id: BlobId): boolean {
@@ -204,11 +210,11 @@ class FileBlobStore implements BlobStore {
   }
 
   put(source: AsyncIterable<Uint8Array>, options: { sizeMax?: number; signal?: AbortSignal } = {}): Promise<BlobRef> {
-    return this.track(this.putNow(source, options));
+    return this.track(this.intake.put(source, options));
   }
 
   adopt(file: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef> {
-    return this.track(this.adoptNow(file, signal, onNamed));
+    return this.track(this.intake.adopt(file, signal, onNamed));
   }
 
   partial(id: BlobId, manifestBytes: Uint8Array): Promise<PartialBlob> {
@@ -251,7 +257,7 @@ class FileBlobStore implements BlobStore {
   /** Unfinished work is given up (uploads) or kept for the next try (partial blobs). */
   async stop(): Promise<void> {
     this.stopped = true;
-    for (const upload of this.uploads) upload.abort(blobErrors('stopped'));
+    this.intake.stop();
     for (const partial of this.partials.values()) {
       await partial?.release().catch((error: unknown) => {
         this.deps.log.warn({ blob: partial.id, err: error }, 'the progress of a blob could not be saved');
@@ -261,135 +267,7 @@ class FileBlobStore implements BlobStore {
     await this.siblings?.stop();
     await Promise.allSettled(this.running);
     await this.deps.shelf.idle();
-  }
-
-  private async putNow(
-    source: AsyncIterable<Uint8Array>,
-    { sizeMax = Number.POSITIVE_INFINITY, signal }: { sizeMax?: number; signal?: AbortSignal },
-  ): Promise<BlobRef> {
-    if (this.stopped) throw blobErrors('stopped');
-    const file = this.tempFile();
-    const reservation = this.space.reserve(0, 'own');
-    const upload = new AbortController();
-    const onAbort = () => upload.abort(signal?.reason);
-    signal?.addEventListener('abort', onAbort, { once: true });
-    if (signal?.aborted) onAbort();
-    this.uploads.add(upload);
-    try {
-      const { size, manifest } = await this.writeTemp(file, limited(source, sizeMax), reservation, upload.signal);
-      upload.signal.throwIfAborted();
-      const blob = manifestId(manifest);
-      const placed = await this.deps.shelf.place({ blob, size, file, manifest });
-      if (!placed) await rm(file, { force: true });
-      return { blob, size };
-    } catch (error) {
-      await rm(file, { force: true });
-      throw asSpaceError(error, CHUNK_BYTES);
-    } finally {
-      signal?.removeEventListener('abort', onAbort);
-      this.uploads.delete(upload);
-      reservation.release();
-    }
-  }
-
-  private async copyAside(from: FileHandle, to: string, signal: AbortSignal): Promise<HashedFile> {
-    const { size } = await from.stat();
-    if (size > this.space.room()) throw blobErrors('no-space', { needed: size });
-    const reservation = this.space.reserve(0, 'own');
-    return this.writeTemp(to, contentOf(from), reservation, signal).finally(() => reservation.release());
-  }
-
-  /** Hashes and writes; fsynced when it resolves. What fits one chunk takes a file handle only once it is complete. */
-  private async writeTemp(
-    file: string,
-    source: AsyncIterable<Uint8Array>,
-    reservation: Reservation,
-    signal: AbortSignal,
-  ): Promise<HashedFile> {
-    const hashes = new HashList();
-    let size = 0;
-    let handle: FileHandle | undefined;
-    const write = async (chunk: Uint8Array) => {
-      handle ??= await open(file, 'wx', 0o444);
-      await this.deps.disk.write(handle, chunk, size);
-      reservation.used(chunk.length);
-      size += chunk.length;
-    };
-    const end = async () => {
-      handle ??= await open(file, 'wx', 0o444);
-      await handle.chmod(0o444); // whatever the umask took away
-      await handle.datasync();
-    };
-    try {
-      let last: Uint8Array | undefined;
-      for await (const chunk of chunksOf(abortable(source, signal))) {
-        reservation.grow(chunk.length);
-        hashes.add(blake3(chunk));
-        if (chunk.length < CHUNK_BYTES) last = chunk;
-        else await write(chunk);
-      }
-      await this.writes.run(async () => {
-        if (last !== undefined) await write(last);
-        await end();
-      });
-      return { size, manifest: encodeManifest(size, hashes.bytes()) };
-    } finally {
-      await handle?.close();
-    }
-  }
-
-  private async adoptNow(path: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef> {
-    if (this.stopped) throw blobErrors('stopped');
-    const file = resolve(path);
-    const handle = await openPlainFile(file);
-    try {
-      if ((await realpath(file)).startsWith((await realpath(this.options.folder)) + sep)) {
-        throw blobErrors('not-a-file', { file, reason: 'it belongs to the blob store itself' });
-      }
-      const before = await handle.stat();
-      // Whoever holds another name of it can write it: only a copy is ours alone.
-      const taken = before.nlink > 1 ? undefined : await this.takeOver(file, handle, signal, onNamed);
-      if (taken?.placed) return taken.ref;
-      // Known before the first byte is copied.
-      if (taken === undefined && before.size > this.space.room()) throw blobErrors('no-space', { needed: before.size });
-      const ref = taken?.ref ?? (await this.put(contentOf(handle)));
-      const after = await handle.stat();
-      if (after.size !== before.size || after.mtimeMs !== before.mtimeMs) throw blobErrors('changed', { file });
-      if (taken === undefined) onNamed?.(ref);
-      await rm(file, { force: true }).catch((error: unknown) => {
-        this.deps.log.warn({ file, err: error }, 'a file that was taken in could not be removed from its old place');
-      });
-      return ref;
-    } finally {
-      await handle.close();
-    }
-  }
-
-  /** By renaming; undefined where that cannot be done (another file system, another owner). */
-  private async takeOver(
-    file: string,
-    handle: FileHandle,
-    signal?: AbortSignal,
-    onNamed?: OnNamed,
-  ): Promise<{ ref: BlobRef; placed: boolean } | undefined> {
-    const before = await handle.stat();
-    try {
-      await handle.chmod(0o444);
-      const { size, manifest } = await hashHandle(handle, signal);
-      const after = await handle.stat();
-      if (size !== before.size || after.mtimeMs !== before.mtimeMs || after.nlink > 1) {
-        throw blobErrors('changed', { file });
-      }
-      await handle.sync();
-      const blob = manifestId(manifest);
-      onNamed?.({ blob, size });
-      const placed = await this.deps.shelf.place({ blob, size, file, manifest });
-      return { ref: { blob, size }, placed };
-    } catch (error) {
-      await handle.chmod(before.mode & 0o7777).catch(() => {});
-      if (isForeign(error)) return undefined;
-      throw asSpaceError(error, before.size);
-    }
+    await this.deps.backlog.stop();
   }
 
   private async openPartial(id: BlobId, manifestBytes: Uint8Array): Promise<PartialBlob> {
@@ -401,10 +279,11 @@ class FileBlobStore implements BlobStore {
     this.partials.set(id, undefined);
     let reservation: Reservation | undefined;
     try {
-      const isSmall = manifest.chunks.length <= 1;
-      const paths: PartialPaths = isSmall
-        ? { data: this.tempFile(), bitmap: undefined }
-        : { data: join(this.options.folder, 'partial', `${id}.data`), bitmap: this.bitmapPath(id) };
+      if (manifest.size <= SMALL_BYTES_MAX) return await this.openSmall(id, manifest, manifestBytes);
+      const paths: PartialPaths =
+        manifest.chunks.length <= 1
+          ? { data: this.deps.shelf.tempFile(), bitmap: undefined }
+          : { data: join(this.options.folder, 'partial', `${id}.data`), bitmap: this.bitmapPath(id) };
       const progress = await readProgress(paths, manifest);
       reservation = await this.reserveCopy(manifest.size - presentBytes(progress, manifest.size));
       const partial = new PartialFile(
@@ -423,6 +302,17 @@ class FileBlobStore implements BlobStore {
       this.partials.delete(id);
       throw error;
     }
+  }
+
+  private async openSmall(id: BlobId, manifest: Manifest, manifestBytes: Uint8Array): Promise<PartialBlob> {
+    const reservation = await this.reserveCopy(manifest.size);
+    const closed = () => {
+      reservation.release();
+      this.partials.delete(id);
+    };
+    const partial = new SmallPartial({ shelf: this.deps.shelf, closed }, id, manifest, new Uint8Array(manifestBytes));
+    this.partials.set(id, partial);
+    return partial;
   }
 
   /** When there is no room, unfinished fetches that nobody goes on with are given up, the oldest first. */
@@ -498,10 +388,6 @@ class FileBlobStore implements BlobStore {
     }
   }
 
-  private tempFile(): string {
-    return join(this.options.folder, 'tmp', randomHex(this.deps.random, 12));
-  }
-
   private bitmapPath(id: BlobId): string {
     return join(this.options.folder, 'partial', `${id}.chunks`);
   }
@@ -512,37 +398,4 @@ class FileBlobStore implements BlobStore {
     work.then(done, done);
     return work;
   }
-}
-
-async function* limited(source: AsyncIterable<Uint8Array>, sizeMax: number): AsyncGenerator<Uint8Array> {
-  let size = 0;
-  for await (const part of source) {
-    size += part.length;
-    if (size > sizeMax) throw blobErrors('too-large', { sizeMax });
-    yield part;
-  }
-}
-
-async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {
-  const buffer = new Uint8Array(READ_BYTES);
-  for (let position = 0; ; ) {
-    const length = await readFully(file, buffer, position);
-    if (length === 0) return;
-    position += length;
-    yield buffer.subarray(0, length);
-  }
-}
-
-async function openPlainFile(file: string): Promise<FileHandle> {
-  const found = await lstat(file).catch((cause: unknown) => {
-    throw errnoOf(cause) === 'ENOENT' ? blobErrors('not-a-file', { file, reason: 'it does not exist' }) : cause;
-  });
-  if (found.isSymbolicLink()) throw blobErrors('not-a-file', { file, reason: 'it is a symbolic link' });
-  if (!found.isFile()) throw blobErrors('not-a-file', { file, reason: 'it is a folder or a device' });
-  return open(file, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
-}
-
-/** Not ours to rename or to change: another file system or another owner. */
-function isForeign(error: unknown): boolean {
-  return ['EXDEV', 'EPERM', 'EACCES', 'EROFS'].includes(errnoOf(error) ?? '');
 }

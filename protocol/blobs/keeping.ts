@@ -34,17 +34,14 @@ export class Keeping {
       for (const id of busy) await this.untilFree(id);
     }
     const here = ids.filter((id) => this.deps.index.has(id));
-    for (const id of here) this.promising.set(id, (this.promising.get(id) ?? 0) + 1);
-    try {
-      await this.deps.index.promise(here, this.deps.clock.now());
-      return new Set(here);
-    } finally {
-      for (const id of here) {
-        const others = (this.promising.get(id) ?? 1) - 1;
-        if (others > 0) this.promising.set(id, others);
-        else this.promising.delete(id);
-      }
-    }
+    await this.shielded(here, () => this.deps.index.promise(here, this.deps.clock.now()));
+    return new Set(here);
+  }
+
+  /** Does the work if the blob is here, and no removal begins meanwhile. Nothing is promised, and no removal is called off. */
+  async whileKept(id: BlobId, work: () => Promise<void>): Promise<void> {
+    for (let removal = this.removals.get(id); removal; removal = this.removals.get(id)) await removal.over;
+    if (this.deps.index.has(id)) await this.shielded([id], work);
   }
 
   /** From when it resolves no blob is being deleted, and none will be until what it gives is called, once. */
@@ -95,6 +92,19 @@ export class Keeping {
     } finally {
       this.removals.delete(id);
       end();
+    }
+  }
+
+  private async shielded(ids: readonly BlobId[], work: () => Promise<void>): Promise<void> {
+    for (const id of ids) this.promising.set(id, (this.promising.get(id) ?? 0) + 1);
+    try {
+      await work();
+    } finally {
+      for (const id of ids) {
+        const others = (this.promising.get(id) ?? 1) - 1;
+        if (others > 0) this.promising.set(id, others);
+        else this.promising.delete(id);
+      }
     }
   }
 

@@ -11,7 +11,7 @@ import { CID } from 'multiformats/cid';
 import { create as createDigest } from 'multiformats/hashes/digest';
 import { BLAKE3_BYTES, blake3, createBlake3 } from '../runtime/blake3.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
-import type { BlobId, Bytes, Manifest } from './blob.js';
+import type { BlobId, BlobRef, Bytes, Manifest } from './blob.js';
 import { blobErrors } from './errors.js';
 
 /** https://github.com/multiformats/multicodec: raw binary, and BLAKE3 with 32 bytes. */
@@ -67,6 +67,12 @@ export function manifestToBytes(manifest: Manifest): Uint8Array {
 
 export function manifestId(manifestBytes: Uint8Array): BlobId {
   return CID.createV1(RAW_CODEC, createDigest(BLAKE3_CODE, blake3(manifestBytes))).toString();
+}
+
+/** The blob that these bytes are, which fit into one chunk. */
+export function describeSmall(bytes: Uint8Array): BlobRef & { manifest: Uint8Array } {
+  const manifest = encodeManifest(bytes.length, bytes.length === 0 ? bytes : blake3(bytes));
+  return { blob: manifestId(manifest), size: bytes.length, manifest };
 }
 
 /** Foreign bytes → manifest, or `blobs/bad-manifest`. The hashes are views of `bytes`. */

@@ -3,19 +3,21 @@
  *
  * A file without a record was never promised to anyone, but it may be the only copy (a job's output was renamed and
  * the process died before it was recorded), so it is hashed and taken in. What does not match its name is moved aside,
- * never deleted. A record without a file is reported and not served; the record stays.
+ * never deleted, unless it is empty: that is what a power cut leaves of a small file that was not recorded yet. A record without a file is reported and not served; the record stays.
  */
 import { constants } from 'node:fs';
 import { type FileHandle, open, readdir, rename, rm, stat } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { blake3 } from '../runtime/blake3.js';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError, reasonText } from '../runtime/errors.js';
+import { syncPath } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logger.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
+import { type Backlog, NOT_REMADE } from './backlog.js';
 import type { BlobFile, BlobId, Reinstated } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
-import { encodeManifest, isBlobId, manifestId } from './manifest.js';
+import { describeSmall, encodeManifest, isBlobId, manifestId } from './manifest.js';
 import { type Elsewhere, Shelf } from './shelf.js';
 
 /** An unfinished fetch that nobody went on with. */
@@ -26,6 +28,7 @@ export interface RecoverDeps {
   offsite?: Elsewhere | undefined;
   index: BlobIndex;
   shelf: Shelf;
+  backlog?: Pick<Backlog, 'recover'>;
   clock: Clock;
   log: Logger;
 }
@@ -33,6 +36,7 @@ export interface RecoverDeps {
 /** Returns the blobs without a file here. */
 export async function recover(deps: RecoverDeps, folder: string): Promise<ReadonlySet<BlobId>> {
   for (const name of await readdir(join(folder, 'tmp'))) await rm(join(folder, 'tmp', name), { force: true });
+  await deps.backlog?.recover();
   await dropStalePartials(deps, join(folder, 'partial'));
   return compareWithRecords(deps, folder);
 }
@@ -57,7 +61,7 @@ async function compareWithRecords(deps: RecoverDeps, folder: string): Promise<Re
   const missing = new Set(deps.index.ids());
   for (const fan of Shelf.fans()) {
     for (const name of await readdir(join(folder, fan))) {
-      if (missing.delete(name)) continue;
+      if (missing.delete(name) || deps.index.damage(name)?.reason === NOT_REMADE) continue;
       if (!isBlobId(name) || !name.endsWith(fan)) {
         deps.log.warn({ file: join(fan, name) }, 'a file that is no blob stands among the blobs and was left alone');
         continue;
@@ -82,11 +86,15 @@ async function takeInOrMoveAside(deps: RecoverDeps, id: BlobId): Promise<void> {
   try {
     const { size, manifest } = await hashFile(file);
     if (manifestId(manifest) === id) {
+      // The process may have died before it synced them.
+      await syncPath(file);
+      await syncPath(dirname(file));
       await deps.offsite?.put({ blob: id, size }, file);
       await deps.index.record([{ blob: id, size, manifest }], deps.clock.now());
       deps.log.info({ blob: id, bytes: size }, 'a whole file without a record was taken in');
       return;
     }
+    if (size === 0) return await rm(file);
     reason = 'its bytes do not match its name';
   } catch (error) {
     // Nobody was told that it is here; the next start looks again.
@@ -98,7 +106,15 @@ async function takeInOrMoveAside(deps: RecoverDeps, id: BlobId): Promise<void> {
 }
 
 /** The file of a damaged blob is in the quarantine folder, or back in its place on a disk that was mounted late. */
-export async function reinstate({ shelf, log }: Pick<RecoverDeps, 'shelf' | 'log'>, id: BlobId): Promise<Reinstated> {
+export async function reinstate(deps: Pick<RecoverDeps, 'index' | 'shelf' | 'log'>, id: BlobId): Promise<Reinstated> {
+  const { index, shelf, log } = deps;
+  // While the store has its bytes, no file of it is known to be synced.
+  const bytes = await index.row(id);
+  if (bytes !== undefined) {
+    await shelf.place({ ...describeSmall(bytes), bytes });
+    log.info({ blob: id }, 'a small file was made again from the store');
+    return 'whole';
+  }
   let found: Reinstated = 'unreadable';
   for (const file of [shelf.path(id), shelf.quarantinePath(id)]) {
     const hashed = await hashFile(file).catch(() => undefined);

@@ -1,25 +1,32 @@
 /**
- * Where finished files stand, and the one way onto it: rename, fsync the folder, record. A blob exists once it is
- * recorded. Callers who wait at the same time share the folder syncs and the fsynced record (group commit), which is
- * what makes thousands of small files bearable.
+ * Where finished files stand, and the two ways onto it. A blob exists once it is recorded.
  *
- * A placement that fails is undone: its file is back under the name it came with.
+ *   a synced file:  rename, fsync the folder, record
+ *   small bytes:    write the file, record it together with its bytes; backlog.ts syncs the file later
+ *
+ * Callers who wait at the same time share the folder syncs and the fsynced record (group commit).
+ * A placement that fails is undone: its file is back under the name it came with, or gone if it was made here.
  */
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { makeFolders } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logger.js';
+import { type Random, randomHex, systemRandom } from '../runtime/random.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
+import type { Backlog } from './backlog.js';
 import type { BlobId, BlobRef } from './blob.js';
 import type { BlobIndex } from './blob-index.js';
-import { asSpaceError, type Disk, errnoOf } from './disk.js';
+import { asSpaceError, type Disk, errnoOf, writeSealed } from './disk.js';
 import type { Keeping } from './keeping.js';
 
 const GROUP_MAX = 512;
+/** Users' changes wait for the batch of a group. */
+const GROUP_BYTES_MAX = 1024 * 1024;
 const SYNCS_AT_ONCE = 16;
+const WRITES_AT_ONCE = 32;
 const BASE32 = 'abcdefghijklmnopqrstuvwxyz234567';
 /** The last letter of an id carries three bits. */
 const BASE32_LAST = 'aeimquy4';
@@ -35,16 +42,28 @@ export interface Placement extends BlobRef {
   manifest: Uint8Array;
 }
 
-interface Waiting extends Placement {
+export interface SmallPlacement extends BlobRef {
+  bytes: Uint8Array;
+  manifest: Uint8Array;
+}
+
+/** Small ones may wait for their sync in this backlog. Without it they are synced first, like all others. */
+export interface SmallWay {
+  backlog: Pick<Backlog, 'hasRoom' | 'add' | 'forget'>;
+  create: NonNullable<Disk['create']>;
+}
+
+type Waiting = (Placement | SmallPlacement) & {
   resolve: () => void;
   reject: (error: unknown) => void;
-}
+};
 
 export class Shelf {
   private waiting: Waiting[] = [];
   private flushing: Promise<void> | undefined;
   private readonly placing = new Map<BlobId, Promise<void>>();
   private readonly syncs = new Limit(SYNCS_AT_ONCE);
+  private readonly writes = new Limit(WRITES_AT_ONCE);
   private readonly listeners = new Listeners<BlobRef>();
 
   constructor(
@@ -54,7 +73,9 @@ export class Shelf {
       disk: Disk;
       clock: Clock;
       log: Logger;
+      random?: Random;
       offsite?: Elsewhere | undefined;
+      small?: SmallWay | undefined;
     },
     private readonly folder: string,
   ) {}
@@ -66,6 +87,11 @@ export class Shelf {
 
   quarantinePath(id: BlobId): string {
     return join(this.folder, 'quarantine', id);
+  }
+
+  /** A new name in the folder that each start empties. */
+  tempFile(): string {
+    return join(this.folder, 'tmp', randomHex(this.deps.random ?? systemRandom, 12));
   }
 
   /** Every folder in which a blob may stand. */
@@ -85,8 +111,8 @@ export class Shelf {
     return this.listeners.add(listener);
   }
 
-  /** False: the blob was there already, and stays; the file was left where it is. */
-  async place(placement: Placement): Promise<boolean> {
+  /** False: the blob was there already, and stays; a file was left where it is. */
+  async place(placement: Placement | SmallPlacement): Promise<boolean> {
     const { index, keeping } = this.deps;
     while (true) {
       const other = this.placing.get(placement.blob);
@@ -96,11 +122,8 @@ export class Shelf {
       } else if (keeping.isRemoving(placement.blob)) await keeping.untilFree(placement.blob);
       else break;
     }
-    const { offsite } = this.deps;
-    const placed =
-      offsite === undefined
-        ? this.enter(placement)
-        : offsite.put(placement, placement.file).then(() => this.enter(placement));
+    this.deps.small?.backlog.forget(placement.blob);
+    const placed = 'file' in placement ? this.placeFile(placement) : this.placeBytes(placement);
     this.placing.set(placement.blob, placed);
     try {
       await placed;
@@ -110,14 +133,51 @@ export class Shelf {
     }
   }
 
-  private enter(placement: Placement): Promise<void> {
-    const placed = new Promise<void>((resolve, reject) => {
-      this.waiting.push({ ...placement, resolve, reject });
+  private placeFile(placement: Placement): Promise<void> {
+    const { offsite } = this.deps;
+    if (offsite === undefined) return this.enter(placement);
+    return offsite.put(placement, placement.file).then(() => this.enter(placement));
+  }
+
+  private async placeBytes(placement: SmallPlacement): Promise<void> {
+    try {
+      if (await this.writes.run(() => this.createUnsynced(placement))) await this.enter(placement);
+      else await this.placeSynced(placement);
+    } catch (error) {
+      throw asSpaceError(error, placement.size);
+    }
+  }
+
+  /** False: it has to be synced first. */
+  private async createUnsynced({ blob, bytes }: SmallPlacement): Promise<boolean> {
+    const { small } = this.deps;
+    if (!small?.backlog.hasRoom) return false;
+    try {
+      await small.create(this.path(blob), bytes);
+      return true;
+    } catch (error) {
+      // What stands there may be whole and synced, so only a file that is both may replace it.
+      if (errnoOf(error) === 'EEXIST') return false;
+      throw error;
+    }
+  }
+
+  private async placeSynced({ bytes, ...described }: SmallPlacement): Promise<void> {
+    const file = this.tempFile();
+    try {
+      await this.writes.run(() => writeSealed(this.deps.disk, file, bytes));
+      await this.placeFile({ ...described, file });
+    } catch (error) {
+      await rm(file, { force: true }).catch(() => {});
+      throw error;
+    }
+  }
+
+  private enter(placement: Placement | SmallPlacement): Promise<void> {
+    return new Promise<void>((resolve, reject) => {
+      this.waiting.push({ resolve, reject, ...placement });
+      this.flushing ??= this.flush();
     });
-    this.flushing ??= this.flush().finally(() => {
-      this.flushing = undefined;
-    });
-    return placed;
   }
 
   async idle(): Promise<void> {
@@ -125,41 +185,46 @@ export class Shelf {
   }
 
   private async flush(): Promise<void> {
+    const { index, clock, small } = this.deps;
     while (this.waiting.length > 0) {
-      const group = this.waiting.splice(0, GROUP_MAX);
-      const moved = await this.move(group);
+      const moved = await this.move(this.waiting.splice(0, groupLength(this.waiting)));
       if (moved.length === 0) continue;
       try {
-        const folders = new Set(moved.map((waiting) => join(this.folder, waiting.blob.slice(-2))));
+        const folders = new Set(
+          moved.filter((waiting) => 'file' in waiting).map(({ blob }) => dirname(this.path(blob))),
+        );
         await Promise.all([...folders].map((folder) => this.syncs.run(() => this.deps.disk.syncFolder(folder))));
-        const healed = moved.filter((waiting) => this.deps.index.damage(waiting.blob) !== undefined);
-        await this.deps.index.record(moved, this.deps.clock.now());
+        const healed = moved.filter((waiting) => index.damage(waiting.blob) !== undefined);
+        await index.record(moved, clock.now());
         await this.dropHealed(healed);
       } catch (error) {
         await this.undo(moved, error);
         continue;
       }
       for (const waiting of moved) {
+        if ('bytes' in waiting) small?.backlog.add(waiting);
         waiting.resolve();
         this.announce({ blob: waiting.blob, size: waiting.size });
       }
     }
+    // In the same turn as the loop's last look: a later one would leave a caller waiting for nobody.
+    this.flushing = undefined;
   }
 
   /** All at once: one after the other they would each wait behind the syncs of files still being written. */
   private async move(group: readonly Waiting[]): Promise<Waiting[]> {
-    const moved = await Promise.all(
-      group.map(async (waiting) => {
-        try {
-          await rename(waiting.file, this.path(waiting.blob));
-          return waiting;
-        } catch (error) {
-          waiting.reject(error);
-          return undefined;
-        }
-      }),
+    const failed = new Set<Waiting>();
+    await Promise.all(
+      group
+        .filter((waiting) => 'file' in waiting)
+        .map((waiting) =>
+          rename(waiting.file, this.path(waiting.blob)).catch((error: unknown) => {
+            failed.add(waiting);
+            waiting.reject(error);
+          }),
+        ),
     );
-    return moved.filter((waiting) => waiting !== undefined);
+    return group.filter((waiting) => !failed.has(waiting));
   }
 
   /** The damaged copies of blobs that are whole again. */
@@ -179,7 +244,7 @@ export class Shelf {
     }
     for (const waiting of moved) {
       try {
-        await rename(this.path(waiting.blob), waiting.file);
+        await ('file' in waiting ? rename(this.path(waiting.blob), waiting.file) : rm(this.path(waiting.blob)));
       } catch (undoError) {
         // The next start finds the unrecorded file, checks it and takes it in or moves it aside.
         if (errnoOf(undoError) !== 'ENOENT') this.deps.log.warn({ err: undoError }, 'a file could not be put back');
@@ -191,4 +256,16 @@ export class Shelf {
   private announce(ref: BlobRef): void {
     this.listeners.tell(ref, (error) => this.deps.log.error({ err: error }, 'a listener for new blobs failed'));
   }
+}
+
+/** How many of those who wait go into the next batch. */
+function groupLength(waiting: readonly Waiting[]): number {
+  let length = 0;
+  let bytes = 0;
+  for (const one of waiting) {
+    length += 1;
+    if ('bytes' in one) bytes += one.size;
+    if (length === GROUP_MAX || bytes >= GROUP_BYTES_MAX) break;
+  }
+  return length;
 }

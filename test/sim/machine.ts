@@ -17,6 +17,7 @@ import {
 import { basename, join } from 'node:path';
 import { hashSync, verifySync } from '@node-rs/argon2';
 import type { Hasher } from '../../node/accounts/passwords.js';
+import { BYTES_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { type Disk, systemDisk } from '../../protocol/blobs/disk.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -117,7 +118,12 @@ export abstract class Machine {
     return this.rows.get(ns, key) !== undefined;
   }
 
+  /** As a file, or as the row from which the next start makes one. */
   hasBlob(blob: string): boolean {
+    return this.hasFile(blob) || this.hasRow(BYTES_NAMESPACE, blob);
+  }
+
+  hasFile(blob: string): boolean {
     return existsSync(this.pathOf(blob));
   }
 
@@ -127,11 +133,12 @@ export abstract class Machine {
     const folder = `${this.folder}/blobs`;
     const paths = existsSync(folder) ? readdirSync(folder, { recursive: true, encoding: 'utf8' }) : [];
     const names = new Set(paths.map((path) => basename(path)));
-    return { hasRow: (ns, key) => rows.get(ns, key) !== undefined, hasBlob: (blob) => names.has(blob) };
+    const hasRow = (ns: string, key: string) => rows.get(ns, key) !== undefined;
+    return { hasRow, hasBlob: (blob) => names.has(blob) || hasRow(BYTES_NAMESPACE, blob) };
   }
 
   readBlob(blob: string): Buffer | undefined {
-    return this.hasBlob(blob) ? readFileSync(this.pathOf(blob)) : undefined;
+    return this.hasFile(blob) ? readFileSync(this.pathOf(blob)) : undefined;
   }
 
   /** Returns what the file held before. */
@@ -250,12 +257,14 @@ export abstract class Machine {
       if (isDone) await work();
       return this.die(process, `a write of a file that is ${isDone ? '' : 'not '}done`);
     };
+    const write = async (work: () => Promise<void>) => {
+      if (this.isFull) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+      await orDie(work);
+    };
     return {
       freeBytes: (folder) => (this.isFull ? 0 : systemDisk.freeBytes(folder)),
-      write: async (...given) => {
-        if (this.isFull) throw Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
-        await orDie(() => systemDisk.write(...given));
-      },
+      write: (...given) => write(() => systemDisk.write(...given)),
+      create: (...given) => write(() => systemDisk.create(...given)),
       syncFolder: (folder) => orDie(() => systemDisk.syncFolder(folder)),
     };
   }

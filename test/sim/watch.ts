@@ -2,6 +2,7 @@
  * What must hold after each step, also while machines are down and lines are cut. It looks at the disks themselves, so
  * nothing that a node says can mislead it. It remembers where it found each thing, and looks there first.
  */
+import { BYTES_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import type { Chance } from './chance.js';
 import { Broken } from './checks.js';
@@ -85,7 +86,9 @@ export class Watch {
   damageable(machine: Machine): string[] {
     const { machines } = this.world;
     return [...this.blobs.keys()].filter((blob) => {
-      if (this.inputs.has(blob) || this.damaged.has(blob) || !machine.hasBlob(blob)) return false;
+      if (this.inputs.has(blob) || this.damaged.has(blob) || !machine.hasFile(blob)) return false;
+      // After a power cut its file may be empty until the next start.
+      if (!machine.isRunning && machine.hasRow(BYTES_NAMESPACE, blob)) return false;
       return machines.filter((one) => one.hasBlob(blob)).length > COPIES;
     });
   }

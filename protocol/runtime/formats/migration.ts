@@ -13,8 +13,8 @@ export interface StepDeps {
 }
 
 /**
- * A step changes the store and nothing else. It is not journalled: after a crash all steps run again, in either direction.
- * So it must do right on a store in which it, or a step of the other direction, was cut short at any commit.
+ * A step changes the store, and no file but to make it as the store says. It is not journalled: after a crash all steps run
+ * again, in either direction. So it must do right on a store in which it, or a step of the other direction, was cut short at any commit.
  */
 export interface Step {
   /** For people: "indexing the accounts". */

@@ -80,8 +80,8 @@ export class Scene {
   }
 
   /** Resolves when she has the answer; the job that makes it a dataset has not ended yet. */
-  upload(user: User): Promise<void> {
-    return this.world.until(user.upload(historyOf(user)));
+  upload(user: User, text?: string): Promise<void> {
+    return this.world.until(user.upload(historyOf(user), text));
   }
 
   /** She sends a file by TUS, and uses it only when everything is checked. */

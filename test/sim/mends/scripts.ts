@@ -1,4 +1,5 @@
 /** The situations in which faults were found, each as short as it can be. A script says what happens, and judges nothing. */
+import { SMALL_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import type { NodeMachine } from '../node-machine.js';
 import { historyOf, type Scene, type Script } from './scene.js';
 
@@ -143,6 +144,8 @@ export const SCRIPTS = {
     const mend = scene.cutOff(home);
     anna.staysAt = home;
     await scene.upload(anna);
+    // A small file comes back from the store, whatever became of its folder.
+    await scene.upload(anna, `${'x'.repeat(SMALL_BYTES_MAX)}\n`);
     await world.pass(2000);
     home.cutPower();
     mend();

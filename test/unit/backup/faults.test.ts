@@ -122,6 +122,20 @@ describe('damage in the data folder', () => {
     expect(await (await Running.on(site.restored)).read(late)).toEqual(bytesOf('late', 1000));
   });
 
+  it('by a power cut costs no small file whose bytes the store still has', async () => {
+    const site = new Site();
+    const process = await site.start();
+    const blob = await process.put('small');
+    const path = process.blobs.path(blob);
+    // With its store closed it cannot settle anything, as after a crash.
+    await process.store.close();
+    await process.stop();
+    flipByte(path);
+    expect(await site.backup()).toMatchObject({ isGood: true, lacking: [] });
+    await site.restore();
+    expect(await (await Running.on(site.restored)).read(blob)).toEqual(bytesOf('small', 1000));
+  });
+
   it('in a table of the store is not saved as if it were data', async () => {
     const site = new Site();
     const process = await site.start();

@@ -278,6 +278,8 @@ describe('a start after a crash', () => {
 
   it('reports a recorded blob whose file is missing, and serves it again once the file is back', async () => {
     const { blob } = await put(fixture.blobs, someBytes(500));
+    // Until then the store has the bytes of so small a blob, and would make its file again.
+    await fixture.restart();
     const path = fixture.blobs.path(blob);
     await rename(path, join(fixture.root, 'elsewhere'));
     await fixture.restart();

@@ -10,7 +10,7 @@ import type { Bucket } from '../../../protocol/blobs/offsite.js';
 import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { openStore, type Store, type StoreDeps } from '../../../protocol/runtime/store.js';
+import { openStore, type Store, type StoreDeps, type StoreOp } from '../../../protocol/runtime/store.js';
 
 export const MiB = 1024 * 1024;
 
@@ -28,6 +28,8 @@ export class BlobFixture {
   beforeWrite: (bytes: number) => Promise<void> = async () => {};
   /** Awaited before a folder is synced: a disk that is slow to make things durable. */
   beforeSync: () => Promise<void> = async () => {};
+  /** Awaited before a batch goes to the store. */
+  beforeCommit: (ops: readonly StoreOp[]) => Promise<void> = async () => {};
   /** Thrown by the next writes while set. */
   writeError: Error | undefined;
   commitError: Error | undefined;
@@ -69,7 +71,11 @@ export class BlobFixture {
     const watched: Pick<Store, 'get' | 'iterate' | 'commit'> = {
       get: (ns, key) => store.get(ns, key),
       iterate: (ns, range) => store.iterate(ns, range),
-      commit: (ops) => (this.commitError ? Promise.reject(this.commitError) : store.commit(ops)),
+      commit: async (ops) => {
+        await this.beforeCommit(ops);
+        if (this.commitError) throw this.commitError;
+        await store.commit(ops);
+      },
     };
     this.opened = await openBlobStore(
       {
@@ -137,13 +143,16 @@ export class BlobFixture {
         await this.beforeSync();
         await systemDisk.syncFolder(folder);
       },
-      write: async (file, bytes, position) => {
-        if (this.writeError) throw this.writeError;
-        await this.beforeWrite(lengthOf(bytes));
-        await systemDisk.write(file, bytes, position);
-        if (this.freeBytes !== undefined) this.freeBytes -= lengthOf(bytes);
-      },
+      write: (file, bytes, position) => this.write(lengthOf(bytes), () => systemDisk.write(file, bytes, position)),
+      create: (path, bytes) => this.write(bytes.length, () => systemDisk.create(path, bytes)),
     };
+  }
+
+  private async write(length: number, work: () => Promise<void>): Promise<void> {
+    if (this.writeError) throw this.writeError;
+    await this.beforeWrite(length);
+    await work();
+    if (this.freeBytes !== undefined) this.freeBytes -= length;
   }
 }
 

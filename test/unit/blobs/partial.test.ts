@@ -119,7 +119,7 @@ describe('a partial blob', () => {
 
   it('of one chunk is read-only on the shelf, also when it took two tries', async () => {
     for (const error of ['write', 'commit'] as const) {
-      const small = someBytes(2048, error.length);
+      const small = someBytes(100_000, error.length);
       const { blob } = await put(origin.blobs, small);
       const partial = await fixture.blobs.partial(blob, await manifestOf(origin.blobs, blob));
       if (error === 'write') {

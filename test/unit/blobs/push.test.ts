@@ -232,7 +232,7 @@ describe('a push', () => {
       return packet;
     });
     // Nothing becomes durable before the last byte has left: whoever waits for confirmations in between never ends.
-    holder.fixture.beforeSync = () => isAllThere;
+    holder.fixture.beforeCommit = () => isAllThere;
     const outcomes = await home.push(
       'holder',
       refs.map(({ blob }) => blob),
@@ -241,15 +241,18 @@ describe('a push', () => {
     expect(await listed(holder)).toEqual(await listed(home));
   });
 
-  it('confirms nothing before the folder is synced', async () => {
-    const id = await idOf(someBytes(2048));
+  it.each([
+    ['its folder is synced', 100_000, 'beforeSync'],
+    ['the bytes of a small blob are in the store', 2048, 'beforeCommit'],
+  ] as const)('confirms nothing before %s', async (_, size, step) => {
+    const id = await idOf(someBytes(size));
     let sync = () => {};
     const mayBeSynced = new Promise<void>((resolve) => {
       sync = resolve;
     });
     let confirmed = false;
     const synced = new Promise<void>((resolve) => {
-      holder.fixture.beforeSync = () => {
+      holder.fixture[step] = () => {
         resolve();
         return mayBeSynced;
       };

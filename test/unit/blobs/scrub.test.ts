@@ -21,10 +21,9 @@ async function world() {
   let names = 0;
   const random = { ...evenRandom, bytes: (length: number) => new Uint8Array(length).fill(names++) };
   const folder = `${scratch.path}/${folders++}`;
-  const blobs = await openBlobStore(
-    { store, clock, log: silentLogger, random },
-    { folder, minFreeBytes: 0, capacityBytes: null },
-  );
+  const open = () =>
+    openBlobStore({ store, clock, log: silentLogger, random }, { folder, minFreeBytes: 0, capacityBytes: null });
+  let blobs = await open();
   const texts = ['one', 'two', '', 'x'.repeat(3 * 2 ** 20 + 5)];
   const ids = new Map<string, string>();
   const put = async (text: string) => {
@@ -37,6 +36,9 @@ async function world() {
     return blob;
   };
   for (const text of texts) await put(text);
+  // From then on the files are the only copies here.
+  await blobs.stop?.();
+  blobs = await open();
   const state = { isBusy: false, peersHave: true };
   const asked: string[] = [];
   const make = () =>

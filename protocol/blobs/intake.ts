@@ -1,0 +1,267 @@
+/**
+ * The ways in for this node's own data: a stream of bytes, and a file that is taken over. What is small goes to the shelf as
+ * bytes, and the rest as a synced file.
+ */
+import { constants, type Stats } from 'node:fs';
+import { type FileHandle, lstat, open, realpath, rm, unlink } from 'node:fs/promises';
+import { resolve, sep } from 'node:path';
+import { blake3 } from '../runtime/blake3.js';
+import type { Logger } from '../runtime/logger.js';
+import type { Limit } from '../runtime/waiting/limit.js';
+import { CHUNK_BYTES } from '../wire/limits.js';
+import type { BlobRef, OnNamed } from './blob.js';
+import { SMALL_BYTES_MAX } from './blob-index.js';
+import { abortable, chunksOf } from './chunker.js';
+import { asSpaceError, type Disk, errnoOf } from './disk.js';
+import { blobErrors } from './errors.js';
+import { describeSmall, encodeManifest, manifestId } from './manifest.js';
+import { type HashedFile, HashList, hashHandle, readFully } from './recover.js';
+import type { Shelf } from './shelf.js';
+import type { Reservation, Space } from './space.js';
+
+const READ_BYTES = 256 * 1024;
+/** A link that has taken the file's place is not followed, and a pipe is not waited for. */
+const PLAINLY = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
+
+export interface IntakeDeps {
+  shelf: Pick<Shelf, 'place' | 'tempFile'>;
+  space: Pick<Space, 'reserve' | 'room'>;
+  disk: Pick<Disk, 'write'>;
+  /** Bounds the files of one chunk that are open at the same time. */
+  writes: Limit;
+  log: Logger;
+}
+
+export class Intake {
+  private readonly uploads = new Set<AbortController>();
+  private stopped = false;
+  private realFolder: string | undefined;
+
+  constructor(
+    private readonly deps: IntakeDeps,
+    private readonly folder: string,
+  ) {}
+
+  /** Uploads under way are given up. */
+  stop(): void {
+    this.stopped = true;
+    for (const upload of this.uploads) upload.abort(blobErrors('stopped'));
+  }
+
+  async put(
+    source: AsyncIterable<Uint8Array>,
+    { sizeMax = Number.POSITIVE_INFINITY, signal }: { sizeMax?: number; signal?: AbortSignal } = {},
+  ): Promise<BlobRef> {
+    if (this.stopped) throw blobErrors('stopped');
+    const file = this.deps.shelf.tempFile();
+    const reservation = this.deps.space.reserve(0, 'own');
+    const upload = new AbortController();
+    const onAbort = () => upload.abort(signal?.reason);
+    signal?.addEventListener('abort', onAbort, { once: true });
+    if (signal?.aborted) onAbort();
+    this.uploads.add(upload);
+    try {
+      const chunks = chunksOf(abortable(limited(source, sizeMax), upload.signal));
+      // A chunk that is not full is the last.
+      const first = (await chunks.next()).value ?? new Uint8Array();
+      if (first.length <= SMALL_BYTES_MAX) {
+        upload.signal.throwIfAborted();
+        reservation.grow(first.length);
+        return await this.placeSmall(first);
+      }
+      const { size, manifest } = await this.writeTemp(file, following(first, chunks), reservation).finally(() =>
+        chunks.return(),
+      );
+      upload.signal.throwIfAborted();
+      const blob = manifestId(manifest);
+      const placed = await this.deps.shelf.place({ blob, size, file, manifest });
+      if (!placed) await rm(file, { force: true });
+      return { blob, size };
+    } catch (error) {
+      await rm(file, { force: true });
+      throw asSpaceError(error, CHUNK_BYTES);
+    } finally {
+      signal?.removeEventListener('abort', onAbort);
+      this.uploads.delete(upload);
+      reservation.release();
+    }
+  }
+
+  async copyAside(from: FileHandle, to: string, signal: AbortSignal): Promise<HashedFile> {
+    const { size } = await from.stat();
+    if (size > this.deps.space.room()) throw blobErrors('no-space', { needed: size });
+    const reservation = this.deps.space.reserve(0, 'own');
+    return this.writeTemp(to, chunksOf(abortable(contentOf(from), signal)), reservation).finally(() =>
+      reservation.release(),
+    );
+  }
+
+  /** Hashes and writes; fsynced when it resolves. What fits one chunk takes a file handle only once it is complete. */
+  private async writeTemp(
+    file: string,
+    chunks: AsyncIterable<Uint8Array>,
+    reservation: Reservation,
+  ): Promise<HashedFile> {
+    const hashes = new HashList();
+    let size = 0;
+    let handle: FileHandle | undefined;
+    const write = async (chunk: Uint8Array) => {
+      handle ??= await open(file, 'wx', 0o444);
+      await this.deps.disk.write(handle, chunk, size);
+      reservation.used(chunk.length);
+      size += chunk.length;
+    };
+    const end = async () => {
+      handle ??= await open(file, 'wx', 0o444);
+      await handle.chmod(0o444); // whatever the umask took away
+      await handle.datasync();
+    };
+    try {
+      let last: Uint8Array | undefined;
+      for await (const chunk of chunks) {
+        reservation.grow(chunk.length);
+        hashes.add(blake3(chunk));
+        if (chunk.length < CHUNK_BYTES) last = chunk;
+        else await write(chunk);
+      }
+      await this.deps.writes.run(async () => {
+        if (last !== undefined) await write(last);
+        await end();
+      });
+      return { size, manifest: encodeManifest(size, hashes.bytes()) };
+    } finally {
+      await handle?.close();
+    }
+  }
+
+  async adopt(path: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef> {
+    if (this.stopped) throw blobErrors('stopped');
+    const file = resolve(path);
+    const found = await plainFile(file);
+    this.realFolder ??= await realpath(this.folder);
+    if ((await realpath(file)).startsWith(this.realFolder + sep)) {
+      throw blobErrors('not-a-file', { file, reason: 'it belongs to the blob store itself' });
+    }
+    if (found.size > SMALL_BYTES_MAX) return this.adoptLarge(file, signal, onNamed);
+    signal?.throwIfAborted();
+    const ref = await this.placeSmall(await readUnchanged(file, found), onNamed);
+    await this.removeTaken(file);
+    return ref;
+  }
+
+  private async placeSmall(bytes: Uint8Array, onNamed?: OnNamed): Promise<BlobRef> {
+    const { blob, size, manifest } = describeSmall(bytes);
+    onNamed?.({ blob, size });
+    await this.deps.shelf.place({ blob, size, manifest, bytes });
+    return { blob, size };
+  }
+
+  private async removeTaken(file: string): Promise<void> {
+    await unlink(file).catch((error: unknown) => {
+      if (errnoOf(error) === 'ENOENT') return;
+      this.deps.log.warn({ file, err: error }, 'a file that was taken in could not be removed from its old place');
+    });
+  }
+
+  private async adoptLarge(file: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef> {
+    const handle = await open(file, PLAINLY);
+    try {
+      const before = await handle.stat();
+      // Whoever holds another name of it can write it: only a copy is ours alone.
+      const taken = before.nlink > 1 ? undefined : await this.takeOver(file, handle, signal, onNamed);
+      if (taken?.placed) return taken.ref;
+      // Known before the first byte is copied.
+      if (taken === undefined && before.size > this.deps.space.room())
+        throw blobErrors('no-space', { needed: before.size });
+      const ref = taken?.ref ?? (await this.put(contentOf(handle)));
+      const after = await handle.stat();
+      if (after.size !== before.size || after.mtimeMs !== before.mtimeMs) throw blobErrors('changed', { file });
+      if (taken === undefined) onNamed?.(ref);
+      await this.removeTaken(file);
+      return ref;
+    } finally {
+      await handle.close();
+    }
+  }
+
+  /** By renaming; undefined where that cannot be done (another file system, another owner). */
+  private async takeOver(
+    file: string,
+    handle: FileHandle,
+    signal?: AbortSignal,
+    onNamed?: OnNamed,
+  ): Promise<{ ref: BlobRef; placed: boolean } | undefined> {
+    const before = await handle.stat();
+    try {
+      await handle.chmod(0o444);
+      const { size, manifest } = await hashHandle(handle, signal);
+      const after = await handle.stat();
+      if (size !== before.size || after.mtimeMs !== before.mtimeMs || after.nlink > 1) {
+        throw blobErrors('changed', { file });
+      }
+      await handle.sync();
+      const blob = manifestId(manifest);
+      onNamed?.({ blob, size });
+      const placed = await this.deps.shelf.place({ blob, size, file, manifest });
+      return { ref: { blob, size }, placed };
+    } catch (error) {
+      await handle.chmod(before.mode & 0o7777).catch(() => {});
+      if (isForeign(error)) return undefined;
+      throw asSpaceError(error, before.size);
+    }
+  }
+}
+
+async function* limited(source: AsyncIterable<Uint8Array>, sizeMax: number): AsyncGenerator<Uint8Array> {
+  let size = 0;
+  for await (const part of source) {
+    size += part.length;
+    if (size > sizeMax) throw blobErrors('too-large', { sizeMax });
+    yield part;
+  }
+}
+
+async function* following(first: Uint8Array, rest: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  yield first;
+  yield* rest;
+}
+
+async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {
+  const buffer = new Uint8Array(READ_BYTES);
+  for (let position = 0; ; ) {
+    const length = await readFully(file, buffer, position);
+    if (length === 0) return;
+    position += length;
+    yield buffer.subarray(0, length);
+  }
+}
+
+async function plainFile(file: string): Promise<Stats> {
+  const found = await lstat(file).catch((cause: unknown) => {
+    throw errnoOf(cause) === 'ENOENT' ? blobErrors('not-a-file', { file, reason: 'it does not exist' }) : cause;
+  });
+  if (found.isSymbolicLink()) throw blobErrors('not-a-file', { file, reason: 'it is a symbolic link' });
+  if (!found.isFile()) throw blobErrors('not-a-file', { file, reason: 'it is a folder or a device' });
+  return found;
+}
+
+/** The bytes of a small file, which is still as it was found. Error: `blobs/changed`. */
+async function readUnchanged(file: string, found: Stats): Promise<Uint8Array> {
+  const bytes = Buffer.allocUnsafe(found.size);
+  if (found.size === 0) return bytes;
+  const handle = await open(file, PLAINLY);
+  try {
+    const length = await readFully(handle, bytes, 0);
+    const { ino, size, mtimeMs } = await handle.stat();
+    const isSame = length === found.size && size === found.size && ino === found.ino && mtimeMs === found.mtimeMs;
+    if (!isSame) throw blobErrors('changed', { file });
+    return bytes;
+  } finally {
+    await handle.close();
+  }
+}
+
+/** Not ours to rename or to change: another file system or another owner. */
+function isForeign(error: unknown): boolean {
+  return ['EXDEV', 'EPERM', 'EACCES', 'EROFS'].includes(errnoOf(error) ?? '');
+}

@@ -1,0 +1,78 @@
+/**
+ * A small blob on its way in. Its one chunk waits in memory until it goes onto the shelf; after a crash it is fetched again.
+ *
+ *   open → finished (on the shelf)
+ *   open → released
+ */
+import type { BlobId, Bytes, Manifest, PartialBlob } from './blob.js';
+import { blobErrors } from './errors.js';
+import { chunkMatches } from './manifest.js';
+import type { Shelf } from './shelf.js';
+
+export class SmallPartial implements PartialBlob {
+  private state: 'open' | 'finished' | 'released' = 'open';
+  private bytes: Uint8Array | undefined;
+  private ending: Promise<void> | undefined;
+
+  constructor(
+    /** `closed` is called once, when it is finished or released. */
+    private readonly deps: { shelf: Pick<Shelf, 'place'>; closed(): void },
+    readonly id: BlobId,
+    readonly manifest: Manifest,
+    private readonly manifestBytes: Uint8Array,
+  ) {
+    if (manifest.size === 0) this.bytes = new Uint8Array();
+  }
+
+  has(chunk: number): boolean {
+    return chunk === 0 && this.manifest.size > 0 && (this.bytes !== undefined || this.state === 'finished');
+  }
+
+  missing(): number[] {
+    return this.manifest.size === 0 || this.has(0) ? [] : [0];
+  }
+
+  async write(chunk: number, bytes: Bytes): Promise<void> {
+    this.assertOpen();
+    if (this.has(chunk)) return;
+    // A copy, because a view would keep the whole buffer of the network, which may also be written again.
+    const own = Buffer.concat(bytes instanceof Uint8Array ? [bytes] : bytes);
+    if (!chunkMatches(this.manifest, chunk, own)) throw blobErrors('wrong-bytes', { blob: this.id, chunk });
+    this.bytes = own;
+  }
+
+  async read(chunk: number): Promise<Uint8Array | undefined> {
+    return chunk === 0 ? this.bytes : undefined;
+  }
+
+  finish(): Promise<void> {
+    this.assertOpen();
+    if (this.bytes === undefined) return Promise.reject(blobErrors('incomplete', { blob: this.id, missing: 1 }));
+    this.ending ??= this.deps.shelf
+      .place({ blob: this.id, size: this.manifest.size, manifest: this.manifestBytes, bytes: this.bytes })
+      .then(
+        () => this.close('finished'),
+        (error: unknown) => {
+          // It stays open, so that the caller may try again once there is room.
+          this.ending = undefined;
+          throw error;
+        },
+      );
+    return this.ending;
+  }
+
+  async release(): Promise<void> {
+    if (this.state === 'open' && this.ending !== undefined) await this.ending.catch(() => {});
+    if (this.state === 'open') this.close('released');
+  }
+
+  private close(state: 'finished' | 'released'): void {
+    this.state = state;
+    this.bytes = undefined;
+    this.deps.closed();
+  }
+
+  private assertOpen(): void {
+    if (this.state !== 'open') throw new Error(`the partial blob ${this.id} is ${this.state}`);
+  }
+}
