@@ -6,7 +6,7 @@
  *              → deleted       the row goes in the batch of the record
  *              → damaged       the row stays, for `reinstate`
  *
- * Files are settled a minute later, when the system has written them by itself, and at a stop. A start settles what a crash
+ * Files are settled a minute or two later, when the system has written them by itself, and at a stop. A start settles what a crash
  * has left, and so makes the files again that a power cut has taken, emptied or filled with something else.
  */
 import { open, rename, rm } from 'node:fs/promises';

@@ -8,6 +8,7 @@ import type { Store, StoreOp } from '../runtime/store.js';
 import type { BlobId, BlobRef, DamagedBlob, KeptBlob } from './blob.js';
 import { blobErrors } from './errors.js';
 import { describeSmall, manifestLength } from './manifest.js';
+import type { SmallFiles } from './small-files.js';
 
 export const BLOB_NAMESPACE = 'blob';
 export const MANIFEST_NAMESPACE = 'blob-manifest';
@@ -34,14 +35,19 @@ export interface NewBlob extends BlobRef {
   bytes?: Uint8Array;
 }
 
+export interface IndexDeps {
+  store: Pick<Store, 'get' | 'iterate' | 'commit'> & Partial<Pick<Store, 'getSync'>>;
+  files?: Pick<SmallFiles, 'either'>;
+}
+
 export class BlobIndex {
   private readonly sizes = new Map<BlobId, number>();
   private readonly damages = new Map<BlobId, DamagedBlob>();
   private total = 0;
 
-  private constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate' | 'commit'> }) {}
+  private constructor(private readonly deps: IndexDeps) {}
 
-  static async load(deps: { store: Pick<Store, 'get' | 'iterate' | 'commit'> }): Promise<BlobIndex> {
+  static async load(deps: IndexDeps): Promise<BlobIndex> {
     const index = new BlobIndex(deps);
     for await (const [id, value] of deps.store.iterate(BLOB_NAMESPACE)) {
       const record = readRecord(id, value);
@@ -103,7 +109,7 @@ export class BlobIndex {
     const length = manifestLength(size);
     const pieces: Uint8Array[] = [];
     for (let start = 0, piece = 0; start < length; start += PIECE_BYTES, piece++) {
-      const bytes = await this.deps.store.get(MANIFEST_NAMESPACE, pieceKey(id, piece));
+      const bytes = await this.get(MANIFEST_NAMESPACE, pieceKey(id, piece), size);
       if (bytes === undefined) throw blobErrors('bad-manifest', { blob: id, reason: 'a part of it is missing' });
       pieces.push(bytes);
     }
@@ -126,7 +132,8 @@ export class BlobIndex {
 
   /** When it came, or was last promised to stay. Undefined: it is not here. */
   async keptAt(id: BlobId): Promise<number | undefined> {
-    const value = this.sizes.has(id) ? await this.deps.store.get(BLOB_NAMESPACE, id) : undefined;
+    const size = this.sizes.get(id);
+    const value = size === undefined ? undefined : await this.get(BLOB_NAMESPACE, id, size);
     return value && readRecord(id, value).addedAt;
   }
 
@@ -188,6 +195,15 @@ export class BlobIndex {
       const size = this.sizes.get(blob);
       if (size !== undefined) yield { blob, size, keptAt: readRecord(blob, value).addedAt };
     }
+  }
+
+  /** Small blobs come by the thousand, and their rows are read as their files are. */
+  private get(ns: string, key: string, blobSize: number): Promise<Uint8Array | undefined> {
+    const { store, files } = this.deps;
+    const inThread = () => store.get(ns, key);
+    if (blobSize > SMALL_BYTES_MAX || store.getSync === undefined || files === undefined) return inThread();
+    // Only `get` waits while the store is opened again.
+    return files.either(() => store.getSync?.(ns, key), inThread).catch(inThread);
   }
 
   private remember(id: BlobId, size: number): void {

@@ -13,7 +13,6 @@ import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { Logger } from '../runtime/logger.js';
 import type { Random } from '../runtime/random.js';
-import type { Store } from '../runtime/store.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import { Backlog } from './backlog.js';
 import type {
@@ -29,7 +28,7 @@ import type {
   PartialBlob,
   Reinstated,
 } from './blob.js';
-import { BlobIndex, SMALL_BYTES_MAX } from './blob-index.js';
+import { BlobIndex, type IndexDeps, SMALL_BYTES_MAX } from './blob-index.js';
 import { type Disk, errnoOf, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
 import { Intake } from './intake.js';
@@ -40,6 +39,7 @@ import { PartialFile, type PartialPaths, presentBytes, readProgress } from './pa
 import { readFully, recover, reinstate } from './recover.js';
 import { Shelf } from './shelf.js';
 import { Siblings } from './siblings.js';
+import { SmallFiles } from './small-files.js';
 import { SmallPartial } from './small-partial.js';
 import { type Reservation, Space, type SpaceOptions } from './space.js';
 
@@ -49,7 +49,7 @@ const CACHE_BYTES = 10 * 2 ** 30;
 const WRITES_AT_ONCE = 32;
 
 export interface BlobStoreDeps {
-  store: Pick<Store, 'get' | 'iterate' | 'commit'>;
+  store: IndexDeps['store'];
   clock: Clock;
   log: Logger;
   random: Random;
@@ -70,8 +70,9 @@ export interface BlobStoreOptions extends SpaceOptions {
 /** Creates the folder when it is new; brings files and records together after a crash before it resolves. */
 export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptions): Promise<BlobStore> {
   const folder = resolve(options.folder);
-  const disk = deps.disk ?? systemDisk;
-  const index = await BlobIndex.load(deps);
+  const files = new SmallFiles(deps.clock);
+  const disk: Disk = deps.disk ?? { ...systemDisk, create: (path, bytes) => files.create(path, bytes) };
+  const index = await BlobIndex.load({ store: deps.store, files });
   const keeping = new Keeping({ index, clock: deps.clock });
   const { bucket, clock, random, log } = deps;
   const path = (id: BlobId): string => shelf.path(id);
@@ -89,7 +90,7 @@ export async function openBlobStore(deps: BlobStoreDeps, options: BlobStoreOptio
     shelf.onAdded(({ blob }) => offsite.added(blob));
   }
   const blobs = new FileBlobStore(
-    { ...deps, disk, index, keeping, shelf, backlog, offsite },
+    { ...deps, disk, files, index, keeping, shelf, backlog, offsite },
     {
       ...options,
       folder,
@@ -121,6 +122,7 @@ class FileBlobStore implements BlobStore {
   constructor(
     private readonly deps: BlobStoreDeps & {
       disk: Disk;
+      files: SmallFiles;
       index: BlobIndex;
       keeping: Keeping;
       shelf: Shelf;
@@ -166,6 +168,14 @@ class FileBlobStore implements BlobStore {
 
   async manifest(id: BlobId): Promise<Manifest> {
     return parseManifest(await this.deps.index.manifestBytes(id), id);
+  }
+
+  async readSmall(id: BlobId): Promise<Uint8Array | undefined> {
+    const { index, shelf, files, offsite } = this.deps;
+    const size = index.size(id);
+    if (size === undefined || size > SMALL_BYTES_MAX) return undefined;
+    offsite?.used(id);
+    return files.read(shelf.path(id), size).catch(() => undefined);
   }
 
   damaged(): readonly DamagedBlob[] {

@@ -91,6 +91,8 @@ export interface BlobStore extends Part {
    */
   takeFromSibling?(id: BlobId, signal: AbortSignal, onComing?: OnComing): Promise<boolean>;
   manifest(id: BlobId): Promise<Manifest>;
+  /** The short way to all bytes of a small blob, unchecked. Undefined: read it as any other, which tells what is wrong. */
+  readSmall?(id: BlobId): Promise<Uint8Array | undefined>;
   /** Streams into the store; fsynced when it resolves. Errors: `blobs/no-space`, `blobs/too-large`. Half-written never shows. */
   put(source: AsyncIterable<Uint8Array>, options?: { sizeMax?: number; signal?: AbortSignal }): Promise<BlobRef>;
   /**

@@ -11,7 +11,7 @@ import { blobErrors } from './errors.js';
 import { chunkLength, chunkMatches } from './manifest.js';
 import { readFully } from './recover.js';
 
-export type ReadableBlobs = Pick<BlobStore, 'path' | 'open' | 'manifest' | 'quarantine'>;
+export type ReadableBlobs = Pick<BlobStore, 'path' | 'open' | 'readSmall' | 'manifest' | 'quarantine'>;
 
 interface OpenBlob {
   id: BlobId;
@@ -27,6 +27,8 @@ export class ChunkReader {
 
   /** Errors: `blobs/damaged`, after which the blob is in quarantine; `blobs/not-found`. */
   async read(id: BlobId, manifest: Manifest, chunk: number): Promise<Uint8Array> {
+    const small = manifest.chunks.length === 1 ? await this.blobs.readSmall?.(id) : undefined;
+    if (small !== undefined && chunkMatches(manifest, chunk, small)) return small;
     const blob = this.use(id);
     blob.reads += 1;
     try {

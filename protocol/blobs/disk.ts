@@ -2,8 +2,8 @@
  * What the blob store asks of the disk and a test wants to fail on purpose: room, writing, syncing a folder. Everything
  * else goes to node:fs directly.
  */
-import { close, fchmod, fstatSync, open as openFile, statfsSync, unlink, write } from 'node:fs';
-import { type FileHandle, open } from 'node:fs/promises';
+import { statfsSync } from 'node:fs';
+import { type FileHandle, open, unlink } from 'node:fs/promises';
 import { isDomainError } from '../runtime/errors.js';
 import { syncPath } from '../runtime/folders.js';
 import type { Bytes } from './blob.js';
@@ -44,38 +44,29 @@ export const systemDisk: Disk & Required<Pick<Disk, 'create'>> = {
     }
   },
   syncFolder: syncPath,
-  create: (path, bytes) =>
-    new Promise((resolve, reject) => create(path, bytes, (error) => (error ? reject(error) : resolve()))),
+  async create(path, bytes) {
+    const file = await open(path, 'wx', READ_ONLY);
+    try {
+      await fill(systemDisk, file, bytes).finally(() => file.close());
+    } catch (error) {
+      await unlink(path);
+      throw error;
+    }
+  },
 };
 
-const READ_ONLY = 0o444;
+export const READ_ONLY = 0o444;
 
-/** With callbacks, because a FileHandle and its promises cost the main thread more than the system's calls do. */
-function create(path: string, bytes: Uint8Array, done: (error: Error | null) => void): void {
-  openFile(path, 'wx', READ_ONLY, (openError, fd) => {
-    if (openError) return done(openError);
-    const end = (error: Error | null) =>
-      close(fd, (closeError) => (error || closeError ? unlink(path, () => done(error ?? closeError)) : done(null)));
-    const writeFrom = (at: number) => {
-      if (at === bytes.length) return end(null);
-      write(fd, bytes, at, bytes.length - at, at, (error, written) => (error ? end(error) : writeFrom(at + written)));
-    };
-    try {
-      // The umask may have taken bits away. The open file's mode is in memory, so asking waits for no disk.
-      if ((fstatSync(fd).mode & READ_ONLY) === READ_ONLY) writeFrom(0);
-      else fchmod(fd, READ_ONLY, (error) => (error ? end(error) : writeFrom(0)));
-    } catch (error) {
-      end(error as Error);
-    }
-  });
+async function fill(disk: Pick<Disk, 'write'>, file: FileHandle, bytes: Bytes): Promise<void> {
+  await disk.write(file, bytes, 0);
+  await file.chmod(READ_ONLY); // whatever the umask took away
 }
 
 /** Makes a read-only file that does not exist yet, fsynced when it resolves. */
 export async function writeSealed(disk: Pick<Disk, 'write'>, path: string, bytes: Bytes): Promise<void> {
   const file = await open(path, 'wx', READ_ONLY);
   try {
-    await disk.write(file, bytes, 0);
-    await file.chmod(READ_ONLY); // whatever the umask took away
+    await fill(disk, file, bytes);
     await file.datasync();
   } finally {
     await file.close();

@@ -2,8 +2,8 @@
  * The ways in for this node's own data: a stream of bytes, and a file that is taken over. What is small goes to the shelf as
  * bytes, and the rest as a synced file.
  */
-import { constants, type Stats } from 'node:fs';
-import { type FileHandle, lstat, open, realpath, rm, unlink } from 'node:fs/promises';
+import type { Stats } from 'node:fs';
+import { type FileHandle, open, realpath, rm } from 'node:fs/promises';
 import { resolve, sep } from 'node:path';
 import { blake3 } from '../runtime/blake3.js';
 import type { Logger } from '../runtime/logger.js';
@@ -17,16 +17,16 @@ import { blobErrors } from './errors.js';
 import { describeSmall, encodeManifest, manifestId } from './manifest.js';
 import { type HashedFile, HashList, hashHandle, readFully } from './recover.js';
 import type { Shelf } from './shelf.js';
+import { PLAINLY, type SmallFiles } from './small-files.js';
 import type { Reservation, Space } from './space.js';
 
 const READ_BYTES = 256 * 1024;
-/** A link that has taken the file's place is not followed, and a pipe is not waited for. */
-const PLAINLY = constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK;
 
 export interface IntakeDeps {
   shelf: Pick<Shelf, 'place' | 'tempFile'>;
   space: Pick<Space, 'reserve' | 'room'>;
   disk: Pick<Disk, 'write'>;
+  files: Pick<SmallFiles, 'lstat' | 'realpath' | 'read' | 'unlink'>;
   /** Bounds the files of one chunk that are open at the same time. */
   writes: Limit;
   log: Logger;
@@ -137,16 +137,35 @@ export class Intake {
   async adopt(path: string, signal?: AbortSignal, onNamed?: OnNamed): Promise<BlobRef> {
     if (this.stopped) throw blobErrors('stopped');
     const file = resolve(path);
-    const found = await plainFile(file);
+    const found = await this.plainFile(file);
     this.realFolder ??= await realpath(this.folder);
-    if ((await realpath(file)).startsWith(this.realFolder + sep)) {
+    if ((await this.deps.files.realpath(file)).startsWith(this.realFolder + sep)) {
       throw blobErrors('not-a-file', { file, reason: 'it belongs to the blob store itself' });
     }
     if (found.size > SMALL_BYTES_MAX) return this.adoptLarge(file, signal, onNamed);
     signal?.throwIfAborted();
-    const ref = await this.placeSmall(await readUnchanged(file, found), onNamed);
+    const ref = await this.placeSmall(await this.readUnchanged(file, found), onNamed);
     await this.removeTaken(file);
     return ref;
+  }
+
+  private async plainFile(file: string): Promise<Stats> {
+    const found = await this.deps.files.lstat(file).catch((cause: unknown) => {
+      throw errnoOf(cause) === 'ENOENT' ? blobErrors('not-a-file', { file, reason: 'it does not exist' }) : cause;
+    });
+    if (found.isSymbolicLink()) throw blobErrors('not-a-file', { file, reason: 'it is a symbolic link' });
+    if (!found.isFile()) throw blobErrors('not-a-file', { file, reason: 'it is a folder or a device' });
+    return found;
+  }
+
+  /** The bytes of a small file, which is still as it was found. Error: `blobs/changed`. */
+  private async readUnchanged(file: string, found: Stats): Promise<Uint8Array> {
+    if (found.size === 0) return new Uint8Array();
+    const bytes = await this.deps.files.read(file, found.size);
+    const { ino, size, mtimeMs } = await this.deps.files.lstat(file);
+    const isSame = bytes.length === found.size && size === found.size && ino === found.ino && mtimeMs === found.mtimeMs;
+    if (!isSame) throw blobErrors('changed', { file });
+    return bytes;
   }
 
   private async placeSmall(bytes: Uint8Array, onNamed?: OnNamed): Promise<BlobRef> {
@@ -157,7 +176,7 @@ export class Intake {
   }
 
   private async removeTaken(file: string): Promise<void> {
-    await unlink(file).catch((error: unknown) => {
+    await this.deps.files.unlink(file).catch((error: unknown) => {
       if (errnoOf(error) === 'ENOENT') return;
       this.deps.log.warn({ file, err: error }, 'a file that was taken in could not be removed from its old place');
     });
@@ -233,31 +252,6 @@ async function* contentOf(file: FileHandle): AsyncGenerator<Uint8Array> {
     if (length === 0) return;
     position += length;
     yield buffer.subarray(0, length);
-  }
-}
-
-async function plainFile(file: string): Promise<Stats> {
-  const found = await lstat(file).catch((cause: unknown) => {
-    throw errnoOf(cause) === 'ENOENT' ? blobErrors('not-a-file', { file, reason: 'it does not exist' }) : cause;
-  });
-  if (found.isSymbolicLink()) throw blobErrors('not-a-file', { file, reason: 'it is a symbolic link' });
-  if (!found.isFile()) throw blobErrors('not-a-file', { file, reason: 'it is a folder or a device' });
-  return found;
-}
-
-/** The bytes of a small file, which is still as it was found. Error: `blobs/changed`. */
-async function readUnchanged(file: string, found: Stats): Promise<Uint8Array> {
-  const bytes = Buffer.allocUnsafe(found.size);
-  if (found.size === 0) return bytes;
-  const handle = await open(file, PLAINLY);
-  try {
-    const length = await readFully(handle, bytes, 0);
-    const { ino, size, mtimeMs } = await handle.stat();
-    const isSame = length === found.size && size === found.size && ino === found.ino && mtimeMs === found.mtimeMs;
-    if (!isSame) throw blobErrors('changed', { file });
-    return bytes;
-  } finally {
-    await handle.close();
   }
 }
 

@@ -76,7 +76,8 @@ it('files that are gone from the repository come back, and nodes know meanwhile 
   await network.coordinator?.killGroup();
   rmSync(join(folder(), 'blobs'), { recursive: true });
   await network.startCoordinator();
-  expect((await status()).repository.blobs).toBe(0);
+  // Small files of the last minutes come back from the store at once.
+  expect((await status()).repository.bytes).toBeLessThan(FILE_BYTES);
   await eventually('the repository is whole', isWhole);
   await eventually('nodes count on it again', async () => {
     const atRisk = await Promise.all(IDS.map(async (id) => (await network.node(id).status()).copies.atRisk.objects));

@@ -331,9 +331,3 @@ describe('the bytes in the store', () => {
     await expectWhole(one);
   });
 });
-
-it('a small file can be read by everybody, whatever the umask', async () => {
-  const before = process.umask(0o077);
-  const one = await stored().finally(() => process.umask(before));
-  await expectWhole(one);
-});

@@ -1,6 +1,7 @@
 /** Each check that is made after every step fails when the world is wrong in its way. */
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
+import { SMALL_BYTES_MAX } from '../../../protocol/blobs/blob-index.js';
 import { Chance } from '../../sim/chance.js';
 import { blobOf } from '../../sim/executor.js';
 import { playScript, type Scene } from '../../sim/mends/scene.js';
@@ -16,7 +17,8 @@ function afterLonelyUpload(happen: (scene: Scene, home: NodeMachine, blob: strin
       const anna = await scene.user('anna', home);
       scene.cutOff(home);
       anna.staysAt = home;
-      await scene.upload(anna);
+      // The store would have the bytes of a smaller one.
+      await scene.upload(anna, `${'x'.repeat(SMALL_BYTES_MAX)}\n`);
       await world.pass(1000);
       await world.until(anna.look());
       const [upload] = anna.memory.uploads.values();
