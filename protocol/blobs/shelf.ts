@@ -9,7 +9,7 @@
  */
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { Clock } from '../runtime/clock.js';
+import { type Clock, nextTurn } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { makeFolders } from '../runtime/folders.js';
 import type { Logger } from '../runtime/logger.js';
@@ -187,6 +187,8 @@ export class Shelf {
   private async flush(): Promise<void> {
     const { index, clock, small } = this.deps;
     while (this.waiting.length > 0) {
+      // What has come in one packet shares a batch, and then a confirmation.
+      await nextTurn();
       const moved = await this.move(this.waiting.splice(0, groupLength(this.waiting)));
       if (moved.length === 0) continue;
       try {
