@@ -5,7 +5,7 @@
  * changes makes one piece new and leaves the others as they were. Pieces of a fixed length would all shift.
  */
 import { crc32c } from '../runtime/crc32c.js';
-import type { StoreRow as Row } from '../runtime/store.js';
+import type { StoreRow as Row } from '../runtime/store-snapshots.js';
 
 export type { Row };
 
