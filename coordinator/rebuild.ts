@@ -16,6 +16,7 @@ import { describeError, isDomainError } from '../protocol/runtime/errors.js';
 import { Background, type Part } from '../protocol/runtime/lifecycle.js';
 import type { Logger } from '../protocol/runtime/logger.js';
 import { readJson, type Store } from '../protocol/runtime/store.js';
+import { Limit } from '../protocol/runtime/waiting/limit.js';
 import type { Directory } from './directory.js';
 import { Losses, type LossesDeps } from './losses.js';
 import { NAMESPACES } from './namespaces.js';
@@ -69,6 +70,7 @@ const LOOK_MS = 2000;
 /** What failed is tried again. */
 const AGAIN_MS = 60_000;
 const ASKED_AT_ONCE = 4096;
+const MEMBERS_ASKED_AT_ONCE = 32;
 
 const stored = z.object({
   storeId: z.string(),
@@ -312,17 +314,22 @@ export class Rebuild implements Part {
   ): Promise<{ holders: Map<string, string[]>; answers: number }> {
     const holders = new Map<string, string[]>();
     let answers = 0;
-    for (const peer of this.members()) {
+    const places = new Limit(MEMBERS_ASKED_AT_ONCE);
+    const ask = async (peer: string) => {
+      if (signal.aborted) return;
       try {
         for (const blob of await this.deps.sources.held(peer, blobs, signal)) {
           holders.set(blob, [...(holders.get(blob) ?? []), peer]);
         }
         answers += 1;
       } catch (error) {
-        signal.throwIfAborted();
+        if (signal.aborted) return;
         this.deps.log.warn({ peer, reason: describeError(error) }, 'a member does not say which files it has');
       }
-    }
+    };
+    // Together, so that the waits for slow members do not add up, and the quickest stands first among a file's sources.
+    await Promise.all(this.members().map((peer) => places.run(() => ask(peer))));
+    signal.throwIfAborted();
     return { holders, answers };
   }
 

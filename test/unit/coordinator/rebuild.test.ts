@@ -34,7 +34,7 @@ beforeEach(() => {
   [here, damaged, needed, homes, members, asked] = [new Set(), [], new Map(), new Map(), new Map(), []];
 });
 
-async function start(): Promise<Rebuild> {
+async function start(own: Partial<Sources> = {}): Promise<Rebuild> {
   const member = (peer: string) => members.get(peer) ?? { alive: false, logs: [], files: [] };
   const sources: Sources = {
     async *accounts(peer) {
@@ -55,6 +55,7 @@ async function start(): Promise<Rebuild> {
       damaged = damaged.filter((one) => one !== blob);
       return SIZE;
     },
+    ...own,
   };
   const peers = () =>
     [...members].map(([peerId, { alive }]) => ({
@@ -174,6 +175,22 @@ describe('the repository', () => {
     damaged = ['f1'];
     await (await start()).stop();
     expect(storeId).toBe('first again again');
+  });
+
+  it('asks all members at once who has a file, and fetches it from all who do, the slowest last', async () => {
+    for (const peer of ['slow', 'b', 'c']) members.set(peer, { alive: true, logs: [], files: [] });
+    const fetched: (readonly string[])[] = [];
+    const rebuild = await start({
+      held: async (peer, blobs) => {
+        if (peer === 'slow') await eventually(() => asked.includes('c'));
+        asked.push(peer);
+        return new Set(blobs);
+      },
+      fetch: async (_blob, peers) => fetched.push(peers),
+    });
+    await rebuild.bring('f1', new AbortController().signal);
+    expect(fetched).toEqual([['b', 'c', 'slow']]);
+    await rebuild.stop();
   });
 
   it('is not done before somebody was asked, and asks who comes after the end', async () => {
