@@ -4,6 +4,7 @@
  */
 import { backupStatus } from '../protocol/backup/record.js';
 import type { openBlobStore } from '../protocol/blobs/blob-store.js';
+import { FastLane } from '../protocol/blobs/fast-lane.js';
 import { Scrub } from '../protocol/blobs/scrub.js';
 import { Deletion } from '../protocol/deletion/deletion.js';
 import { DAY_MS } from '../protocol/deletion/verdict.js';
@@ -220,11 +221,13 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     {
       listen: options['network.listen'],
       announce: options['network.announce'],
+      fastLane: options['network.fastLane'],
       gossip: true,
       dht: true,
       peersMax: options.peersMax,
     },
   );
+  const fastLane = new FastLane({ host, clock, random, log });
   const lobby = await createHost(
     { ...hostDeps, gate: openGate },
     { listen: options['lobby.listen'], announce: options['lobby.announce'], gossip: false, dht: false },
@@ -250,6 +253,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
         log,
         signer: key,
         host,
+        fastLane,
         members,
         directory,
         registry,
@@ -285,7 +289,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
   );
 
   const reminders = new Reminders({ directory, terms, members, registry, repository, coordinator: key.peerId });
-  const sources = lifecycle.add('sources', new MemberSources({ host, repository, clock, log }));
+  const sources = lifecycle.add('sources', new MemberSources({ host, fastLane, repository, clock, log }));
   lifecycle.add('forwarding', forwarding);
   const rebuild = lifecycle.add(
     'rebuild',

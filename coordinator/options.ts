@@ -48,6 +48,11 @@ export const COORDINATOR_OPTIONS = {
   ),
   'network.listen': option(multiaddrList, ['/ip4/0.0.0.0/tcp/4070'], 'Where members connect.'),
   'network.announce': option(multiaddrList, [], 'Addresses told to members instead of those listened on.'),
+  'network.fastLane': option(
+    z.boolean(),
+    true,
+    'Large files travel on TLS connections of their own, to the ports of network.listen. false: they stay inside libp2p, which is slower.',
+  ),
   locations: liveOption(
     z.record(z.string(), z.string()),
     {},

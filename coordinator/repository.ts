@@ -6,6 +6,7 @@
 import type { BlobAccess } from '../protocol/blobs/access.js';
 import type { BlobStore } from '../protocol/blobs/blob.js';
 import type { openBlobStore } from '../protocol/blobs/blob-store.js';
+import type { FastLane } from '../protocol/blobs/fast-lane.js';
 import type { Bucket } from '../protocol/blobs/offsite.js';
 import { serveBlobs } from '../protocol/blobs/serve.js';
 import type { AccountLog } from '../protocol/log/account-log.js';
@@ -36,6 +37,7 @@ export interface RepositoryDeps {
   log: Logger;
   signer: Signer;
   host: Pick<Host, 'handle'>;
+  fastLane?: Pick<FastLane, 'serve'>;
   openBlobs: typeof openBlobStore;
   /** Undefined: the files are in the folder. */
   bucket?: Bucket | undefined;
@@ -116,7 +118,7 @@ export class Repository implements Part {
         return named.storeId;
       },
     });
-    await serveBlobs({ host, blobs, access: this.blobAccess(), clock, log }, named);
+    await serveBlobs({ host, fastLane: this.deps.fastLane, blobs, access: this.blobAccess(), clock, log }, named);
   }
 
   async stop(): Promise<void> {

@@ -91,6 +91,7 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
     core.live.follow(() => ({
       listen: options['network.listen'],
       announce: options['network.announce'],
+      fastLane: options['network.fastLane'],
       publicUrl: options.publicUrl,
       heartbeatMs: options['network.heartbeatMs'],
       capacityBytes: options['storage.capacityBytes'] ?? freeBytes,

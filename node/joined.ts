@@ -179,6 +179,7 @@ export class Joined implements NetworkNeighbours, Part {
       diagnosis: {
         ...network.registration.diagnosis,
         credential: network.members.get(this.deps.core.key.peerId)?.credential ?? null,
+        fastLane: network.host.lanes?.counts,
       },
       holders: network.peers.list(),
       guests: this.deps.core.guests.owed.size,

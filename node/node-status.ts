@@ -3,12 +3,14 @@
  * peers, copies (safe, at risk), one's own datasets with their holders, a drain under way. Only reads; nothing is counted
  * here. In words a user can do something with: bytes and ages, not queues.
  */
+
 import type { AccountView, DatasetRecord } from '../protocol/account/records.js';
 import { contentOf, hidOf } from '../protocol/account/records.js';
 import type { ScrubStatus } from '../protocol/blobs/scrub.js';
 import type { DeletionStatus } from '../protocol/deletion/deletion.js';
 import type { Liveness } from '../protocol/membership/liveness.js';
 import type { Clock } from '../protocol/runtime/clock.js';
+import type { LaneCounts } from '../protocol/runtime/host.js';
 import type { PeerStatus } from '../protocol/wire/calls/register.js';
 import { compareVersions } from '../protocol/wire/versions.js';
 import type { ContentsQuery } from './datasets/contents.js';
@@ -80,6 +82,8 @@ export interface Diagnosis {
   clockAheadMs: number | null;
   /** Null: the member list has no credential of this node. */
   credential: { issuedAt: number; expiresAt: number } | null;
+  /** Missing when it is switched off. */
+  fastLane?: LaneCounts | undefined;
 }
 
 export interface RepairStatus extends RepairCount {

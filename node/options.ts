@@ -312,6 +312,11 @@ export const NODE_OPTIONS = {
     [],
     'Addresses told to peers instead of those listened on, behind a NAT.',
   ),
+  'network.fastLane': option(
+    z.boolean(),
+    true,
+    'Large files travel on TLS connections of their own, to the ports of network.listen. false: they stay inside libp2p, which is slower.',
+  ),
   'network.quietMinutes': liveOption(
     z.number().min(0.01).max(10_080),
     5,

@@ -1,8 +1,10 @@
 /** What `doctor` makes of what it has seen: a finding for each check, with its mend. Pure. */
+
 import type { Diagnosis, NodeReport } from '../../node/node-status.js';
 import { publicUrlMend } from '../../node/public-url.js';
 import { counted, inBytes, inDate, inTime } from '../../protocol/runtime/amounts.js';
 import { isDomainError, printable } from '../../protocol/runtime/errors.js';
+import type { LaneCounts } from '../../protocol/runtime/host.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text.js';
 import { CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
@@ -91,6 +93,17 @@ export function judgePeers(peers: NodeReport['peers']): Verdict {
   return warning(
     `There is no connection to ${named(cut)}.`,
     'Give network.listen a fixed port and open it in the firewall; behind a NAT set network.announce.',
+  );
+}
+
+/** Nothing is said before a large file has travelled. */
+export function judgeFastLane({ opened, missed }: Pick<LaneCounts, 'opened' | 'missed'>): Verdict | undefined {
+  const used = opened.dialled + opened.accepted;
+  if (used > 0) return ok(`Large files have taken it ${counted(used, 'time')} since the start.`);
+  if (missed === 0) return undefined;
+  return warning(
+    'No peer was reached on it, so large files go through libp2p, which is slower.',
+    'The log says why, at "no fast lane". Let TLS through to the port of network.listen, and upgrade older peers.',
   );
 }
 

@@ -13,6 +13,7 @@ import { silentLogger } from '../../protocol/runtime/logger.js';
 import {
   judgeCoordinator,
   judgeCredential,
+  judgeFastLane,
   judgePeers,
   judgePrograms,
   judgePublicUrl,
@@ -58,6 +59,7 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
       return network ? judgeCoordinator(network, diagnosis?.failure ?? null) : ok('This node stands alone.');
     },
     peers: () => network && judgePeers(report?.peers ?? []),
+    'fast lane': () => diagnosis?.fastLane && judgeFastLane(diagnosis.fastLane),
     'public URL': () => network && judgePublicUrl(network.reachable, options.publicUrl !== null),
     certificate: () => report && checkCertificate(report.node.url),
     key: () => checkKey(folder),

@@ -1,4 +1,5 @@
 /** Members as sources for the repository: their logs over `/galaxy/log/1`, their files over `/galaxy/blob/1`. */
+import type { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { BlobFetcher } from '../../protocol/blobs/fetch.js';
 import { askHeld } from '../../protocol/blobs/held.js';
 import { LogExchange } from '../../protocol/log/exchange.js';
@@ -18,6 +19,7 @@ const QUESTION_MS = 20_000;
 
 export interface MemberSourcesDeps {
   host: Pick<Host, 'openStream' | 'connect' | 'isConnected'>;
+  fastLane?: Pick<FastLane, 'mayOpen' | 'open'>;
   repository: Pick<Repository, 'accounts' | 'blobs' | 'whyNotStored'>;
   clock: Clock;
   log: Logger;
@@ -30,14 +32,14 @@ export class MemberSources implements Sources, Part {
 
   /** After the repository. */
   async start(): Promise<void> {
-    const { host, repository, clock, log } = this.deps;
+    const { host, fastLane, repository, clock, log } = this.deps;
     this.opened = {
       exchange: new LogExchange({
         host,
         log: repository.accounts,
         mayStore: (segment) => repository.whyNotStored(segment),
       }),
-      fetcher: new BlobFetcher({ host, blobs: repository.blobs, clock, log }),
+      fetcher: new BlobFetcher({ host, fastLane, blobs: repository.blobs, clock, log }),
     };
   }
 

@@ -364,6 +364,7 @@ export function dialOnDemand(host: Host, contacts: () => Pick<Contacts, 'reach' 
     publish: (topic, bytes) => host.publish(topic, bytes),
     provide: (key, signal) => host.provide(key, signal),
     findProviders: (key, signal) => host.findProviders(key, signal),
+    lanes: host.lanes,
     figures: () => host.figures?.(),
     start: () => host.start(),
     stop: () => host.stop(),

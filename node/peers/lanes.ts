@@ -1,5 +1,6 @@
 /** Replication's two lanes on the network: entries over `/galaxy/log/1`, bytes over `/galaxy/blob/1`. */
 import type { BlobStore, OnComing } from '../../protocol/blobs/blob.js';
+import type { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { BlobFetcher, type BlobSource } from '../../protocol/blobs/fetch.js';
 import { askHeld } from '../../protocol/blobs/held.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
@@ -46,6 +47,7 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
   constructor(
     private readonly deps: {
       host: LanesHost;
+      fastLane?: Pick<FastLane, 'mayOpen' | 'open'>;
       accountLog: AccountLog;
       blobs: BlobStore;
       likelyHolders: LikelyHolders;
@@ -60,6 +62,7 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     this.exchange = new LogExchange({ host: deps.host, log: deps.accountLog, mayStore: deps.mayStore });
     this.fetcher = new BlobFetcher({
       host: deps.host,
+      fastLane: deps.fastLane,
       blobs: deps.blobs,
       clock: deps.clock,
       log: deps.log,

@@ -4,6 +4,7 @@
  */
 import type { BlobAccess } from '../../protocol/blobs/access.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
+import { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { serveLog } from '../../protocol/log/exchange.js';
@@ -101,6 +102,7 @@ export interface NetworkDeps {
 export interface NetworkOptions {
   listen: readonly string[];
   announce: readonly string[];
+  fastLane?: boolean;
   publicUrl: string | null;
   heartbeatMs: number;
   capacityBytes: number;
@@ -123,6 +125,7 @@ export class Network implements Part {
   readonly heartbeats: Heartbeats;
   readonly detection: Detection;
   readonly host: Host;
+  private readonly fastLane: FastLane;
   private readonly origins: OriginCheck;
   private readonly lifecycle: Lifecycle;
   private readonly heads: WrittenHeads;
@@ -139,9 +142,10 @@ export class Network implements Part {
     );
     const admitting = memberGate({ members, clock });
     const faults = new Faults({ die: deps.die, clock, log }, record);
+    const { listen, announce, fastLane = false } = options;
     const host = await deps.createHost(
       { key, gate: faults.around(admitting), log, clock },
-      { listen: options.listen, announce: options.announce, gossip: true, dht: true, peersMax: PEERS_MAX },
+      { listen, announce, fastLane, gossip: true, dht: true, peersMax: PEERS_MAX },
     );
     return new Network(deps, options, members, admitting, host, faults);
   }
@@ -188,8 +192,10 @@ export class Network implements Part {
       },
       { network: record.network },
     );
+    this.fastLane = new FastLane({ host, clock, random, log });
     this.lanes = new NetworkLanes({
       host,
+      fastLane: this.fastLane,
       accountLog: deps.accountLog,
       blobs: deps.blobs,
       likelyHolders: (blob) =>
@@ -344,8 +350,8 @@ export class Network implements Part {
   }
 
   private async serve(): Promise<void> {
-    const { host, members } = this;
-    const { clock, log, store, info } = this.deps;
+    const { host, members, fastLane } = this;
+    const { clock, log, store, info, blobs } = this.deps;
     await serveCalls({ host, clock, log }, 'members', [
       answer(membersCall, async ({ version, after }) => {
         const ours = members.version();
@@ -371,7 +377,7 @@ export class Network implements Part {
         mayStore: (peer, segment) => this.origins.whyNot(peer, segment),
       },
     });
-    await serveBlobs({ host, blobs: this.deps.blobs, access: this.access(), clock, log }, { storeId: info.storeId });
+    await serveBlobs({ host, fastLane, blobs, access: this.access(), clock, log }, { storeId: info.storeId });
     await host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
       // Only the coordinator speaks for users, unless it is away.
       if (stream.remotePeer !== this.record.coordinator && !this.deps.takesDetours?.()) {

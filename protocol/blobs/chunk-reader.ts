@@ -4,10 +4,12 @@
  * in order.
  */
 import { open } from 'node:fs/promises';
+import type { ByteStream } from '../runtime/host.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobFile, BlobId, BlobStore, Manifest } from './blob.js';
 import { errnoOf } from './disk.js';
 import { blobErrors } from './errors.js';
+import type { Piece } from './frames.js';
 import { chunkLength, chunkMatches } from './manifest.js';
 import { readFully } from './recover.js';
 
@@ -22,6 +24,8 @@ interface OpenBlob {
 
 export class ChunkReader {
   private current: OpenBlob | undefined;
+  /** No more than were read ahead at one time. */
+  private readonly spare: Uint8Array[] = [];
 
   constructor(private readonly blobs: ReadableBlobs) {}
 
@@ -35,7 +39,7 @@ export class ChunkReader {
       const length = chunkLength(manifest.size, chunk);
       // Twice: what is read wrongly once (memory, cable) is no reason to condemn a copy that may be the last.
       for (let attempt = 0; attempt < 2; attempt++) {
-        const bytes = await readOnce(blob, chunk, length);
+        const bytes = await readOnce(blob, chunk, this.memoryFor(length));
         if (bytes !== undefined && chunkMatches(manifest, chunk, bytes)) return bytes;
       }
     } finally {
@@ -47,11 +51,30 @@ export class ChunkReader {
     throw blobErrors('damaged', { blob: id, reason });
   }
 
+  /**
+   * An it-pipe transform before `toPackets`. Where the stream is done with what was written, a whole chunk's memory takes
+   * the next one: fresh memory costs a page fault for every 4 KiB.
+   */
+  reusing({ copiesWrites }: Pick<ByteStream, 'copiesWrites'>) {
+    const { spare } = this;
+    return async function* (pieces: AsyncIterable<Piece>): AsyncGenerator<Piece, void, undefined> {
+      for await (const piece of pieces) {
+        yield piece;
+        const { content } = piece;
+        if (copiesWrites && content instanceof Uint8Array && content.length === CHUNK_BYTES) spare.push(content);
+      }
+    };
+  }
+
   /** When no read runs any more. */
   async close(): Promise<void> {
     const last = this.current;
     this.current = undefined;
     if (last !== undefined) await retire(last);
+  }
+
+  private memoryFor(length: number): Uint8Array {
+    return (length === CHUNK_BYTES ? this.spare.pop() : undefined) ?? Buffer.allocUnsafeSlow(length);
   }
 
   private use(id: BlobId): OpenBlob {
@@ -70,12 +93,11 @@ export class ChunkReader {
   }
 }
 
-async function readOnce({ file }: OpenBlob, chunk: number, length: number): Promise<Uint8Array | undefined> {
+async function readOnce({ file }: OpenBlob, chunk: number, bytes: Uint8Array): Promise<Uint8Array | undefined> {
   const handle = await file;
   if (handle === undefined) return undefined;
-  const bytes = Buffer.allocUnsafeSlow(length);
   const read = await readFully(handle, bytes, chunk * CHUNK_BYTES);
-  return read === length ? bytes : undefined;
+  return read === bytes.length ? bytes : undefined;
 }
 
 function retire(blob: OpenBlob): Promise<void> {

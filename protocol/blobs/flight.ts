@@ -6,19 +6,20 @@
  * `BLOB_HEDGE_MS`, when one fails, or when there is enough left for several.
  */
 import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
-import { asError, isDomainError, printable, reasonText } from '../runtime/errors.js';
-import type { ByteStream, Host } from '../runtime/host.js';
+import { isDomainError, printable, reasonText } from '../runtime/errors.js';
+import type { Host } from '../runtime/host.js';
 import type { Logger } from '../runtime/logger.js';
 import { orAborted, within } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
-import { abortOn, FrameReader, writeFrame } from '../wire/bulk.js';
+import { type FrameReader, writeFrame } from '../wire/bulk.js';
 import {
-  BLOB_CLOSE_MS,
   BLOB_GET_CHUNKS_MAX,
   BLOB_GETS_AT_ONCE,
   BLOB_HEDGE_MS,
   BLOB_SOURCES_AT_ONCE,
   BLOB_SOURCES_MAX,
+  CHUNK_BYTES,
+  LANE_BYTES_MIN,
   LIMITS,
   PROTOCOLS,
 } from '../wire/limits.js';
@@ -26,10 +27,11 @@ import type { WrongBytes } from './access.js';
 import { Bitmap } from './bitmap.js';
 import type { BlobId, BlobRef, BlobStore, Bytes, ComingBlob, OnComing, PartialBlob } from './blob.js';
 import { blobErrors } from './errors.js';
+import { type FastLane, isLineFault } from './fast-lane.js';
 import { FetchPlan, type Run } from './fetch-plan.js';
 import { broken, encodeRequest, readGetReply, readPiece } from './frames.js';
-import { GuardedStream } from './guarded-stream.js';
 import { chunkCount, chunkLength, manifestLength, verifyManifest } from './manifest.js';
+import { ComingLane, onLine, type SourceLine } from './source-line.js';
 
 export interface BlobSource {
   peer: string;
@@ -39,6 +41,7 @@ export interface BlobSource {
 
 export interface FetchDeps {
   host: Pick<Host, 'openStream' | 'connect' | 'isConnected'>;
+  fastLane?: Pick<FastLane, 'mayOpen' | 'open'> | undefined;
   blobs: Pick<BlobStore, 'size' | 'partial'>;
   clock: Clock;
   log: Logger;
@@ -227,40 +230,37 @@ export class Flight implements ComingBlob {
   }
 
   /** One source, from dialling to its last chunk. Throws when it can bring nothing more. */
-  private async use({ peer, addresses }: BlobSource): Promise<void> {
-    const { host, clock } = this.deps;
-    const inner = await within(clock, LIMITS.blob.deadlineMs, this.stop.signal, async (limit) => {
+  private async use(source: BlobSource, isLaneWanted = true): Promise<void> {
+    const { host, clock, fastLane } = this.deps;
+    const { peer, addresses } = source;
+    const { signal } = this.stop;
+    const stream = await within(clock, LIMITS.blob.deadlineMs, signal, async (limit) => {
       if (!host.isConnected(peer)) await host.connect(peer, addresses ?? [], limit);
       return host.openStream(peer, PROTOCOLS.blob, limit);
     });
-    const stream = new GuardedStream(inner, clock, LIMITS.blob.deadlineMs);
-    const unwatch = abortOn(stream, this.stop.signal);
+    const lane = new ComingLane(isLaneWanted ? fastLane : undefined, peer);
     try {
-      const reader = new FrameReader(stream);
-      if (this.plan === undefined) await this.begin(peer, stream, reader);
-      await this.bring(peer, stream, reader);
-      unwatch(); // what follows is only politeness, and may outlast the fetch
-      await this.close(stream, reader);
-    } catch (error) {
-      stream.abort(asError(error));
-      throw error;
+      await onLine(stream, { clock, signal }, async (line) => {
+        if (this.plan === undefined) await this.begin(line);
+        if ((this.plan?.left ?? 0) * CHUNK_BYTES >= LANE_BYTES_MIN) lane.ask(() => this.workBack.tell());
+        await this.bring(line, lane);
+      });
+      const fast = lane.stream;
+      if (fast === undefined) return;
+      await onLine(fast, { clock, signal }, (line) => this.bring(line)).catch((error: unknown) => {
+        if (this.settle === undefined || this.plan?.isComplete || !isLineFault(error)) throw error;
+        // The peer may be well, and only something on the way dislikes TLS.
+        this.plan?.drop(peer);
+        this.workBack.tell();
+        return this.use(source, false);
+      });
     } finally {
-      unwatch();
-    }
-  }
-
-  private async close(stream: ByteStream, reader: FrameReader): Promise<void> {
-    const cancel = this.deps.clock.after(BLOB_CLOSE_MS, () => stream.abort(new Error('the other side did not end')));
-    try {
-      await stream.closeWrite();
-      for await (const _ of reader.rest()) throw broken('more came than was asked for');
-    } finally {
-      cancel();
+      await lane.end();
     }
   }
 
   /** Manifest and first chunks in one exchange: a small blob costs one round trip. */
-  private async begin(peer: string, stream: ByteStream, reader: FrameReader): Promise<void> {
+  private async begin({ peer, stream, reader }: SourceLine): Promise<void> {
     await writeFrame(
       stream,
       encodeRequest({ kind: 'get', id: this.id, manifest: true, start: 0, count: FIRST_CHUNKS }),
@@ -310,18 +310,19 @@ export class Flight implements ComingBlob {
     this.progress.tell();
   }
 
-  private async bring(peer: string, stream: ByteStream, reader: FrameReader): Promise<void> {
+  /** Until the blob is whole, or `lane` can take over. Nobody waits for a lane: chunks come here meanwhile. */
+  private async bring({ peer, stream, reader }: SourceLine, lane?: ComingLane): Promise<void> {
     const asked: Run[] = [];
     while (!this.stop.signal.aborted) {
-      while (asked.length < BLOB_GETS_AT_ONCE) {
-        const run = this.plan?.take(peer, this.runLength());
+      while (asked.length < BLOB_GETS_AT_ONCE && lane?.stream === undefined) {
+        const run = this.plan?.take(peer, lane?.isAwaited ? 1 : this.runLength());
         if (run === undefined) break;
         await writeFrame(stream, encodeRequest({ kind: 'get', id: this.id, manifest: false, ...run }));
         asked.push(run);
       }
       const run = asked.shift();
       if (run === undefined) {
-        if (this.plan?.isComplete !== false) return;
+        if (this.plan?.isComplete !== false || lane?.stream !== undefined) return;
         await this.workBack.next();
         continue;
       }
@@ -350,7 +351,10 @@ export class Flight implements ComingBlob {
       const piece = await readPiece(reader);
       if (piece.givenUp !== undefined) throw blobErrors('refused', { ...piece.givenUp });
       if (piece.chunk !== chunk) throw broken('a chunk that was not asked for');
-      await this.keep(peer, chunk, await reader.readParts(chunkLength(this.size, chunk)));
+      const parts = await reader.readParts(chunkLength(this.size, chunk));
+      await this.keep(peer, chunk, parts);
+      // A blob of one chunk may still be in memory until it is finished.
+      if (this.size > CHUNK_BYTES) reader.giveBack(parts);
     }
   }
 

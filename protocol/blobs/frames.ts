@@ -114,7 +114,7 @@ export interface Piece {
 
 /** The header of a piece; its bytes follow on the stream. */
 export async function readPiece(reader: FrameReader): Promise<BlobPiece> {
-  const piece = await readMessage(reader, BlobPiece);
+  const piece = await readHeader(reader, BlobPiece);
   return piece.givenUp === undefined ? piece : { ...piece, givenUp: shortened(piece.givenUp) };
 }
 
@@ -174,7 +174,7 @@ export function encodeGetReply(reply: { refusal?: BlobRefusal; size: number; cou
 }
 
 export async function readGetReply(reader: FrameReader, countMax: number): Promise<BlobGetReply> {
-  const reply = await readMessage(reader, BlobGetReply);
+  const reply = await readHeader(reader, BlobGetReply);
   if (reply.refusal !== undefined) return { ...reply, refusal: shortened(reply.refusal) };
   if (!isSize(reply.size)) throw broken(`a blob of ${reply.size} bytes`);
   if (reply.count > countMax) throw broken('more chunks than were asked for');
@@ -207,9 +207,21 @@ async function readMessage<T>(
   codec: Decoder<T>,
   limits: Record<string, unknown> = {},
 ): Promise<T> {
+  return decode(codec, await nextFrame(reader), limits);
+}
+
+/** A message between chunks. It has only numbers and texts, so nothing of it points into its frame. */
+async function readHeader<T>(reader: FrameReader, codec: Decoder<T>): Promise<T> {
+  const frame = await nextFrame(reader);
+  const header = decode(codec, frame, {});
+  reader.giveBack([frame]);
+  return header;
+}
+
+async function nextFrame(reader: FrameReader): Promise<Uint8Array> {
   const frame = await reader.readFrame(LIMITS.blob.messageBytesMax);
   if (frame === undefined) throw broken('it ended in the middle');
-  return decode(codec, frame, limits);
+  return frame;
 }
 
 function decode<T>(codec: Decoder<T>, frame: Uint8Array, limits: Record<string, unknown>): T {

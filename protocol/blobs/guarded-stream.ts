@@ -11,6 +11,7 @@ const WRITE_BYTES = 256 * 1024;
 
 export class GuardedStream implements ByteStream {
   private waits = 0;
+  private movedAt = 0;
   private cancel: Cancel | undefined;
   private stalled: Error | undefined;
 
@@ -30,6 +31,14 @@ export class GuardedStream implements ByteStream {
 
   get closed(): boolean {
     return this.inner.closed;
+  }
+
+  get copiesWrites(): boolean {
+    return this.inner.copiesWrites ?? false;
+  }
+
+  giveBack(bytes: Uint8Array): void {
+    this.inner.giveBack?.(bytes);
   }
 
   async *source(): AsyncGenerator<Uint8Array> {
@@ -61,20 +70,27 @@ export class GuardedStream implements ByteStream {
 
   private async guard<T>(wait: Promise<T>): Promise<T> {
     this.waits += 1;
-    this.rearm();
+    this.movedAt = this.clock.monotonic();
+    this.cancel ??= this.clock.after(this.deadlineMs, () => this.look());
     try {
       return await wait;
     } catch (error) {
       throw this.stalled ?? error;
     } finally {
       this.waits -= 1;
-      this.rearm();
+      this.movedAt = this.clock.monotonic();
+      if (this.waits === 0) {
+        this.cancel?.();
+        this.cancel = undefined;
+      }
     }
   }
 
-  private rearm(): void {
-    this.cancel?.();
-    this.cancel = this.waits === 0 ? undefined : this.clock.after(this.deadlineMs, () => this.stall());
+  /** One timer while anybody waits, because setting it anew at each step costs as much as the step. */
+  private look(): void {
+    const leftMs = this.movedAt + this.deadlineMs - this.clock.monotonic();
+    if (leftMs > 0) this.cancel = this.clock.after(leftMs, () => this.look());
+    else this.stall();
   }
 
   private stall(): void {

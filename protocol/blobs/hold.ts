@@ -161,6 +161,8 @@ export class Holding {
       if (isDomainError(error, 'blobs/wrong-bytes')) this.report(coming.partial.id, chunk);
       return this.fail(coming, error);
     }
+    // A blob of one chunk may still be in memory until it is finished.
+    if (coming.partial.manifest.chunks.length > 1) this.wire.reader.giveBack(parts);
     coming.unwritten -= 1;
     if (coming.unwritten > 0) return;
     // Whoever finds this window full keeps its place in the other: a disk slow to sync slows the sender down.

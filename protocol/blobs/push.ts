@@ -16,12 +16,14 @@ import {
   BLOB_OFFER_MANIFEST_BYTES_MAX,
   BLOB_READ_AHEAD_BYTES_MAX,
   BLOB_READ_AHEAD_MAX,
+  LANE_BYTES_MIN,
   LIMITS,
   PROTOCOLS,
 } from '../wire/limits.js';
 import type { BlobId, BlobRef, BlobStore, Manifest } from './blob.js';
 import { ChunkReader } from './chunk-reader.js';
 import { blobErrors } from './errors.js';
+import type { FastLane } from './fast-lane.js';
 import {
   broken,
   encodeRequest,
@@ -41,6 +43,7 @@ import { readAhead, type Work } from './read-ahead.js';
 export interface PushDeps {
   /** The peer must be connected. */
   host: Pick<Host, 'openStream'>;
+  fastLane?: Pick<FastLane, 'open'> | undefined;
   blobs: Pick<BlobStore, 'size' | 'path' | 'manifest' | 'quarantine'>;
   clock: Clock;
   log: Logger;
@@ -69,16 +72,18 @@ export interface PushRequest {
  */
 export async function pushBlobs(deps: PushDeps, request: PushRequest, signal?: AbortSignal): Promise<void> {
   let push: Push | undefined;
-  const openPush = async () => {
-    const stream = await within(deps.clock, LIMITS.blob.deadlineMs, signal, (limit) =>
-      deps.host.openStream(request.peer, PROTOCOLS.blob, limit),
-    );
+  const openPush = async (first: readonly BlobRef[]) => {
+    const isLarge = first.reduce((sum, { size }) => sum + size, 0) >= LANE_BYTES_MIN;
+    const stream = await within(deps.clock, LIMITS.blob.deadlineMs, signal, async (limit) => {
+      const lane = isLarge ? await deps.fastLane?.open(request.peer, 'sender', limit) : undefined;
+      return lane ?? deps.host.openStream(request.peer, PROTOCOLS.blob, limit);
+    });
     return new Push(deps, request, stream, signal);
   };
   try {
     for await (const batch of batches(deps.blobs, request)) {
       signal?.throwIfAborted();
-      push ??= await openPush();
+      push ??= await openPush(batch);
       await push.offer(batch);
     }
     await push?.end();
@@ -166,6 +171,7 @@ class Push {
       this.missing(offered, verdicts, failed),
       readAhead<Piece>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_MAX }),
       untilGivenUp,
+      this.chunks.reusing(this.stream),
       toPackets,
       (packets) => this.paced(packets),
       send(this.stream, { end: false }),

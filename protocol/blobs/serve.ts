@@ -16,6 +16,7 @@ import { Bitmap } from './bitmap.js';
 import type { BlobId, BlobStore, Manifest } from './blob.js';
 import { ChunkReader } from './chunk-reader.js';
 import { blobErrors } from './errors.js';
+import type { FastLane } from './fast-lane.js';
 import type { Run } from './fetch-plan.js';
 import {
   encodeGetReply,
@@ -34,6 +35,7 @@ import { readAhead, type Work } from './read-ahead.js';
 
 export interface ServeDeps {
   host: Pick<Host, 'handle'>;
+  fastLane?: Pick<FastLane, 'serve'> | undefined;
   blobs: Pick<BlobStore, 'has' | 'keep' | 'path' | 'manifest' | 'quarantine' | 'partial'>;
   access: BlobAccess;
   clock: Clock;
@@ -49,11 +51,13 @@ export interface ServeOptions {
 
 export async function serveBlobs(deps: ServeDeps, options: ServeOptions): Promise<void> {
   const quota = new Quota({ perMinute: LIMITS.blob.callsPerMinuteMax });
-  await deps.host.handle(PROTOCOLS.blob, LIMITS.blob, async (inner) => {
+  const converse = async (inner: ByteStream) => {
     const stream = new GuardedStream(inner, deps.clock, LIMITS.blob.deadlineMs);
     const conversation = new Conversation(deps, options, stream);
     await conversation.run(() => quota.take(stream.remotePeer, deps.clock.monotonic()));
-  });
+  };
+  await deps.host.handle(PROTOCOLS.blob, LIMITS.blob, converse);
+  await deps.fastLane?.serve(converse);
 }
 
 type GetRequest = Extract<Request, { kind: 'get' }>;
@@ -116,6 +120,7 @@ class Conversation {
       this.reads(id, manifest, { start, count: given }),
       readAhead<Piece>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_MAX }),
       untilGivenUp,
+      this.chunks.reusing(this.stream),
       toPackets,
       send(this.stream, { end: false }),
     );

@@ -1,4 +1,4 @@
-/** Connections, gossip and the DHT. A node that stands alone has no host, and none of these series. */
+/** Connections, fast lanes, gossip and the DHT. A node that stands alone has no host, and none of these series. */
 import type { HostFigures } from '../runtime/host.js';
 import type { Metrics, Sample } from './metrics.js';
 import { samplesOf } from './samples.js';
@@ -8,6 +8,22 @@ export function declareHost(metrics: Metrics, read: () => HostFigures | undefine
   const topics = () => Object.entries(host()?.topics ?? {});
   metrics.gauge('galaxy_p2p_peers', 'Peers with an open connection.', () => host()?.peers);
   metrics.gauge('galaxy_p2p_streams', 'Open streams to and from peers.', () => host()?.streams);
+  metrics.gauge('galaxy_fast_lanes', 'Open fast lanes for large files.', () => host()?.lanes?.open);
+  metrics.totals(
+    'galaxy_fast_lanes_total',
+    'Fast lanes by result: dialled, accepted, missed (asked for in vain, or broken) or refused (a caller without a key).',
+    ['result'],
+    () => {
+      const lanes = host()?.lanes;
+      return samplesOf(lanes && { ...lanes.opened, missed: lanes.missed, refused: lanes.refused });
+    },
+  );
+  metrics.totals(
+    'galaxy_fast_lane_bytes_total',
+    'Bytes on fast lanes. The direction is sent or received.',
+    ['direction'],
+    () => samplesOf(host()?.lanes?.bytes),
+  );
   metrics.gauges('galaxy_gossip_subscribers', 'Connected peers that listen to a gossip topic.', ['topic'], () =>
     topics().map(([topic, { subscribers }]) => [[topic], subscribers]),
   );

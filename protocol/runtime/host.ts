@@ -31,6 +31,51 @@ export interface ByteStream {
   /** Ends both directions at once; the remote's source throws. Idempotent. */
   abort(error: Error): void;
   readonly closed: boolean;
+  /** True where `write` is done with the bytes when it resolves: the caller may then use their memory again. */
+  readonly copiesWrites?: boolean;
+  /** Bytes from `source` that nobody looks at any more, each at most once: their memory may be filled again. */
+  giveBack?(bytes: Uint8Array): void;
+}
+
+/** A TLS connection of its own beside libp2p, for large blobs. See protocol/blobs/fast-lane.ts. */
+export interface Lane extends ByteStream {
+  /** Resolves with the failure, or with nothing when both sides have ended properly. */
+  readonly ended: Promise<Error | undefined>;
+}
+
+/** What opens one lane: a pre-shared key, and the name by which TLS asks for it. */
+export interface LanePass {
+  name: string;
+  key: Uint8Array;
+}
+
+export interface ExpectedLane {
+  readonly arrived: Promise<Lane>;
+  /** The key opens nothing any more, and a lane that it has opened is aborted. */
+  withdraw(): void;
+}
+
+/** The counts are since the host was made. */
+export interface LaneCounts {
+  opened: { dialled: number; accepted: number };
+  /** Lanes that were asked for from here and did not come about, or broke. */
+  missed: number;
+  /** TLS connections that proved no key. */
+  refused: number;
+  bytes: { sent: number; received: number };
+}
+
+export interface Lanes {
+  readonly counts: LaneCounts;
+  /** Lets in the first who proves the key, as that peer. */
+  expect(peer: string, protocol: string, pass: LanePass): ExpectedLane;
+  /** Dials only the machine that the peer's connection leads to; the addresses that it told supply at most a port. */
+  dial(
+    peer: string,
+    protocol: string,
+    pass: LanePass & { addresses: readonly string[] },
+    signal: AbortSignal,
+  ): Promise<Lane>;
 }
 
 /**
@@ -63,6 +108,7 @@ export interface HostFigures {
   streams: number;
   topics: Record<string, TopicCounts & { subscribers: number }>;
   dht: (DhtCounts & { peers: number }) | undefined;
+  lanes?: (LaneCounts & { open: number }) | undefined;
 }
 
 export interface Host {
@@ -97,6 +143,8 @@ export interface Host {
   /** DHT provider records, by any text. They last 48 h and are in memory: provide again after a restart. */
   provide(key: string, signal: AbortSignal): Promise<void>;
   findProviders(key: string, signal: AbortSignal): AsyncIterable<{ peer: string; addresses: string[] }>;
+  /** Missing where they are switched off, and in a host in memory. */
+  readonly lanes?: Lanes | undefined;
   /** For metrics. A host in memory has none. */
   figures?(): HostFigures | undefined;
   start(): Promise<void>;

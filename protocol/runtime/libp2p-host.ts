@@ -23,6 +23,7 @@ import type {
   TopicCounts,
 } from './host.js';
 import { hostErrors } from './host-errors.js';
+import { LaneSockets } from './lane-sockets.js';
 import {
   createNode,
   GOSSIP_BYTES_MAX,
@@ -62,7 +63,14 @@ function dhtKey(text: string): CID {
 const PEER_IDS_MAX = 20_000;
 
 export async function createLibp2pHost(deps: Libp2pHostDeps, options: Libp2pHostOptions): Promise<Host> {
-  return new Libp2pHost(await createNode(deps, options), deps, options);
+  const connectionsTo = (peer: string) =>
+    node
+      .getConnections(peerIdFromString(peer))
+      .filter(isUsable)
+      .map(({ remoteAddr, direction }) => ({ address: remoteAddr.toString(), isOutbound: direction === 'outbound' }));
+  const lanes = options.fastLane ? new LaneSockets({ clock: deps.clock, connectionsTo }) : undefined;
+  const node: Libp2p<Services> = await createNode(deps, options, lanes?.sort.bind(lanes));
+  return new Libp2pHost(node, lanes, deps, options);
 }
 
 class Libp2pHost implements Host {
@@ -81,6 +89,7 @@ class Libp2pHost implements Host {
 
   constructor(
     private readonly node: Libp2p<Services>,
+    readonly lanes: LaneSockets | undefined,
     private readonly deps: Libp2pHostDeps,
     private readonly options: Libp2pHostOptions,
   ) {
@@ -116,6 +125,7 @@ class Libp2pHost implements Host {
 
   private async stopNow(): Promise<void> {
     this.running = false;
+    this.lanes?.stop();
     for (const stream of [...this.open]) stream.abort(new Error('the host stops'));
     await this.node.stop();
     await this.inTime(STOP_WAIT_MS, Promise.allSettled([...this.handling])).catch(() => {
@@ -321,7 +331,9 @@ class Libp2pHost implements Host {
       topics[topic] = { ...counts, subscribers: this.mustGossip().getSubscribers(topic).length };
     }
     const peers = this.node.getPeers().length;
-    return { peers, streams: this.open.size, topics, dht: dht && { ...this.dhtCounts, peers: routingTableSize(dht) } };
+    const lanes = this.lanes && { ...this.lanes.counts, open: this.lanes.open };
+    const table = dht && { ...this.dhtCounts, peers: routingTableSize(dht) };
+    return { peers, streams: this.open.size, topics, dht: table, lanes };
   }
 
   private inTime<T>(ms: number, work: Promise<T>): Promise<T> {

@@ -7,6 +7,7 @@
  * leaves gossip dead after a reconnect, so who may connect is decided by PeerId before there is a muxer.
  */
 import './polyfill.js';
+import type { Server, Socket } from 'node:net';
 import { noise } from '@chainsafe/libp2p-noise';
 import { type GossipSub, gossipsub } from '@libp2p/gossipsub';
 import type { PeerScoreParams, TopicScoreParams } from '@libp2p/gossipsub/score';
@@ -40,6 +41,8 @@ export interface Libp2pHostOptions {
   dht: boolean;
   /** Peers that may be connected at the same time; more are refused. */
   peersMax?: number;
+  /** Whether large blobs may take a fast lane, on the same ports. */
+  fastLane?: boolean;
 }
 
 /** Each of two peers may dial the other at the same moment, and a broken connection is noticed late. */
@@ -96,10 +99,14 @@ export interface Services extends ServiceMap {
   dht?: KadDHT;
 }
 
+/** Sees each connection that comes in before libp2p does, and hands on those that are not its own. */
+export type SortSocket = (socket: Socket, toLibp2p: (socket: Socket) => void) => void;
+
 /** Not started. */
 export function createNode(
   deps: Pick<Libp2pHostDeps, 'key' | 'gate'>,
   options: Libp2pHostOptions,
+  sort?: SortSocket,
 ): Promise<Libp2p<Services>> {
   const denied = (peer: { toString(): string }) => !deps.gate.admits(peer.toString());
   return createLibp2p<Services>({
@@ -107,7 +114,7 @@ export function createNode(
     privateKey: deps.key.privateKey,
     logger: silentComponents,
     addresses: { listen: [...options.listen], announce: [...options.announce] },
-    transports: [tcp()],
+    transports: [sort === undefined ? tcp() : sharedTcp(sort)],
     connectionEncrypters: [noiseWithJoinedWrites],
     streamMuxers: [yamux({ streamOptions: YAMUX_STREAMS })],
     connectionGater: {
@@ -130,6 +137,22 @@ export function createNode(
     connectionMonitor: { pingInterval: 15_000, pingTimeout: { minTimeout: 15_000 } },
     services: servicesFor(options),
   });
+}
+
+/** The listener has its server, and leaves it out of its public type. */
+function sharedTcp(sort: SortSocket): ReturnType<typeof tcp> {
+  return (components) => {
+    const transport = tcp()(components);
+    const createListener = transport.createListener.bind(transport);
+    transport.createListener = (options) => {
+      const listener = createListener(options);
+      const { server } = listener as unknown as { server: Server };
+      const [toLibp2p] = server.listeners('connection') as [(socket: Socket) => void];
+      server.off('connection', toLibp2p).on('connection', (socket) => sort(socket, toLibp2p));
+      return listener;
+    };
+    return transport;
+  };
 }
 
 function servicesFor(options: Libp2pHostOptions): ServiceFactoryMap<Services> {

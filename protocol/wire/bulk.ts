@@ -65,6 +65,7 @@ export function writeFrame(stream: ByteStream, body: Uint8Array): Promise<void> 
 export class FrameReader {
   private readonly source: AsyncGenerator<Uint8Array>;
   private readonly protocol: string;
+  private readonly from: Pick<ByteStream, 'giveBack'>;
   /** Received and not yet handed out, oldest first. */
   private chunks: Uint8Array[] = [];
   /** What is free behind the last of them, when that is a buffer of ours. */
@@ -80,6 +81,12 @@ export class FrameReader {
   constructor(stream: ByteStream) {
     this.source = stream.source();
     this.protocol = stream.protocol;
+    this.from = stream;
+  }
+
+  /** What was read here and is not looked at any more, once: a stream with buffers of its own fills them again. */
+  giveBack(parts: readonly Uint8Array[]): void {
+    for (const part of parts) this.from.giveBack?.(part);
   }
 
   /**
@@ -94,7 +101,9 @@ export class FrameReader {
         if (read === 0) return undefined;
         throw wireErrors('truncated', { protocol: this.protocol, bytes: read, expected: read + 1 });
       }
-      const byte = (this.take(1) as Uint8Array)[0] as number;
+      const head = this.take(1);
+      const byte = head[0] as number;
+      this.from.giveBack?.(head);
       length += (byte % 0x80) * scale;
       if (length > bytesMax) {
         throw wireErrors('too-large', { protocol: this.protocol, bytes: length, limit: bytesMax });
@@ -202,6 +211,7 @@ export class FrameReader {
       const chunk = this.chunks[0] as Uint8Array;
       const part = chunk.subarray(0, bytes - filled);
       all.set(part, filled);
+      this.from.giveBack?.(part);
       filled += part.byteLength;
       if (part.byteLength === chunk.byteLength) this.chunks.shift();
       else this.chunks[0] = chunk.subarray(part.byteLength);

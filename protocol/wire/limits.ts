@@ -10,6 +10,7 @@ export const PROTOCOLS = {
   directory: '/galaxy/directory/1',
   log: '/galaxy/log/1',
   blob: '/galaxy/blob/1',
+  lane: '/galaxy/lane/1',
   http: '/galaxy/http/1',
   handover: '/galaxy/handover/1',
   account: '/galaxy/account/1',
@@ -78,6 +79,13 @@ export const LIMITS: Record<ProtocolName, ProtocolLimits> = {
     outboundStreamsMax: 32,
     deadlineMs: 60_000,
     callsPerMinuteMax: 60_000,
+  },
+  lane: {
+    messageBytesMax: 32 * KiB,
+    inboundStreamsMax: 32,
+    outboundStreamsMax: 32,
+    deadlineMs: 10_000,
+    callsPerMinuteMax: 6_000,
   },
   http: {
     messageBytesMax: 64 * KiB,
@@ -181,3 +189,10 @@ export const BLOB_FETCHES_AT_ONCE = 32;
 export const BLOB_FETCHES_MAX = 10_000;
 /** How long the end of a conversation is waited for when everything was said. */
 export const BLOB_CLOSE_MS = 2000;
+/** With less than this to move, a fast lane costs more round trips than it saves. */
+export const LANE_BYTES_MIN = 8 * MiB;
+/** Connecting and the handshake of one side's try. */
+export const LANE_DIAL_MS = 3000;
+/** How long a try that failed is not repeated with that peer; and how long after a lane broke. */
+export const LANE_REST_MS = 10 * 60_000;
+export const LANE_BROKEN_MS = 60_000;

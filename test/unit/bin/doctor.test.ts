@@ -6,6 +6,7 @@ import {
   judgeCoordinator,
   judgeCredential,
   judgeDisk,
+  judgeFastLane,
   judgePeers,
   judgePrograms,
 } from '../../../bin/doctor/findings.js';
@@ -71,6 +72,12 @@ describe('doctor', () => {
     expect(judgePeers(peers).found).toBe('There is no connection to Lund.');
     const tools = [{ missing: [] }, { missing: ['bwa'] }, { missing: ['bwa', 'samtools'] }];
     expect(judgePrograms(tools, 0).found).toBe('2 of 3 tools cannot run without bwa, samtools.');
+  });
+
+  it('speaks of the fast lane once a large file has travelled, and warns when none got through', () => {
+    const levelOf = (accepted: number, missed: number) =>
+      judgeFastLane({ opened: { dialled: 0, accepted }, missed })?.level;
+    expect([levelOf(0, 0), levelOf(0, 2), levelOf(1, 2)]).toEqual([undefined, 'warning', 'ok']);
   });
 
   it('makes a finding of a process that does not answer', async () => {

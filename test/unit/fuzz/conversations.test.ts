@@ -173,8 +173,8 @@ describe('a peer that says anything', () => {
     expect(holder.fixture.lines.filter(({ level }) => level === 'error')).toEqual([]);
   };
 
-  const register = async (chance: Chance) => {
-    for (const { protocol, up, down } of channels) {
+  const byChannel = (name: ProtocolName) => async (chance: Chance) => {
+    for (const { protocol, up, down } of channels.filter((one) => one.protocol === name)) {
       for (const receives of [up, down]) {
         const message = sampleOf(receives, chance, known);
         const read = (bytes: Uint8Array) =>
@@ -203,10 +203,11 @@ describe('a peer that says anything', () => {
   const CONVERSATIONS: Record<ProtocolName, (chance: Chance) => Promise<void>> = {
     join: byCalls('join'),
     members: byCalls('members'),
-    register,
+    register: byChannel('register'),
     directory: byCalls('directory'),
     log: byCalls('log'),
     blob: blobs,
+    lane: byChannel('lane'),
     http: async (chance) => {
       await tunnel.serve(chance);
       await tunnel.call(chance);
@@ -242,6 +243,6 @@ describe('a peer that says anything', () => {
       'detour',
       'lending',
     ]);
-    expect(channels.map(({ protocol }) => protocol)).toEqual(['register']);
+    expect(channels.map(({ protocol }) => protocol)).toEqual(['lane', 'register']);
   });
 });

@@ -1,10 +1,12 @@
 /** A coordinator and a node, whole and in this process, as Prometheus and a probe see them. */
+
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Visitor } from '../../../bin/demo/visitor.js';
 import { HandlerPool } from '../../../node/jobs/handler-pool.js';
 import { createNode, type GalaxyNode, openCore } from '../../../node/node.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
+import { LANE_BYTES_MIN } from '../../../protocol/wire/limits.js';
 import { scratchFolder } from '../../support/processes.js';
 import { itWith } from '../../support/programs.js';
 import { eventually } from '../../support/stand-alone.js';
@@ -19,6 +21,7 @@ const TEXT = 'one line\nand another\n';
 
 let coordinator: TestCoordinator;
 let node: GalaxyNode;
+let paste: (text: string) => Promise<unknown>;
 /** What the node said before it had opened. */
 const early: Record<string, unknown> = {};
 
@@ -66,7 +69,8 @@ beforeAll(async () => {
   const ada = new Visitor(coordinator.addresses().http);
   ada.apiKey = key;
   const history = await ada.api<{ id: string }>('/api/histories', { method: 'POST', json: { name: 'Mine' } });
-  await ada.paste(history.id, TEXT, { ext: 'txt' });
+  paste = (text) => ada.paste(history.id, text, { ext: 'txt' });
+  await paste(TEXT);
   await ada.contents(history.id);
   await eventually('the upload is at the repository', async () => {
     return seriesIn(await nodeText())['galaxy_replication_sent_bytes_total{purpose="copy"}'] === TEXT.length;
@@ -167,6 +171,15 @@ describe('metrics', () => {
       expect(text).toContain('galaxy_build_info{');
       expect(promtool(['check', 'metrics'], text)).toEqual({ status: 0, said: '' });
     }
+  });
+
+  it('of both tell that a large file took the fast lane to the repository', async () => {
+    await paste(`${'a'.repeat(1023)}\n`.repeat(LANE_BYTES_MIN / 1024));
+    await eventually('the repository has received it there', async () => {
+      const bytes = seriesIn(await coordinatorText())['galaxy_fast_lane_bytes_total{direction="received"}'];
+      return (bytes ?? 0) > LANE_BYTES_MIN;
+    });
+    expect(seriesIn(await nodeText())['galaxy_fast_lanes_total{result="missed"}']).toBe(0);
   });
 
   it('show a node that goes away as expected back, and its port closes when it has stopped', async () => {

@@ -1,0 +1,25 @@
+/** `/galaxy/lane/1`: how two peers agree on a fast lane for blobs. See docs/protocol/blob.md. */
+import { z } from 'zod';
+import { defineChannel } from '../wire/channel.js';
+
+export const LANE_NAME_BYTES = 16;
+export const LANE_KEY_BYTES = 32;
+export const LANE_ADDRESSES_MAX = 32;
+
+/** What lets the other side in here, once, and where this side listens. */
+const invitation = {
+  name: z.string().regex(/^[0-9a-f]{32}$/),
+  key: z.string().regex(/^[0-9a-f]{64}$/),
+  addresses: z.array(z.string().min(1).max(512)).max(LANE_ADDRESSES_MAX),
+};
+
+const dialled = z.object({ type: z.literal('dialled'), ok: z.boolean() });
+
+export const laneUp = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('ask'), receives: z.boolean(), ...invitation }),
+  dialled,
+]);
+
+export const laneDown = z.discriminatedUnion('type', [z.object({ type: z.literal('agree'), ...invitation }), dialled]);
+
+export const laneChannel = defineChannel({ protocol: 'lane', up: laneUp, down: laneDown });
