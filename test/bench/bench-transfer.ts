@@ -2,12 +2,14 @@
  * One file of 1 GiB and 5000 of 2 KiB from one process to another over loopback, encrypted where the program does it,
  * verified, and fsynced before the clock stops. Ours beside others; the cases take turns, so that whatever else this
  * machine does meets them all. What arrived is compared with what was sent after each run, outside the clock.
+ * The case `holders` is ours alone: a fetch from several.
  */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Figures, type Row } from './rows.js';
 import type { Contender } from './transfer/contender.js';
+import { Holders } from './transfer/holders.js';
 import { digestOf, type Material, makeLarge, makeSmall } from './transfer/material.js';
 import { Ours } from './transfer/ours.js';
 import { Rsync } from './transfer/rsync.js';
@@ -42,6 +44,8 @@ export async function benchTransfer(options: TransferOptions): Promise<{ rows: R
         await contender.prepare?.(material, folder);
       }
     }
+    const hasHolders = only?.includes(Holders.NAME) ?? true;
+    const holders = hasHolders ? await Holders.prepare(join(scratch, Holders.NAME), largeMib) : undefined;
     const figures = new Figures();
     for (let round = 1; round <= runs; round++) {
       for (const contender of contenders.filter(({ name }) => !notes.some((note) => note.startsWith(`${name}:`)))) {
@@ -57,6 +61,12 @@ export async function benchTransfer(options: TransferOptions): Promise<{ rows: R
         }
       }
     }
+    for (let round = 1; holders !== undefined && round <= runs; round++) {
+      signal.throwIfAborted();
+      const rows = await holders.run();
+      for (const row of rows) figures.add(row);
+      say(`run ${round} of ${runs}, ${Holders.NAME}: ${rows.map(textOf).join(', ')}`);
+    }
     signal.throwIfAborted();
     return { rows: figures.medians(), notes };
   } finally {
@@ -69,7 +79,7 @@ async function present(
   only: readonly string[] | undefined,
   notes: string[],
 ): Promise<Contender[]> {
-  const unknown = only?.find((name) => !all.some((contender) => contender.name === name));
+  const unknown = only?.find((name) => name !== Holders.NAME && !all.some((contender) => contender.name === name));
   if (unknown !== undefined) throw new Error(`there is no case ${unknown}`);
   const found: Contender[] = [];
   for (const contender of all) {
@@ -99,6 +109,10 @@ async function oneRun(contender: Contender, materials: readonly Material[], fold
           ? { case: contender.name, metric: 'large', value: material.bytes / 1e6 / seconds, unit: 'MB/s' }
           : { case: contender.name, metric: 'small', value: material.files / seconds, unit: 'files/s' },
       );
+      if (material.name === 'large') {
+        const value = measured.cpuSeconds / (material.bytes / 1e9);
+        rows.push({ case: contender.name, metric: 'cpu', value, unit: 's/GB' });
+      }
     } finally {
       // Thousands of small files removed now would slow down the next run: ext4 searches past what was just deleted.
       if (material.name === 'large') await rm(received, { recursive: true, force: true });

@@ -123,7 +123,7 @@ program
   .description('One large file and many small ones between two processes, beside rsync and Syncthing.')
   .option('--json', 'print one JSON object')
   .option('--runs <count>', 'each figure is the median of so many runs', whole, 3)
-  .option('--only <cases...>', 'ours, rsync, syncthing')
+  .option('--only <cases...>', 'ours, rsync, syncthing, holders')
   .option('--large-mib <size>', 'size of the large file', whole, 1024)
   .option('--small-files <count>', 'number of small files, 2 KiB each', whole, 5000)
   .option('--folder <path>', 'where the files are written; its disk is part of what is measured')

@@ -3,6 +3,8 @@ import type { Material } from './material.js';
 
 export interface Measured {
   ms: number;
+  /** Processor time of both ends meanwhile, the kernel's included. */
+  cpuSeconds: number;
   /** The larger process, at its largest. */
   peakBytes: number;
   /** Where the files are now, to be compared with what was sent. */

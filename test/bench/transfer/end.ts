@@ -4,11 +4,13 @@
  */
 
 import { createReadStream } from 'node:fs';
-import { readdir } from 'node:fs/promises';
+import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { BLOBS_PER_PUSH, BYTES_PER_PUSH } from '../../../node/replication/blob-replicator.js';
-import type { BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
+import type { BlobFile, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
+import { FastLane } from '../../../protocol/blobs/fast-lane.js';
+import { BlobFetcher, type BlobSource } from '../../../protocol/blobs/fetch.js';
 import { pushBlobs } from '../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../protocol/blobs/serve.js';
 import { systemClock as clock, deadline } from '../../../protocol/runtime/clock.js';
@@ -17,17 +19,22 @@ import { createLibp2pHost } from '../../../protocol/runtime/libp2p-host.js';
 import { silentLogger as log } from '../../../protocol/runtime/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
 import { openStore, type Store } from '../../../protocol/runtime/store.js';
+import { Throttle } from '../../../protocol/runtime/waiting/throttle.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { peakOf } from './programs.js';
 
 export interface EndCalls {
   /** Opens host and store; answers how it is reached. */
   open(folder: string): Promise<{ peer: string; addresses: string[] }>;
-  /** Takes all files of a folder into the store. */
-  take(folder: string): Promise<void>;
+  /** Takes all files of a folder into the store; answers their ids. */
+  take(folder: string): Promise<string[]>;
+  /** From here on it gives others only so many bytes a second. */
+  limit(bytesPerSecond: number): Promise<void>;
   connect(peer: string, addresses: string[]): Promise<void>;
   /** Pushes everything that is here; resolves once all of it is fsynced and recorded there. */
   push(peer: string): Promise<{ ms: number }>;
+  fetch(blob: string, sources: BlobSource[]): Promise<{ ms: number }>;
+  cpuSeconds(): Promise<number>;
   peakBytes(): Promise<number>;
   close(): Promise<void>;
 }
@@ -39,14 +46,15 @@ const CONNECT_MS = 15_000;
 const TAKEN_AT_ONCE = 64;
 
 class End implements EndCalls {
-  private opened: { host: Host; store: Store; blobs: BlobStore } | undefined;
+  private opened: { host: Host; fastLane: FastLane; store: Store; blobs: BlobStore } | undefined;
+  private line: Throttle | undefined;
 
   async open(folder: string) {
     const key = await NodeKey.generate();
     const gate = { admits: () => true };
     const host = await createLibp2pHost(
       { key, gate, log, clock },
-      { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: false, dht: false },
+      { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], fastLane: true, gossip: false, dht: false },
     );
     await host.start();
     const store = await openStore(join(folder, 'store'));
@@ -55,18 +63,26 @@ class End implements EndCalls {
       { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },
     );
     const access = { mayServe: () => ({ allowed: true }) as const, mayHold: () => ({ allowed: true }) as const };
-    await serveBlobs({ host, blobs, access, clock, log }, { storeId: key.peerId });
-    this.opened = { host, store, blobs };
+    const fastLane = new FastLane({ host, clock, random, log });
+    await serveBlobs({ host, fastLane, blobs: this.limited(blobs), access, clock, log }, { storeId: key.peerId });
+    this.opened = { host, fastLane, store, blobs };
     return { peer: host.peerId, addresses: host.addresses() };
   }
 
-  async take(folder: string): Promise<void> {
+  async take(folder: string): Promise<string[]> {
     const { blobs } = this.parts();
     const files = await readdir(folder);
+    const ids: string[] = [];
     for (let start = 0; start < files.length; start += TAKEN_AT_ONCE) {
       const some = files.slice(start, start + TAKEN_AT_ONCE);
-      await Promise.all(some.map((name) => blobs.put(createReadStream(join(folder, name)))));
+      const taken = await Promise.all(some.map((name) => blobs.put(createReadStream(join(folder, name)))));
+      ids.push(...taken.map(({ blob }) => blob));
     }
+    return ids;
+  }
+
+  async limit(bytesPerSecond: number): Promise<void> {
+    this.line = new Throttle(clock, bytesPerSecond);
   }
 
   async connect(peer: string, addresses: string[]): Promise<void> {
@@ -74,14 +90,14 @@ class End implements EndCalls {
   }
 
   async push(peer: string): Promise<{ ms: number }> {
-    const { host, blobs } = this.parts();
+    const { host, fastLane, blobs } = this.parts();
     const refs: BlobRef[] = [];
     for await (const ref of blobs.list()) refs.push(ref);
     const begun = clock.monotonic();
     let held = 0;
     for (const ids of loads(refs)) {
       await pushBlobs(
-        { host, blobs, clock, log },
+        { host, fastLane, blobs, clock, log },
         {
           peer,
           ids,
@@ -97,6 +113,20 @@ class End implements EndCalls {
     return { ms };
   }
 
+  async fetch(blob: string, sources: BlobSource[]): Promise<{ ms: number }> {
+    const fetcher = new BlobFetcher({ ...this.parts(), clock, log });
+    const begun = clock.monotonic();
+    await fetcher.fetch({ id: blob, sources });
+    const ms = clock.monotonic() - begun;
+    await fetcher.stop();
+    return { ms };
+  }
+
+  async cpuSeconds(): Promise<number> {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1e6;
+  }
+
   async peakBytes(): Promise<number> {
     return peakOf('self') || process.resourceUsage().maxRSS * 1024;
   }
@@ -108,6 +138,26 @@ class End implements EndCalls {
     await host.stop();
     await blobs.stop?.();
     await store.close();
+  }
+
+  /** The store, whose files are read no faster than `line` allows. */
+  private limited(blobs: BlobStore) {
+    const openFile = async (id: string): Promise<BlobFile> => {
+      const file: BlobFile = await (blobs.open?.(id) ?? open(blobs.path(id), 'r'));
+      return {
+        close: () => file.close(),
+        read: async (buffer, offset, length, position) => {
+          await this.line?.take(length);
+          return file.read(buffer, offset, length, position);
+        },
+      };
+    };
+    return new Proxy(blobs, {
+      get: (_, name) => {
+        const member: unknown = name === 'open' ? openFile : Reflect.get(blobs, name);
+        return typeof member === 'function' ? member.bind(blobs) : member;
+      },
+    });
   }
 
   private parts() {

@@ -1,4 +1,4 @@
-/** Our own lane, `/galaxy/blob/1`, between two processes. */
+/** Our own transfer, `/galaxy/blob/1` with its fast lane, between two processes. */
 import { fork } from 'node:child_process';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -31,13 +31,16 @@ export class Ours implements Contender {
     const { peer, addresses } = await receiver.call('open', folder);
     await sender.call('open', this.stores.get(material.name) as string);
     await sender.call('connect', peer, addresses);
+    const cpu = async () => (await sender.call('cpuSeconds')) + (await receiver.call('cpuSeconds'));
+    const before = await cpu();
     const { ms } = await sender.call('push', peer);
+    const cpuSeconds = (await cpu()) - before;
     const peaks = [await sender.call('peakBytes'), await receiver.call('peakBytes')];
-    return { ms, peakBytes: Math.max(...peaks), received: join(folder, 'blobs') };
+    return { ms, cpuSeconds, peakBytes: Math.max(...peaks), received: join(folder, 'blobs') };
   }
 }
 
-class EndProcess implements AsyncDisposable {
+export class EndProcess implements AsyncDisposable {
   private readonly running: Running;
 
   constructor(name: string) {

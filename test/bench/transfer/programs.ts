@@ -165,6 +165,34 @@ export function peakOf(pid: number | 'self'): number {
   }
 }
 
+/** Linux counts processor time in hundredths of a second, whatever its own tick is. */
+const TICKS_PER_SECOND = 100;
+
+/** Processor time so far of the programs and all below them, ended or not. Where there is no /proc: 0. */
+export function cpuSecondsOf(...programs: readonly Running[]): number {
+  const children = childrenByParent();
+  const pids = programs.map(({ pid }) => pid);
+  let seconds = 0;
+  for (let pid = pids.pop(); pid !== undefined; pid = pids.pop()) {
+    const { own, endedChildren } = timesOf(pid);
+    seconds += own + endedChildren;
+    pids.push(...(children.get(pid) ?? []));
+  }
+  return seconds;
+}
+
+/** Seconds of processor time: fields 14 to 17 in proc_pid_stat(5). */
+export function timesOf(pid: number | 'self'): { own: number; endedChildren: number } {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+    const sum = (at: number) => (Number(fields[at]) + Number(fields[at + 1])) / TICKS_PER_SECOND;
+    return { own: sum(11), endedChildren: sum(13) };
+  } catch {
+    return { own: 0, endedChildren: 0 };
+  }
+}
+
 export function childrenByParent(): Map<number, number[]> {
   const children = new Map<number, number[]>();
   let pids: string[] = [];

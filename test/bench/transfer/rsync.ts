@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import type { Contender, Measured } from './contender.js';
 import type { Material } from './material.js';
-import { freePort, programPath, type Running, run, Scales, until } from './programs.js';
+import { cpuSecondsOf, freePort, programPath, type Running, run, Scales, timesOf, until } from './programs.js';
 
 const START_MS = 10_000;
 const STARTS_MAX = 3;
@@ -22,6 +22,8 @@ export class Rsync implements Contender {
     await mkdir(received, { recursive: true });
     const { daemon, port } = await this.startDaemon(folder, received);
     try {
+      const cpu = () => cpuSecondsOf(daemon) + timesOf('self').endedChildren;
+      const before = cpu();
       const begun = systemClock.monotonic();
       const client = run(programPath('rsync') as string, [
         '--recursive',
@@ -33,7 +35,8 @@ export class Rsync implements Contender {
       const scales = new Scales(daemon, client);
       try {
         await client.done();
-        return { ms: systemClock.monotonic() - begun, peakBytes: scales.end(), received };
+        const ms = systemClock.monotonic() - begun;
+        return { ms, cpuSeconds: cpu() - before, peakBytes: scales.end(), received };
       } finally {
         scales.end();
         await client.stop();

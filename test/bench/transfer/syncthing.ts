@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import type { Contender, Measured } from './contender.js';
 import type { Material } from './material.js';
-import { freePort, programPath, type Running, run, Scales, until } from './programs.js';
+import { cpuSecondsOf, freePort, programPath, type Running, run, Scales, until } from './programs.js';
 
 const START_MS = 30_000;
 const TRANSFER_MS = 10 * 60_000;
@@ -53,8 +53,10 @@ export class Syncthing implements Contender {
       try {
         await until('the connection', () => isConnected(receiver, sender), START_MS, POLL_MS);
         const begun = systemClock.monotonic();
+        const before = cpuSecondsOf(...running);
         await until('the end of the transfer', () => isComplete(receiver, material), TRANSFER_MS, POLL_MS);
-        return { ms: systemClock.monotonic() - begun, peakBytes: scales.end(), received };
+        const ms = systemClock.monotonic() - begun;
+        return { ms, cpuSeconds: cpuSecondsOf(...running) - before, peakBytes: scales.end(), received };
       } finally {
         scales.end();
       }

@@ -1,0 +1,68 @@
+/**
+ * One blob fetched from one holder, from three, and from three of which the first is slow. Each holder gives only so much a
+ * second, as if by its own line: on one machine they would otherwise share the processors, and three would show nothing.
+ */
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Row } from '../rows.js';
+import { digestOf, type Material, makeLarge } from './material.js';
+import { EndProcess } from './ours.js';
+
+const MIB_MAX = 256;
+const LINE = 40e6;
+const SLOW_LINE = 2e6;
+/** Bytes a second of each holder. */
+const METRICS = { one: [LINE], three: [LINE, LINE, LINE], one_slow: [SLOW_LINE, LINE, LINE] };
+const STORES = ['a', 'b', 'c'];
+
+export class Holders {
+  static readonly NAME = 'holders';
+
+  private constructor(
+    private readonly folder: string,
+    private readonly material: Material,
+    private readonly blob: string,
+  ) {}
+
+  static async prepare(folder: string, largeMib: number): Promise<Holders> {
+    const material = await makeLarge(join(folder, 'material'), Math.min(largeMib, MIB_MAX));
+    let blob = '';
+    for (const name of STORES) {
+      await using end = new EndProcess(`holder ${name}`);
+      await end.call('open', join(folder, name));
+      [blob = ''] = await end.call('take', material.folder);
+    }
+    return new Holders(folder, material, blob);
+  }
+
+  async run(): Promise<Row[]> {
+    await using a = new EndProcess('holder a');
+    await using b = new EndProcess('holder b');
+    await using c = new EndProcess('holder c');
+    const holders = await Promise.all(
+      [a, b, c].map(async (end, at) => ({ end, ...(await end.call('open', join(this.folder, STORES[at] as string))) })),
+    );
+    const rows: Row[] = [];
+    for (const [metric, lines] of Object.entries(METRICS)) {
+      const used = holders.slice(0, lines.length);
+      for (const [at, { end }] of used.entries()) await end.call('limit', lines[at] as number);
+      const ms = await this.fetch(used.map(({ peer, addresses }) => ({ peer, addresses })));
+      rows.push({ case: Holders.NAME, metric, value: this.material.bytes / 1e3 / ms, unit: 'MB/s' });
+    }
+    return rows;
+  }
+
+  private async fetch(sources: { peer: string; addresses: string[] }[]): Promise<number> {
+    const folder = join(this.folder, 'fetcher');
+    try {
+      await using fetcher = new EndProcess('the fetcher');
+      await fetcher.call('open', folder);
+      for (const { peer, addresses } of sources) await fetcher.call('connect', peer, addresses);
+      const { ms } = await fetcher.call('fetch', this.blob, sources);
+      if ((await digestOf(join(folder, 'blobs'))) === this.material.digest) return ms;
+      throw new Error('the file that was fetched is not the one that the holders have');
+    } finally {
+      await rm(folder, { recursive: true, force: true });
+    }
+  }
+}
