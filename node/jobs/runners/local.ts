@@ -170,46 +170,55 @@ export function describeMs(ms: number): string {
   return ms >= 120_000 ? `${Math.round(ms / 60_000)} minutes` : `${ms / 1000} seconds`;
 }
 
-/** A shell in a session of its own that waits to be told which script it is. It ends when nobody is left to tell it. */
+/** A shell in a session of its own that waits to be told what to supervise. It ends when nobody is left to tell it. */
 export interface WaitingShell {
   /** Undefined when it could not be started. */
   readonly pid: number | undefined;
   readonly isAlive: boolean;
-  readonly ended: Promise<void>;
-  run(script: string): void;
-  /** One that still waits ends; one that runs a script goes on, and does not keep this process alive. */
+  /** It has written something since it was last told. */
+  readonly isFree: boolean;
+  /** Resolves when it is free or has ended. */
+  readonly changed: Promise<void>;
+  tell(line: string): void;
+  /** One that still waits ends; one that has a run goes on, and does not keep this process alive. */
   dismiss(): void;
 }
 
-export function waitingShell(path: string): WaitingShell {
-  const child = spawn('/bin/sh', ['-c', 'IFS= read -r script && . "$script"', 'galaxy-run'], {
-    cwd: '/',
-    env: { PATH: `${path}:/usr/bin:/bin` },
-    detached: true,
-    stdio: ['pipe', 'ignore', 'ignore'],
-  });
-  let isAlive = child.pid !== undefined;
-  // A shell that is gone is noticed by its exit.
-  child.stdin?.on('error', () => {});
-  const ended = new Promise<void>((resolve) => {
-    const end = () => {
-      isAlive = false;
-      resolve();
-    };
-    child.once('exit', end).once('error', end);
-  });
-  return {
+export function waitingShell([program = '', ...args]: readonly string[], env: Record<string, string>): WaitingShell {
+  const child = spawn(program, args, { cwd: '/', env, detached: true, stdio: ['pipe', 'pipe', 'ignore'] });
+  let wake = () => {};
+  const nextChange = () =>
+    new Promise<void>((resolve) => {
+      wake = resolve;
+    });
+  const shell = {
     pid: child.pid,
-    get isAlive() {
-      return isAlive;
+    isAlive: child.pid !== undefined,
+    isFree: false,
+    changed: nextChange(),
+    tell: (line: string) => {
+      if (shell.isAlive) Object.assign(shell, { isFree: false, changed: nextChange() });
+      child.stdin?.write(`${line}\n`);
     },
-    ended,
-    run: (script) => child.stdin?.end(`${script}\n`),
     dismiss: () => {
       child.stdin?.destroy();
+      child.stdout?.destroy();
       child.unref();
     },
   };
+  // A shell that is gone is noticed by its exit.
+  for (const stream of [child.stdin, child.stdout]) stream?.on('error', () => {});
+  child.stdout?.on('data', () => {
+    shell.isFree = shell.isAlive;
+    wake();
+  });
+  const end = () => {
+    Object.assign(shell, { isAlive: false, isFree: false });
+    shell.dismiss();
+    wake();
+  };
+  child.once('exit', end).once('error', end);
+  return shell;
 }
 
 /** Runs a program for its answer. `exitCode` null: it gave none in time. `said`: the end of its standard error, as one line. */

@@ -1,5 +1,6 @@
 /**
- * The shell script that is a run's own process, here or in a batch system: it starts the tool, keeps its logs, ends it at its
+ * The shell script that is a run's own process in a batch system, and here where no standing supervisor works. It
+ * starts the tool, keeps its logs, ends it at its
  * limits and leaves the marks of run-state.ts. It needs nothing of the node, so a run goes on, within its limits, while there
  * is none. Pure.
  *
@@ -17,12 +18,16 @@ export const ENV_PROGRAM = '/usr/bin/env';
 export const RESET_OPTION = '--default-signal';
 const TICK_MS = 1000;
 /** A run whose state is gone for so long is wanted by nobody. A shared disk may be out of sight for a while. */
-const ORPHAN_MS = { here: 2000, remote: 600_000 };
+export const ORPHAN_MS = { here: 2000, remote: 600_000 };
 /** How long logs are still read after the tool has ended: something may have kept the pipe. */
-const DRAIN_MS = 2000;
+export const DRAIN_MS = 2000;
 const BLOCK_BYTES = 512;
-const FILES_OPEN_MAX = 65_536;
+export const FILES_OPEN_MAX = 65_536;
 const NAME = /^[A-Za-z_][A-Za-z0-9_]*$/;
+
+export const SYNC = 'sync -f . && true >synced';
+export const HELPERS = `stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
+signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null`;
 
 export interface Supervision {
   start: Start;
@@ -35,14 +40,12 @@ export interface Supervision {
 
 export function supervisorScript(spec: RunSpec, supervision: Supervision): string {
   const { start, fence, isRemote } = supervision;
-  const sync = 'sync -f . && true >synced';
   return `#!/bin/sh
 exec </dev/null
 cd ${quoted(stateFolder(spec.folder))} && [ ! -e stopped ] && mkfifo stdout stderr || exit 1
 exec 3>said
-stop() { [ -e stopped ] || { true >"stopped.$1"; true >stopped; }; }
-signal() { kill -"$1" -"$tool" || kill -"$1" "$tool"; } 2>/dev/null
-finish() { ${start.end === undefined ? ':' : `(${exportsOf(start)}; exec ${words(start.end)}) >/dev/null 2>&1`}; }
+${HELPERS}
+${finishText(start)}
 keep() {
   trap '' TERM
   (ulimit -c 0; ulimit -f ${Math.floor(spec.limits.logBytesMax / BLOCK_BYTES) + 1}; exec cat >${quoted(spec.folder)}/"$1")
@@ -69,10 +72,10 @@ true >ended
 wait $logs
 kill -USR2 "$watch"
 wait "$watch" 2>/dev/null
-${isRemote ? sync : ''}
+${isRemote ? SYNC : ''}
 true >done
 ${fence.last}
-${isRemote ? '' : `kill -0 "$PPID" 2>/dev/null || { ${sync}; }`}
+${isRemote ? '' : `kill -0 "$PPID" 2>/dev/null || { ${SYNC}; }`}
 exit "$code"
 `;
 }
@@ -101,11 +104,9 @@ if [ -z "$apart" ]; then set -m; elif ${canReset}; then apart="${reset} $apart";
  * Time is counted in ticks: a clock that is set, or a machine that sleeps, ends no job. It takes its `sleep` with it, because in a
  * container there may be nobody to bury orphans.
  */
-function watchText({ folder, limits }: RunSpec, isRemote: boolean): string {
-  const { walltimeMs, killGraceMs, outputBytesMax } = limits;
-  const tickMs = Math.max(10, Math.min(TICK_MS, killGraceMs, walltimeMs ?? TICK_MS));
+function watchText(spec: RunSpec, isRemote: boolean): string {
+  const tickMs = tickMsOf(spec);
   const ticks = (ms: number) => Math.ceil(ms / tickMs);
-  const tooLarge = `find ${quoted(runPaths(folder).outputs)} -type f -size +${outputBytesMax}c`;
   return `(
   trap '' TERM HUP
   ran=0 asked=0 over=0 missed=0 before=$!
@@ -116,23 +117,39 @@ function watchText({ folder, limits }: RunSpec, isRemote: boolean): string {
       [ $((over += 1)) -lt ${ticks(DRAIN_MS)} ] || kill -USR1 $$
       continue
     fi
-    ${walltimeMs === null ? '' : `[ $((ran += 1)) -lt ${ticks(walltimeMs)} ] || stop walltime`}
-    ${outputBytesMax === undefined ? '' : `[ -z "$(${tooLarge})" ] || stop output`}
-    [ -e stopped ] || continue
-    [ "$asked" -gt 0 ] || signal TERM
-    [ $((asked += 1)) -le ${ticks(killGraceMs)} ] || signal KILL
+${limitsText(spec, 'continue')}
   done
   [ -e ended ] || { stop signal; signal KILL; finish; }
   kill -USR1 $$
 ) 2>/dev/null 3>&-`;
 }
 
+export function tickMsOf({ limits }: RunSpec): number {
+  return Math.max(10, Math.min(TICK_MS, limits.killGraceMs, limits.walltimeMs ?? TICK_MS));
+}
+
+/** What is done at each tick while the tool runs. `leave`: the word that ends this tick. */
+export function limitsText(spec: RunSpec, leave: 'continue' | 'return'): string {
+  const { walltimeMs, killGraceMs, outputBytesMax } = spec.limits;
+  const ticks = (ms: number) => Math.ceil(ms / tickMsOf(spec));
+  const tooLarge = `find ${quoted(runPaths(spec.folder).outputs)} -type f -size +${outputBytesMax}c`;
+  return `    ${walltimeMs === null ? '' : `[ $((ran += 1)) -lt ${ticks(walltimeMs)} ] || stop walltime`}
+    ${outputBytesMax === undefined ? '' : `[ -z "$(${tooLarge})" ] || stop output`}
+    [ -e stopped ] || ${leave}
+    [ "$asked" -gt 0 ] || signal TERM
+    [ $((asked += 1)) -le ${ticks(killGraceMs)} ] || signal KILL`;
+}
+
+export function finishText(start: Start): string {
+  return `finish() { ${start.end === undefined ? ':' : `(${exportsOf(start)}; exec ${words(start.end)}) >/dev/null 2>&1`}; }`;
+}
+
 /** A shell drops variables that have no name of its kind, so the tool's own would never have seen them. */
-function exportsOf({ environment }: Start): string {
+export function exportsOf({ environment }: Pick<Start, 'environment'>): string {
   const named = Object.entries(environment).filter(([name]) => NAME.test(name));
   return `export ${named.map(([name, value]) => `${name}=${quoted(value)}`).join(' ')}`;
 }
 
-function words(argv: readonly string[]): string {
+export function words(argv: readonly string[]): string {
   return argv.map(quoted).join(' ');
 }

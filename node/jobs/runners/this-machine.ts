@@ -1,61 +1,72 @@
 /**
- * Runs on the node's own machine. Each supervisor leads a session of its own and shares no pipe with anything of the node. Its
+ * Runs on the node's own machine. Each supervisor leads a session of its own and needs nothing of the node while it has a run. Its
  * id is its process id, with the time of its start, because process ids are used again.
  *
- * One shell always waits to become the next supervisor: its id is on the disk before anything runs, and a job does not wait for
- * a process to be made.
+ * A shell waits before the run comes (shells.ts): its id is on the disk before anything runs, and a job does not wait for a
+ * process to be made.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import { keepsImages } from '../../toolbox/requirements/requirement-engine.js';
-import { sweep } from '../process-sweep.js';
+import { lastProcessId, sweep } from '../process-sweep.js';
 import type { RunSpec } from '../run-spec.js';
 import { readMarks, readState, stateFile } from '../run-state.js';
 import { NO_FENCE, raiseFence, removeFence } from './bounds.js';
-import { signalGroup, type WaitingShell, waitingShell } from './local.js';
+import { signalGroup } from './local.js';
 import { hasOption } from './program-option.js';
 import type { Runner, RunState } from './runner.js';
+import { bashOfThisMachine, type Shell, Shells } from './shells.js';
+import { standingRunScript } from './standing-supervisor.js';
 import type { Start } from './start.js';
 import { ENV_PROGRAM, RESET_OPTION, supervisorScript } from './supervisor.js';
 
 const LOOK_MS = 250;
-/** Making a shell blocks for milliseconds, so the start is reported first. Were it much later, the next job would find none. */
-const SPARE_AFTER_MS = 1;
+/** Process ids do not come round in so short a time, so all processes of such a run have ids that were given during it. */
+const SHORT_RUN_MS = 1000;
 /** Processes that were killed leave their group within moments. */
 const FENCE_TRIES = 100;
 const FENCE_PAUSE_MS = 20;
 
-export class ThisMachine implements Runner {
-  private spare: WaitingShell | undefined;
-  private readonly resetsSignals = hasOption(ENV_PROGRAM, RESET_OPTION.slice(2));
-  private cancelSpare: Cancel = () => {};
-  /** Supervisors that this process started, by id: their end is an event. */
-  private readonly own = new Map<string, WaitingShell>();
+interface OwnRun {
+  shell: Shell;
+  /** Monotonic. */
+  startedAt: number;
+  lastIdBefore: number | undefined;
+}
 
+export class ThisMachine implements Runner {
+  private readonly shells: Shells;
+  private readonly resetsSignals = hasOption(ENV_PROGRAM, RESET_OPTION.slice(2));
+  private readonly ids = new WeakMap<Shell, string>();
+  /** Runs that this process started, by id: their end is an event. */
+  private readonly own = new Map<string, OwnRun>();
+  private isClosed = false;
+
+  /** `bash`: null for a machine without. */
   constructor(
     private readonly deps: { clock: Clock },
-    private readonly options: { path: string },
+    { path, bash = bashOfThisMachine() }: { path: string; bash?: string | null | undefined },
   ) {
-    this.makeSpare();
+    this.shells = new Shells(deps, { path, bash: bash ?? undefined });
   }
 
   async start(spec: RunSpec, start: Start): Promise<string> {
-    const shell = this.spare?.isAlive ? this.spare : waitingShell(this.options.path);
-    this.makeSpare();
+    const shell = await this.shells.take();
     try {
-      if (shell.pid === undefined) throw new Error('no process could be started on this node');
-      const id = `${shell.pid}:${startOfProcess(shell.pid) ?? ''}:${machineBoot()}`;
+      if (shell.pid === undefined || this.isClosed) throw new Error('no process could be started on this node');
+      const id = this.ids.get(shell) ?? `${shell.pid}:${startOfProcess(shell.pid) ?? ''}:${machineBoot()}`;
+      this.ids.set(shell, id);
       const fence = isHeldByEngine(spec) ? NO_FENCE : raiseFence(spec);
       const script = stateFile(spec.folder, 'run.sh');
-      writeFileSync(
-        script,
-        supervisorScript(spec, { start, fence, isRemote: false, resetsSignals: this.resetsSignals }),
-        { mode: 0o600 },
-      );
+      const text = shell.isStanding
+        ? standingRunScript(spec, start, fence)
+        : supervisorScript(spec, { start, fence, isRemote: false, resetsSignals: this.resetsSignals });
+      writeFileSync(script, text, { mode: 0o600 });
       writeFileSync(stateFile(spec.folder, 'id'), id, { mode: 0o600 });
-      this.own.set(id, shell);
-      shell.run(script);
+      const lastIdBefore = needsSweep(spec) ? lastProcessId() : undefined;
+      this.own.set(id, { shell, startedAt: this.deps.clock.monotonic(), lastIdBefore });
+      shell.tell(shell.isStanding ? spec.folder : script);
       return id;
     } catch (error) {
       shell.dismiss();
@@ -75,8 +86,8 @@ export class ThisMachine implements Runner {
   }
 
   async changed(_spec: RunSpec, id: string): Promise<void> {
-    const shell = this.own.get(id);
-    await (shell ? waitAtMost(this.deps.clock, LOOK_MS, shell.ended) : sleep(this.deps.clock, LOOK_MS));
+    const shell = this.own.get(id)?.shell;
+    await (shell ? waitAtMost(this.deps.clock, LOOK_MS, shell.changed) : sleep(this.deps.clock, LOOK_MS));
   }
 
   cancel({ folder }: RunSpec, id: string): void {
@@ -87,36 +98,38 @@ export class ThisMachine implements Runner {
   }
 
   async release(spec: RunSpec, id: string): Promise<void> {
+    const own = this.own.get(id);
+    // Its mark may have been seen a moment before its word.
+    if (own?.shell.isStanding && own.shell.isAlive && !own.shell.isFree) await this.changed(spec, id);
+    this.own.delete(id);
     // The group of a supervisor that ended long ago may be somebody else's.
-    if (this.own.delete(id)) signalGroup(pidOf(id), 'SIGKILL');
-    // What left its process group may still hold an output open, and would write into a blob later. A control group has it.
-    if (isHeldByEngine(spec) || !spec.bounds?.by.startsWith('cgroup')) sweep(spec.folder);
+    if (own !== undefined && !own.shell.isFree) signalGroup(pidOf(id), 'SIGKILL');
+    const isShort = own !== undefined && this.deps.clock.monotonic() - own.startedAt < SHORT_RUN_MS;
+    if (needsSweep(spec)) sweep(spec.folder, [], isShort ? own.lastIdBefore : undefined);
+    if (own?.shell.isFree) this.shells.giveBack(own.shell);
     for (let tries = 0; !removeFence(spec) && tries < FENCE_TRIES; tries++)
       await sleep(this.deps.clock, FENCE_PAUSE_MS);
   }
 
   close(): void {
-    this.cancelSpare();
-    for (const shell of [this.spare, ...this.own.values()]) shell?.dismiss();
-    this.spare = undefined;
+    this.isClosed = true;
+    this.shells.close();
+    for (const { shell } of this.own.values()) shell.dismiss();
   }
 
   private isThere(id: string): boolean {
     const own = this.own.get(id);
-    if (own !== undefined) return own.isAlive;
+    if (own !== undefined) return own.shell.isAlive && !own.shell.isFree;
     const [, since, boot] = id.split(':');
     const pid = pidOf(id);
     if (pid === undefined || boot !== machineBoot()) return false;
     return since === '' ? canSignal(pid) : startOfProcess(pid) === since;
   }
+}
 
-  private makeSpare(): void {
-    this.spare = undefined;
-    this.cancelSpare();
-    this.cancelSpare = this.deps.clock.after(SPARE_AFTER_MS, () => {
-      this.spare = waitingShell(this.options.path);
-    });
-  }
+/** What left its process group may still hold an output open, and would write into a blob later. A control group has it. */
+function needsSweep(spec: RunSpec): boolean {
+  return isHeldByEngine(spec) || !spec.bounds?.by.startsWith('cgroup');
 }
 
 /** An engine with a store of images puts its containers into groups of its own. */
