@@ -4,7 +4,8 @@
  * write. Only plain files with one name inside the run's folder come out of here.
  */
 
-import { lstat, open } from 'node:fs/promises';
+import { writeFileSync } from 'node:fs';
+import { lstat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { reasonText } from '../../protocol/runtime/errors.js';
 import type { Datatypes, Inspection, InspectLimits } from '../datasets/datatypes.js';
@@ -16,7 +17,7 @@ import {
   filesIn,
   globbed,
   isOwnFolder,
-  notThere,
+  lookAt,
   plainFile,
   replaceBy,
   staysInside,
@@ -100,7 +101,7 @@ async function extraFiles(
   inRoom: InRoom,
 ): Promise<NonNullable<RunOutputResult['extra']>> {
   const root = filesFolder(output.file);
-  if (!(await lstat(root).catch(notThere))?.isDirectory()) return [];
+  if (!lookAt(root)?.isDirectory()) return [];
   const found: NonNullable<RunOutputResult['extra']> = [];
   const { paths, notes } = await filesIn(root, { recurse: true, shown: 'the folder of extra files' });
   // Part of a report is none.
@@ -144,7 +145,7 @@ async function settle(
       missing = `The tool did not write ${output.fromWorkDir}.`;
     }
   }
-  const stat = await lstat(output.file).catch(notThere);
+  const stat = lookAt(output.file);
   if (stat === undefined) {
     await inRoom(() => makeEmpty(output.file));
     return missing ?? 'The tool did not write this output.';
@@ -156,5 +157,5 @@ async function settle(
 }
 
 async function makeEmpty(file: string): Promise<void> {
-  await (await open(file, 'wx', 0o600)).close();
+  writeFileSync(file, '', { flag: 'wx', mode: 0o600 });
 }

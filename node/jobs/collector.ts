@@ -301,7 +301,7 @@ function putBack(folder: string): void {
 
 function sizeOf(file: string): number {
   try {
-    return statSync(file).size;
+    return statSync(file, { throwIfNoEntry: false })?.size ?? 0;
   } catch {
     return 0;
   }

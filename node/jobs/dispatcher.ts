@@ -241,7 +241,8 @@ export class Dispatcher {
         return;
       }
       if (accepted === undefined) this.events.moved(item, 'starting', RECORDING);
-      else if (!(await accepted)) return;
+      else if (this.held.holds(item)) this.deps.executor.prepare?.(ready.spec);
+      if (accepted !== undefined && !(await accepted)) return;
       const start = accepted === undefined ? await this.recordStart(item) : 'recorded';
       prepared();
       if (this.stopped) return;

@@ -71,6 +71,8 @@ interface HandlerProcess {
   /** As it was told last. */
   logLevel: LogLevel;
   runs: Map<string, ActiveRun>;
+  /** Runs that it prepares and has not got yet. Some never come, so each heartbeat forgets them. */
+  expected: number;
   cancelLease: Cancel;
   ended: Promise<void>;
 }
@@ -83,6 +85,8 @@ export class HandlerPool implements Executor, Part {
   private readonly failures = new Map<number, number>();
   /** Runs that wait for a handler to follow them. */
   private readonly unfollowed = new Map<string, ActiveRun>();
+  /** Who was told to make the folder of a run. */
+  private readonly preparedBy = new WeakMap<RunSpec['work'], HandlerProcess>();
   private slotsTaken = 0;
   private replaced = 0;
   private found: Bounds = { by: 'none' };
@@ -155,14 +159,25 @@ export class HandlerPool implements Executor, Part {
     return this.found.by;
   }
 
-  run(given: RunSpec, events: RunEvents): boolean {
+  prepare(spec: RunSpec): void {
     const handler = this.leastBusy();
+    if (this.stopped || handler === undefined || spec.work.kind !== 'command') return;
+    handler.expected += 1;
+    this.preparedBy.set(spec.work, handler);
+    this.send(handler, { type: 'prepare', spec });
+  }
+
+  run(given: RunSpec, events: RunEvents): boolean {
+    const preparer = this.preparedBy.get(given.work);
+    const isPrepared = preparer !== undefined && this.holdsLease(preparer);
+    const handler = isPrepared ? preparer : this.leastBusy();
+    if (preparer !== undefined && preparer.expected > 0) preparer.expected -= 1;
     if (this.stopped || handler === undefined || this.free() < slotsOf(given)) return false;
     const spec = given.batch === undefined ? { ...given, bounds: this.found } : given;
     this.slotsTaken += slotsOf(spec);
     handler.runs.set(runKey(spec), { spec, events, isCancelled: false });
     this.tellLogLevel(handler);
-    this.send(handler, { type: 'run', spec });
+    this.send(handler, { type: 'run', spec, isPrepared });
     return true;
   }
 
@@ -188,7 +203,7 @@ export class HandlerPool implements Executor, Part {
     return this.handlers
       .filter((candidate) => this.holdsLease(candidate))
       .reduce<HandlerProcess | undefined>(
-        (best, next) => (best && best.runs.size <= next.runs.size ? best : next),
+        (best, next) => (best && loadOf(best) <= loadOf(next) ? best : next),
         undefined,
       );
   }
@@ -238,6 +253,7 @@ export class HandlerPool implements Executor, Part {
       startedAt: clock.monotonic(),
       logLevel: this.options.logLevel,
       runs: new Map(),
+      expected: 0,
       cancelLease: () => {},
       ended: new Promise((resolve) => {
         ended = resolve;
@@ -269,6 +285,7 @@ export class HandlerPool implements Executor, Part {
     handler.state = 'serving';
     this.watch(handler);
     this.tellLogLevel(handler);
+    if (message.type === 'beat') handler.expected = 0;
     if (message.type !== 'ready' && message.type !== 'beat') {
       const run = handler.runs.get(runKey(message));
       if (message.type === 'started') run?.events.started(message.at);
@@ -350,6 +367,10 @@ export class HandlerPool implements Executor, Part {
 
 function runKey(run: { job: string; attempt: number }): string {
   return `${run.job}-${run.attempt}`;
+}
+
+function loadOf({ runs, expected }: HandlerProcess): number {
+  return runs.size + expected;
 }
 
 function slotsOf({ slots = 1 }: RunSpec): number {

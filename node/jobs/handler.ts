@@ -18,7 +18,7 @@ import { followRun } from './follow-run.js';
 import { Indexer } from './index-files.js';
 import { sweep } from './process-sweep.js';
 import { freeBytesAt, type InRoom, isNoRoom, RoomLacking } from './room.js';
-import { environmentOf, makeRunFolder, makeToolFolder } from './run-environment.js';
+import { environmentOf, isUnmade, makeRunFolder, makeToolFolder } from './run-environment.js';
 import { logsIn } from './run-log.js';
 import {
   type FromHandler,
@@ -35,7 +35,7 @@ import { BatchRunner } from './runners/batch.js';
 import { asking } from './runners/local.js';
 import type { Runner, Starting } from './runners/runner.js';
 import { Slurm } from './runners/slurm.js';
-import { type CommandWork, startOf } from './runners/start.js';
+import { type CommandWork, type Start, startOf } from './runners/start.js';
 import { machineBoot, ThisMachine } from './runners/this-machine.js';
 
 export { LOG_HEAD_BYTES } from './run-log.js';
@@ -66,9 +66,13 @@ type Ending = RunResult | { lost: string };
 /** Between two looks whether there is room for what a tool left. */
 const ROOM_LOOK_MS = 1000;
 const TEXT_CHARS_MAX = 1000;
+/** Nobody says when a start has come to nothing, so the oldest makes room. */
+const PREPARED_MAX = 256;
 
 export class Handler {
   private readonly running = new Map<string, { spec: RunSpec; active: ActiveRun }>();
+  /** Runs whose folder was made while their start was synced. */
+  private readonly prepared = new Map<string, Start>();
   private readonly runners: Runners;
   private readonly collector: Collector;
   private stopBeat: Cancel = () => {};
@@ -93,7 +97,11 @@ export class Handler {
     channel.onMessage((message) => {
       if (message.type === 'cancel') this.running.get(runKey(message))?.active.stop();
       else if (message.type === 'log-level') this.deps.log.setLevel?.(message.level);
-      else void this.take(message.spec, message.type === 'follow');
+      else if (message.type === 'prepare') this.prepare(message.spec);
+      else {
+        if (!message.isPrepared) this.prepared.delete(runKey(message.spec));
+        void this.take(message.spec, message.type === 'follow');
+      }
     });
     channel.onClose(() => this.close());
     this.stopBeat = clock.every(this.options.heartbeatMs, () => this.send({ type: 'beat' }));
@@ -145,11 +153,30 @@ export class Handler {
     else this.send({ type: 'finished', job, attempt, result: ending });
   }
 
-  private async runTool(spec: RunSpec, work: CommandWork, active: ActiveRun): Promise<Ending> {
+  private prepare(spec: RunSpec): void {
+    this.prepared.delete(runKey(spec));
+    const [oldest = ''] = this.prepared.keys();
+    if (this.prepared.size >= PREPARED_MAX) this.prepared.delete(oldest);
+    try {
+      // This handler may be so late that another one has the run.
+      if (spec.work.kind === 'command' && isUnmade(spec))
+        this.prepared.set(runKey(spec), this.laidOut(spec, spec.work));
+    } catch {
+      // The run tries again, and says what is wrong.
+    }
+  }
+
+  /** Makes the run's folder with all that is in it. */
+  private laidOut(spec: RunSpec, work: CommandWork): Start {
     const { script, working } = runPaths(spec.folder);
     makeToolFolder(spec, work);
     const environment = environmentOf(spec, this.options.path, work.command.environment);
-    const start = startOf(spec, work, { script, cwd: working, environment, purpose: 'tool' });
+    return startOf(spec, work, { script, cwd: working, environment, purpose: 'tool' });
+  }
+
+  private async runTool(spec: RunSpec, work: CommandWork, active: ActiveRun): Promise<Ending> {
+    const start = this.prepared.get(runKey(spec)) ?? this.laidOut(spec, work);
+    this.prepared.delete(runKey(spec));
     const run: KeptRun = { spec, machineBoot: machineBoot(), givenAt: this.deps.clock.now() };
     keepRun(run);
     const id = await this.runnerOf(spec).start(spec, start, this.starting(spec, active));

@@ -1,5 +1,5 @@
 /** What the processes of a run find around them: their variables, and their folder. */
-import { mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve, sep } from 'node:path';
 import { filesFolder } from './collect.js';
 import { isConfined, RUN_MARKER, type RunSpec, runPaths } from './run-spec.js';
@@ -40,6 +40,11 @@ export function makeRunFolder({ folder }: RunSpec): void {
   rmSync(folder, { recursive: true, force: true });
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   for (const one of [paths.working, paths.outputs, paths.temporary, paths.home]) mkdirSync(one, { mode: 0o700 });
+}
+
+/** Whether nobody has begun to make it. */
+export function isUnmade({ folder }: RunSpec): boolean {
+  return !existsSync(folder);
 }
 
 /** With all that the tool reads there, and a folder for the run's state. */

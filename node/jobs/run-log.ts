@@ -1,6 +1,6 @@
 /** What a tool wrote to standard output or standard error: a file of the run, of which the beginning travels as text. */
-import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs';
-import { lstat, open, readFile } from 'node:fs/promises';
+import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs';
+import { open, readFile } from 'node:fs/promises';
 import type { TextRange } from './job.js';
 import { type RunLog, runPaths } from './run-spec.js';
 
@@ -25,7 +25,7 @@ export async function readLog(file: string, bytes: number): Promise<RunLog> {
 export async function logsIn(folder: string): Promise<{ stdout: RunLog; stderr: RunLog }> {
   const read = async (file: string): Promise<RunLog> => {
     try {
-      const stat = await lstat(file);
+      const stat = lstatSync(file);
       return stat.isFile() ? await readLog(file, stat.size) : { head: '' };
     } catch {
       return { head: '' };

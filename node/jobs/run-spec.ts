@@ -259,9 +259,13 @@ export type RunOutputResult = z.output<typeof runOutputResult>;
 export type RunLog = z.output<typeof runLog>;
 export type RunResult = z.output<typeof runResult>;
 
-/** Node → handler. `follow`: another handler has begun it. */
+/**
+ * Node → handler. `prepare`: its folder may be made, and nothing started; a `run` that `isPrepared` follows, unless the start
+ * comes to nothing. `follow`: another handler has begun it.
+ */
 export type ToHandler =
-  | { type: 'run' | 'follow'; spec: RunSpec }
+  | { type: 'prepare'; spec: RunSpec }
+  | { type: 'run' | 'follow'; spec: RunSpec; isPrepared?: boolean }
   | { type: 'cancel'; job: string; attempt: number }
   | { type: 'log-level'; level: string };
 
@@ -317,6 +321,8 @@ export interface Executor {
   bounds?(): Bounds['by'];
   /** Takes up a run that an earlier start of the node has left. Absent: runs end with the node. */
   follow?(spec: RunSpec, events: RunEvents): void;
+  /** Its start is being synced: what takes no process may be done meanwhile. `run` may follow, with the same `work`. */
+  prepare?(spec: RunSpec): void;
   /** False when nobody could take it: nothing was started. */
   run(spec: RunSpec, events: RunEvents): boolean;
   cancel(job: string, attempt: number): void;

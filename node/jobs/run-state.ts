@@ -18,7 +18,7 @@
  * reads them all, which on NFS is also what shows them soonest. Nothing here is synced: a power cut ends the run anyway.
  */
 import { appendFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
+import { lstat, readdir, rm, rmdir, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { keptSpec } from './kept-spec.js';
@@ -93,8 +93,10 @@ export function markStopped(folder: string, reason: StopReason): boolean {
 
 /** Undefined when the file is not there. */
 export function readState(folder: string, name: string): string | undefined {
+  const file = stateFile(folder, name);
   try {
-    return readFileSync(stateFile(folder, name), 'utf8');
+    // An error costs more than a look, and most are absent.
+    return statSync(file, { throwIfNoEntry: false }) && readFileSync(file, 'utf8');
   } catch (error) {
     if (isAbsent(error)) return undefined;
     throw error;
@@ -173,7 +175,25 @@ export function keptRunsIn(jobsFolder: string): KeptRun[] {
 
 /** The state goes first: a supervisor that is still there ends its tool then, and nobody finds half a run. */
 export async function removeRun(folder: string): Promise<void> {
-  for (const path of [stateFolder(folder), folder]) await rm(path, { recursive: true, force: true, maxRetries: 3 });
+  for (const path of [stateFolder(folder), folder]) {
+    await removeShallow(path).catch(() => removeAll(path));
+  }
+}
+
+/** As a short job leaves it: files and empty folders. It takes half the calls of `rm`, which asks what each name is. */
+async function removeShallow(folder: string): Promise<void> {
+  // A listing would follow a link.
+  if (!(await lstat(folder)).isDirectory()) return unlink(folder);
+  const removals = (await readdir(folder, { withFileTypes: true })).map((entry) => {
+    const path = join(folder, entry.name);
+    return entry.isDirectory() ? rmdir(path).catch(() => removeAll(path)) : unlink(path);
+  });
+  await Promise.allSettled(removals);
+  await rmdir(folder);
+}
+
+function removeAll(path: string): Promise<void> {
+  return rm(path, { recursive: true, force: true, maxRetries: 3 });
 }
 
 function namesIn(folder: string): string[] {

@@ -2,7 +2,7 @@
  * Files that a tool left in its folder, taken without trust: only plain files whose real place is inside the run's folder
  * come out of here, and a second name of a file that something may still write is copied.
  */
-import { constants } from 'node:fs';
+import { constants, lstatSync, type Stats } from 'node:fs';
 import { copyFile, lstat, mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, sep } from 'node:path';
 import { glob } from './glob.js';
@@ -15,9 +15,18 @@ const DEPTH_MAX = 32;
 /** The log has room for so long a path. */
 const PATH_CHARS_MAX = 4000;
 
+/** What is at a path, a link not followed. For the few looks that each run needs: a turn of another thread costs four of them. */
+export function lookAt(path: string): Stats | undefined {
+  try {
+    return lstatSync(path, { throwIfNoEntry: false });
+  } catch (error) {
+    return notThere(error as NodeJS.ErrnoException);
+  }
+}
+
 /** The real path; undefined when there is nothing. Throws a sentence when it must not be taken. */
 export async function plainFile(folder: string, path: string, shown: string): Promise<string | undefined> {
-  if ((await lstat(path).catch(notThere)) === undefined) return undefined;
+  if (lookAt(path) === undefined) return undefined;
   const real = await realpath(path).catch(notThere);
   if (real === undefined) throw new Error(`${shown} is a link to nothing.`);
   if (!real.startsWith((await realpath(folder)) + sep)) {
@@ -144,6 +153,7 @@ export async function replaceBy(folder: string, source: string, file: string, in
 
 /** The folder that a run's outputs are written to is its own, and not a link that a tool put there. */
 export async function isOwnFolder(folder: string, path: string): Promise<boolean> {
+  if (dirname(path) === folder && lookAt(path)?.isDirectory()) return true;
   return (await realpath(path).catch(notThere)) === join(await realpath(folder), basename(path));
 }
 

@@ -22,6 +22,8 @@ import type { Start } from './start.js';
 import { ENV_PROGRAM, RESET_OPTION, supervisorScript } from './supervisor.js';
 
 const LOOK_MS = 250;
+/** A supervisor's last mark may be seen before its word that it is free. */
+const WORD_MS = 5000;
 /** Process ids do not come round in so short a time, so all processes of such a run have ids that were given during it. */
 const SHORT_RUN_MS = 1000;
 /** Processes that were killed leave their group within moments. */
@@ -99,8 +101,7 @@ export class ThisMachine implements Runner {
 
   async release(spec: RunSpec, id: string): Promise<void> {
     const own = this.own.get(id);
-    // Its mark may have been seen a moment before its word.
-    if (own?.shell.isStanding && own.shell.isAlive && !own.shell.isFree) await this.changed(spec, id);
+    if (own?.shell.isStanding && this.isThere(id)) await waitAtMost(this.deps.clock, WORD_MS, own.shell.changed);
     this.own.delete(id);
     // The group of a supervisor that ended long ago may be somebody else's.
     if (own !== undefined && !own.shell.isFree) signalGroup(pidOf(id), 'SIGKILL');

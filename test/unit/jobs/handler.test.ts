@@ -1,6 +1,15 @@
 /** A handler in the test's own process: what it makes of a run, told over a channel that the test holds. */
 import { execFileSync } from 'node:child_process';
-import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -74,10 +83,13 @@ const output = (id: string, more: object = {}) => ({
   ...more,
 });
 
-function give(work: RunWork): void {
+function specOf(work: RunWork): RunSpec {
   const limits = { walltimeMs: null, logBytesMax: 2 ** 20, killGraceMs: 5000, fetchBytesMax: 2 ** 20 };
-  const spec: RunSpec = { job: 'j', attempt: 1, folder, work, limits, cores: 1, memoryMb: 100 };
-  tell({ type: 'run', spec });
+  return { job: 'j', attempt: 1, folder, work, limits, cores: 1, memoryMb: 100 };
+}
+
+function give(work: RunWork): void {
+  tell({ type: 'run', spec: specOf(work) });
 }
 
 const command = (script: string, more: Partial<Extract<RunWork, { kind: 'command' }>> = {}): RunWork => ({
@@ -100,6 +112,29 @@ const rule = (pattern: string, more: Partial<DiscoverRule> = {}): DiscoverRule =
   sortNumeric: false,
   fromProvidedMetadata: false,
   ...more,
+});
+
+describe('a run that is prepared while its start is synced', () => {
+  it('has its folder, which is not made twice, and no process before it is given', async () => {
+    const spec = specOf(command('ls'));
+    tell({ type: 'prepare', spec });
+    expect(readdirSync(`${folder}.run`)).toEqual([]);
+    writeFileSync(join(runPaths(folder).working, 'kept'), '');
+    tell({ type: 'run', spec, isPrepared: true });
+    expect(await finished).toMatchObject({ state: 'ok', stdout: { head: 'kept\n' } });
+  });
+
+  it('leaves a folder alone that another handler has made', () => {
+    mkdirSync(join(folder, 'theirs'), { recursive: true });
+    tell({ type: 'prepare', spec: specOf(command('true')) });
+    expect(readdirSync(folder)).toEqual(['theirs']);
+  });
+
+  it('is not taken for a later one of the same name', async () => {
+    tell({ type: 'prepare', spec: specOf(command('echo first')) });
+    give(command('echo second'));
+    expect((await finished).stdout.head).toBe('second\n');
+  });
 });
 
 describe('on a full disk', () => {

@@ -1,9 +1,9 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import type { RunSpec, RunWork } from '../../../node/jobs/run-spec.js';
-import { damageOfRun, keepRun, readKeptRun, stateFolder } from '../../../node/jobs/run-state.js';
+import { damageOfRun, keepRun, readKeptRun, removeRun, stateFolder } from '../../../node/jobs/run-state.js';
 import { runName } from '../../../node/jobs/runners/run-name.js';
 import type { DiscoverRule } from '../../../node/toolbox/tool.js';
 import { POINT } from '../interactive/spec.js';
@@ -83,4 +83,14 @@ describe('a run that is kept on the disk', () => {
   it('has the name under which every version looks for it', () => {
     expect(runName('j-1', 'abc')).toBe('galaxy-j-1-ba7816bf');
   });
+});
+
+it('a run is removed whole, and nothing that its links lead to', async () => {
+  const place = join(root, 'removed');
+  const [theirs, full, linked] = [join(place, 'theirs'), join(place, 'a-1'), join(place, 'b-1')];
+  for (const one of [theirs, join(full, 'working', 'deep'), stateFolder(full)]) mkdirSync(one, { recursive: true });
+  for (const one of [theirs, full, join(full, 'working', 'deep')]) writeFileSync(join(one, 'file'), '');
+  for (const link of [linked, join(full, 'outputs')]) symlinkSync(theirs, link);
+  for (const run of [full, linked]) await removeRun(run);
+  expect(readdirSync(place, { recursive: true }).sort()).toEqual(['theirs', 'theirs/file']);
 });
