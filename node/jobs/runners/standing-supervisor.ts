@@ -42,6 +42,8 @@ const STATE = `"$folder"${stateFolder('')}`;
  * Descriptors: 3 and 4 are the handler's, 5 leads to the watch, 6 brings a byte from the watch and each log when they are
  * through, 7 and 8 are the ends of the tool's word to begin, 10 and 11 are its logs.
  *
+ * An empty line tells the watch that the tool has ended. A `read` whose time runs out may swallow it, so the mark counts too.
+ *
  * Job control gives the tool a process group without making it deaf to SIGINT, and has the shell say how it died. Marks are
  * made in the current folder, which between two runs is one where none can be made.
  */
@@ -52,12 +54,15 @@ ${HELPERS}
 watch() {
   trap '' TERM HUP PIPE
   exec 3<&- 4>&-
-  while read -r tool && IFS= read -r folder; do
+  while read -r tool; do
+    [ -n "$tool" ] && IFS= read -r folder || continue
     ran=0 asked=0 missed=0 tick=1 missable=${ORPHAN_MS.here / 1000}
     limits() { :; }; finish() { :; }
     cd ${STATE} && . ./run.sh
     until read -r -t "$tick"; do
-      [ $? -gt 128 ] && look || { [ -e ended ] || { stop signal; signal KILL; finish; }; exit; }
+      heard=$?
+      [ ! -e ended ] || break
+      [ "$heard" -gt 128 ] && look || { stop signal; signal KILL; finish; exit; }
     done
     cd /proc
     printf . >&6
@@ -65,7 +70,7 @@ watch() {
 }
 look() {
   if [ -e run.json ]; then missed=0; elif [ $((missed += 1)) -ge "$missable" ]; then return 1; fi
-  [ -e ended ] || limits
+  limits
   return 0
 }
 keep() {
