@@ -266,6 +266,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
         folder: folder.file('blobs'),
         cacheBytes: options['repository.s3.cacheBytes'],
         storeFolder,
+        memoryBytes: options['repository.memoryBytes'],
         storeId: () => terms.storeId,
         capacityBytes: options['repository.capacityBytes'],
         minFreeBytes: options['repository.minFreeBytes'],

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
+import { MEMORY_BYTES, MEMORY_BYTES_MIN } from '../protocol/log/memory-bound.js';
 import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/monitor/options.js';
 import { addressRange } from '../protocol/runtime/addresses.js';
 import { liveOption, type OptionValues, option } from '../protocol/runtime/config.js';
@@ -156,6 +157,11 @@ export const COORDINATOR_OPTIONS = {
     z.number().min(GRACE_DAYS_MIN).max(3650),
     30,
     'The repository deletes bytes that nothing in the network refers to any more after so many days.',
+  ),
+  'repository.memoryBytes': option(
+    bytes.min(MEMORY_BYTES_MIN),
+    MEMORY_BYTES,
+    'About so much memory holds the accounts that were written to last, bytes. Others are read from the disk when entries come for them.',
   ),
   'repository.scrubDays': liveOption(
     z.number().min(1).max(3650),

@@ -58,7 +58,7 @@ export class Reminders {
     const known = await directory.byId(account);
     if (known !== undefined && !known.isFromLog) return;
     const lease = await repository.newestLease(account);
-    const view = await repository.accounts.view(account);
+    const view = await repository.accounts.view(account, { inPassing: true });
     const record = view.get('account', account);
     if (lease === undefined || record === undefined) return;
     await terms.hearEpoch(lease.epoch, this.nameOf(lease.node));

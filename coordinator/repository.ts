@@ -11,6 +11,7 @@ import type { Bucket } from '../protocol/blobs/offsite.js';
 import { serveBlobs } from '../protocol/blobs/serve.js';
 import type { AccountLog } from '../protocol/log/account-log.js';
 import { type LogExchangePolicy, serveLog } from '../protocol/log/exchange.js';
+import { MEMORY_BYTES, viewRecordsIn } from '../protocol/log/memory-bound.js';
 import { parseSegmentKey } from '../protocol/log/namespaces.js';
 import { whyNotOrigin } from '../protocol/log/origin.js';
 import { createSegmentTrust } from '../protocol/log/segment-trust.js';
@@ -54,6 +55,8 @@ export interface RepositoryOptions {
   /** With a bucket: how much stays in the folder. */
   cacheBytes: number;
   storeFolder: string;
+  /** For the accounts that are in memory. */
+  memoryBytes?: number;
   /** Another one after a restore. */
   storeId: () => string;
   capacityBytes: number | null;
@@ -78,7 +81,7 @@ export class Repository implements Part {
 
   async start(): Promise<void> {
     const { store, clock, random, log, signer, host, openBlobs, bucket, directory, forwarding, heads } = this.deps;
-    const { storeFolder } = this.options;
+    const { storeFolder, memoryBytes = MEMORY_BYTES } = this.options;
     const blobs = await openBlobs({ store, clock, random, log, bucket }, this.options);
     const accounts = await openAccountLog(
       {
@@ -95,7 +98,7 @@ export class Repository implements Part {
           return isAtHome ? [] : (forwarding?.mark(key.account, 'entries') ?? []);
         },
       },
-      { folder: storeFolder },
+      { folder: storeFolder, viewRecordsMax: viewRecordsIn(memoryBytes) },
     );
     await blobs.start?.();
     await accounts.start?.();

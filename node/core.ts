@@ -7,6 +7,7 @@ import type { BlobStore } from '../protocol/blobs/blob.js';
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
 import { settleBlobFolder } from '../protocol/blobs/shared-folder.js';
 import type { AccountLog } from '../protocol/log/account-log.js';
+import { viewRecordsIn } from '../protocol/log/memory-bound.js';
 import { createSegmentTrust } from '../protocol/log/segment-trust.js';
 import { openAccountLog } from '../protocol/log/store-account-log.js';
 import type { Monitor } from '../protocol/monitor/monitor.js';
@@ -216,7 +217,7 @@ export async function openNodeCore(
           trust,
           withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
         },
-        { folder: storeFolder },
+        { folder: storeFolder, viewRecordsMax: viewRecordsIn(options['storage.memoryBytes']) },
       ),
     );
     const blobs = lifecycle.add(

@@ -3,6 +3,7 @@
 import { isAbsolute } from 'node:path';
 import { z } from 'zod';
 import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
+import { MEMORY_BYTES, MEMORY_BYTES_MIN } from '../protocol/log/memory-bound.js';
 import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/monitor/options.js';
 import { addressRange } from '../protocol/runtime/addresses.js';
 import { liveOption, type OptionValues, option } from '../protocol/runtime/config.js';
@@ -144,6 +145,11 @@ export const NODE_OPTIONS = {
     z.number().min(1).max(3650),
     30,
     'Every file is read again within so many days. One that the disk has damaged is moved aside and fetched again from others.',
+  ),
+  'storage.memoryBytes': option(
+    bytes.min(MEMORY_BYTES_MIN),
+    MEMORY_BYTES,
+    'About so much memory holds the accounts that were used last, bytes. Others are read from the disk when they are asked for.',
   ),
   'usage.keepDays': option(
     z.number().int().min(1).max(36_500).nullable(),

@@ -24,6 +24,7 @@ import { Admins } from './admins.js';
 import type { Sealer } from './api-keys.js';
 import type { Directory, DirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
+import { HomedAccounts, type Sought } from './homed-accounts.js';
 import { Identities } from './identities.js';
 import { Logins } from './logins.js';
 import type { Hasher, PasswordOptions } from './passwords.js';
@@ -78,6 +79,7 @@ export class Accounts implements Part {
   readonly quotas: Quotas;
   readonly usage: Usage;
   readonly visitors: Visitors;
+  readonly homed: HomedAccounts;
   private readonly logins: Logins;
   private unsubscribe: (() => void) | undefined;
 
@@ -103,6 +105,7 @@ export class Accounts implements Part {
       }),
     });
     this.logins = new Logins(deps, options.passwordHashing);
+    this.homed = new HomedAccounts(deps);
     this.identities = new Identities(deps);
     this.keys = new AccountKeys({ ...deps, mustBeHere: (account) => this.mustBeHere(account) });
   }
@@ -335,24 +338,20 @@ export class Accounts implements Part {
     return isGone ? undefined : { account: found.account, email: found.email };
   }
 
-  /** Every account that is at home here. */
-  async *views(): AsyncIterable<AccountView> {
-    for await (const account of this.deps.accountLog.accounts()) {
-      if (this.isHome(account)) yield await this.deps.accountLog.view(account);
-    }
+  /** The accounts at home here that can have what is sought. */
+  views(sought?: Sought): AsyncIterable<AccountView> {
+    return this.homed.views(sought);
   }
 
   /** Accounts at home here, oldest first, at most 1000. */
   async list(filter: { deleted: boolean; email?: string; name?: string; any?: string }): Promise<AccountRecord[]> {
     const found: AccountRecord[] = [];
-    for await (const view of this.views()) {
-      const record = view.get('account', view.account);
-      if (!record || isVisitor(record)) continue;
+    for await (const { record } of this.homed.users()) {
       if ((record.deleted ?? false) !== filter.deleted || !matches(record, filter)) continue;
       found.push(record);
       if (found.length >= LISTED_MAX) break;
     }
-    return found.sort((a, b) => (a.id < b.id ? -1 : 1));
+    return found;
   }
 
   isAdmin(account: string): boolean {

@@ -35,7 +35,7 @@ export async function claimOwn(deps: ClaimsDeps, held: { has(account: string): b
         const { email, username, passwordHash } = mine;
         await deps.network.claim({ account, email, username, passwordHash });
       }
-      const view = await deps.log.view(account);
+      const view = await deps.log.view(account, { inPassing: true });
       for (const { hash, revoked } of keyHashesOf(view)) {
         await deps.network.putKey({ account, hash, revoked });
       }

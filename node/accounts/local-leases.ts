@@ -18,8 +18,16 @@ export class LocalLeases implements LeaseSource {
     const held = this.held.get(account);
     if (held) return held;
     const { signer, clock } = this.deps;
-    const token = issueLease(signer, { account, epoch: 0, node: signer.peerId }, clock.now());
-    const lease = { account, epoch: 0, token };
+    let token: string | undefined;
+    const lease = {
+      account,
+      epoch: 0,
+      // Most callers only ask whether the account is at home, some of them for every account: that must not cost a signature.
+      get token(): string {
+        token ??= issueLease(signer, { account, epoch: 0, node: signer.peerId }, clock.now());
+        return token;
+      },
+    };
     // A lease given up here is simply issued anew: all of epoch 0 are equal.
     if (this.held.size >= HELD_MAX) this.held.clear();
     this.held.set(account, lease);

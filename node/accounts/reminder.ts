@@ -79,7 +79,7 @@ async function remind(
   account: string,
   lease: string,
 ): Promise<DirectoryAccount | undefined> {
-  const view = await log.view(account);
+  const view = await log.view(account, { inPassing: true });
   const record = view.get('account', account);
   // Its log is on its way here.
   if (record === undefined) return undefined;

@@ -1,5 +1,5 @@
 /** Who uses what: one row for each user at home here, for the administrator's commands and page. */
-import { type AccountView, isVisitor } from '../../protocol/account/records.js';
+import { type AccountRecord, type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { Accounts } from './accounts.js';
 
 export interface UserSummary {
@@ -18,31 +18,45 @@ export interface UserSummary {
   openJobs: number;
 }
 
-type Source = Pick<Accounts, 'isAdmin' | 'usage'>;
+type Source = Pick<Accounts, 'isAdmin' | 'quotas'>;
 
 /** Undefined for a visitor, who has no name. */
 export function summaryOf(accounts: Source, view: AccountView): UserSummary | undefined {
   const record = view.get('account', view.account);
   if (record === undefined || isVisitor(record)) return undefined;
-  const { id, email, username, createdAt, deleted, purged } = record;
+  return summary(accounts, record, {
+    bytes: view.usage().bytes,
+    histories: [...view.list('history')].filter((history) => !history.purged).length,
+    openJobs: view.openJobs().length,
+  });
+}
+
+/** The largest first. It reads two rows of every account, so it is for a person's question and not for a poll. */
+export async function userSummaries(accounts: Source & Pick<Accounts, 'homed'>): Promise<UserSummary[]> {
+  const users: UserSummary[] = [];
+  for await (const { record, tally } of accounts.homed.users()) {
+    const user =
+      tally?.bytes === undefined
+        ? summaryOf(accounts, await accounts.homed.view(record.id))
+        : summary(accounts, record, { ...tally, bytes: tally.bytes });
+    if (user !== undefined) users.push(user);
+  }
+  return users.sort((a, b) => b.bytes - a.bytes || (a.email < b.email ? -1 : 1));
+}
+
+function summary(
+  accounts: Source,
+  { id, email, username, createdAt, deleted, purged }: AccountRecord,
+  { bytes, histories, openJobs }: Pick<UserSummary, 'bytes' | 'histories' | 'openJobs'>,
+): UserSummary {
   const living = deleted ? 'disabled' : 'active';
   return {
     ...{ id, email, username, createdAt },
     state: purged ? 'deleted' : living,
     admin: accounts.isAdmin(id),
-    bytes: view.usage().bytes,
-    quotaBytes: accounts.usage.limitOf(view) ?? null,
-    histories: [...view.list('history')].filter((history) => !history.purged).length,
-    openJobs: view.openJobs().length,
+    bytes,
+    quotaBytes: accounts.quotas.limitOf(id, 'registered') ?? null,
+    histories,
+    openJobs,
   };
-}
-
-/** The largest first. It reads every account, so it is for a person's question and not for a poll. */
-export async function userSummaries(accounts: Source & Pick<Accounts, 'views'>): Promise<UserSummary[]> {
-  const users: UserSummary[] = [];
-  for await (const view of accounts.views()) {
-    const summary = summaryOf(accounts, view);
-    if (summary !== undefined) users.push(summary);
-  }
-  return users.sort((a, b) => b.bytes - a.bytes || (a.email < b.email ? -1 : 1));
 }

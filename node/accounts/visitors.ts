@@ -207,14 +207,20 @@ export class Visitors implements Part {
     const now = this.deps.clock.now();
     for (const [account, { seenAt, goesTo }] of [...this.rows]) {
       if (goesTo !== undefined || now - seenAt < HOUR_MS) continue;
-      const view = await this.deps.accountLog.view(account);
-      const hasMade = [...view.list('dataset')].length > 0;
+      const hasMade = await this.hasMade(account);
       if (hasMade && now - seenAt < VISITOR_LIFE_MS) continue;
       // She is back.
       if (this.rows.get(account)?.seenAt !== seenAt) continue;
       if (hasMade) await this.close(account);
       await this.forget(account);
     }
+  }
+
+  private async hasMade(account: string): Promise<boolean> {
+    const { accountLog } = this.deps;
+    const { tally } = await accountLog.census.of(account);
+    if (tally !== undefined) return tally.datasets > 0;
+    return [...(await accountLog.view(account, { inPassing: true })).list('dataset')].length > 0;
   }
 
   /** Also what a home did not take in when it was asked. */

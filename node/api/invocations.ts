@@ -2,6 +2,7 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { type AccountView, type InvocationRecord, lastChange } from '../../protocol/account/records.js';
+import type { Sought } from '../accounts/homed-accounts.js';
 import { page } from '../histories/query.js';
 import { invocationErrors } from '../invocations/errors.js';
 import { type Invocation, jobsIn, jobsWithin, openJobs, stepId, withInner } from '../invocations/progress.js';
@@ -71,7 +72,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
     const step = own && within(own);
     if (step) return step;
     if (admin) {
-      for await (const view of accounts.views()) {
+      for await (const view of accounts.views({ has: (tally) => tally.invocations > 0 })) {
         const others = within(view);
         if (others) return others;
       }
@@ -203,7 +204,11 @@ async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, ca
   const { user_id: user, include_nested_invocations: nested } = query;
   if (user && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');
   const all: { view: AccountView; record: InvocationRecord }[] = [];
-  for await (const view of viewsAsked(accounts, caller, user)) {
+  const sought: Sought = {
+    ownerOf: query.job_id || query.history_id,
+    has: (tally) => (query.include_terminal === false ? tally.openInvocations : tally.invocations) > 0,
+  };
+  for await (const view of viewsAsked(accounts, caller, user, sought)) {
     const fits = fitting(invocations, view, query);
     for (const record of invocations.list(view, { nested: nested ?? true }))
       if (fits(record)) all.push({ view, record });

@@ -1,8 +1,9 @@
 /** GET /api/jobs: one's own jobs, and for an administrator everybody's at home here. */
 
 import { z } from 'zod';
-import type { AccountView } from '../../protocol/account/records.js';
+import { type AccountView, lastChange } from '../../protocol/account/records.js';
 import { Slices } from '../../protocol/runtime/slices.js';
+import type { Sought } from '../accounts/homed-accounts.js';
 import { catchUpJobs, newestFirst, selectJobs } from '../datasets/job-queries.js';
 import { jobsMaking } from '../datasets/places.js';
 import { page, parseTime } from '../histories/query.js';
@@ -39,6 +40,8 @@ const listQuery = z.object({
 type ListQuery = z.output<typeof listQuery>;
 
 const JOBS_DEFAULT = 500;
+/** No job with an outcome is in one of these. */
+const OPEN_STATES: ReadonlySet<string> = new Set(['new', 'waiting', 'upload', 'queued', 'running', 'paused']);
 const DAY_MS = 24 * 60 * 60 * 1000;
 
 export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, { jobs, accounts, invocations }) => {
@@ -50,9 +53,19 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
     const limit = query.limit ?? JOBS_DEFAULT;
     const offset = query.offset ?? 0;
     const orderBy = query.order_by ?? 'update_time';
-    const found: JobFacts[] = [];
+    const from = timeBound('date_range_min', query.date_range_min, 0);
+    // A day given as the end means all of it, unless it has a time.
+    const to = timeBound('date_range_max', query.date_range_max, DAY_MS - 1);
+    const ofRecords = newestFirst(orderBy);
+    const order = (a: JobFacts, b: JobFacts) => ofRecords(a.record, b.record);
+    let found: JobFacts[] = [];
     const slices = new Slices('listing jobs');
-    for await (const view of viewsAsked(accounts, caller, query.user_id)) {
+    // Once the page is full, an account that has not changed since the oldest job on it has nothing to add.
+    const changedSince = () => {
+      const oldest = orderBy === 'update_time' ? found[offset + limit - 1] : undefined;
+      return oldest ? lastChange(oldest.record) : (from ?? 0);
+    };
+    for await (const view of viewsAsked(accounts, caller, query.user_id, { ...soughtBy(query), changedSince })) {
       const email = view.get('account', view.account)?.email;
       const wanted = {
         states: query.state?.map((state) => (state === 'waiting' ? 'new' : state)),
@@ -62,19 +75,19 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
         among: invoked(invocations, view, query) ?? together(view, query.implicit_collection_jobs_id),
         words: query.search,
         email: query.user_details || isFull ? email : undefined,
-        from: timeBound('date_range_min', query.date_range_min, 0),
-        // A day given as the end means all of it, unless it has a time.
-        to: timeBound('date_range_max', query.date_range_max, DAY_MS - 1),
+        from,
+        to,
         orderBy,
         limit: offset + limit,
       };
       await catchUpJobs(view, wanted);
       const records = selectJobs(view, wanted, (record) => stateOf({ record, local: jobs.local(record.id) }));
       await slices.each(records, (record) => found.push({ view, record, local: jobs.local(record.id) }));
+      if (records.length === 0 || found.length < offset + limit) continue;
+      // What cannot come onto the page any more must not keep its account in memory.
+      found = (await slices.sorted(found, order)).slice(0, offset + limit);
     }
-    const order = newestFirst(orderBy);
-    const sorted = await slices.sorted(found, (a, b) => order(a.record, b.record));
-    return new LongList(page(sorted, offset, limit), (facts) => ({
+    return new LongList(page(await slices.sorted(found, order), offset, limit), (facts) => ({
       ...(isFull ? adminJob(facts) : jobSummary(facts)),
       ...(query.user_details || isFull
         ? { user_email: facts.view.get('account', facts.view.account)?.email ?? null }
@@ -82,6 +95,15 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
     }));
   });
 };
+
+function soughtBy(query: ListQuery): Sought {
+  const areOpen = query.state?.every((state) => OPEN_STATES.has(state)) ?? false;
+  return {
+    ownerOf: query.history_id ?? query.invocation_id ?? query.implicit_collection_jobs_id,
+    has: ({ jobs, openJobs, invocations }) =>
+      (areOpen ? openJobs : jobs) > 0 && (query.workflow_id === undefined || invocations > 0),
+  };
+}
 
 /** Errors: `api/admin-needed`. */
 function requireRights({ admin, account }: Caller, query: ListQuery): void {

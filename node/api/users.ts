@@ -4,6 +4,7 @@ import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { type AccountRecord, type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { Accounts } from '../accounts/accounts.js';
+import type { Sought } from '../accounts/homed-accounts.js';
 import { purgeUser } from '../accounts/purge-user.js';
 import { requireAccount, requireAdmin, requireCaller } from './auth.js';
 import type { ApiDeps, Caller } from './context.js';
@@ -175,11 +176,12 @@ export async function* viewsAsked(
   accounts: Pick<Accounts, 'viewOf' | 'views'>,
   { view, admin }: Caller,
   user: string | null | undefined,
+  sought: Sought,
 ): AsyncIterable<AccountView> {
   if (!admin) {
     if (view !== undefined) yield view;
   } else if (user) yield await accounts.viewOf(user);
-  else yield* accounts.views();
+  else yield* accounts.views(sought);
 }
 
 function isCurrent(request: FastifyRequest): boolean {

@@ -75,7 +75,7 @@ export class Owners {
   private async listedFor<K extends ShownKind>(kind: K, whom: string): Promise<Owned<K>[]> {
     const found: Owned<K>[] = [];
     for await (const { id, account } of this.deps.log.listedFor(whom, kind)) {
-      const view = await this.deps.log.view(account);
+      const view = await this.deps.log.view(account, { inPassing: true });
       const record = view.get(kind, id);
       if (record) found.push({ account, view, record });
       if (found.length >= LISTED_MAX) break;
@@ -87,7 +87,7 @@ export class Owners {
   async all<K extends ShownKind>(kind: K): Promise<Owned<K>[]> {
     const found: Owned<K>[] = [];
     for await (const account of this.deps.log.accounts()) {
-      const view = await this.deps.log.view(account);
+      const view = await this.deps.log.view(account, { inPassing: true });
       for (const record of view.list(kind)) found.push({ account, view, record });
     }
     return found;
@@ -96,7 +96,7 @@ export class Owners {
   async named(username: string): Promise<string | undefined> {
     if (this.deps.named) return this.deps.named(username);
     for await (const account of this.deps.log.accounts()) {
-      const view = await this.deps.log.view(account);
+      const view = await this.deps.log.view(account, { inPassing: true });
       if (view.get('account', account)?.username === username) return account;
     }
     return undefined;

@@ -3,7 +3,8 @@
  * Nothing is kept here that the log does not say: who becomes an account's home goes on from it, and a step that two homes
  * start is the same jobs twice. Woken by entries, never by a timer.
  */
-import type { AccountView, InvocationRecord } from '../../protocol/account/records.js';
+import { isUnderWay, isUntidy } from '../../protocol/account/kinds/invocation.js';
+import type { AccountView } from '../../protocol/account/records.js';
 import type { AccountLog, Applied, LeaseSource } from '../../protocol/log/account-log.js';
 import type { JsonObject } from '../../protocol/log/entry.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -20,7 +21,7 @@ import { tidyingOf } from './tidying.js';
 import { StepFailure } from './when.js';
 
 export interface SchedulerDeps {
-  log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'onApplied'>;
+  log: Pick<AccountLog, 'append' | 'view' | 'census' | 'onApplied'>;
   leases: LeaseSource;
   steps: StepRun;
   jobs: Pick<JobService, 'cancel'>;
@@ -64,9 +65,15 @@ export class Scheduler implements Part {
   open(): void {
     this.isTaking = true;
     this.background.run('taking up workflows that were under way', async (signal) => {
-      for await (const account of this.deps.log.accounts()) {
+      const { log, logger } = this.deps;
+      const busy = log.census.where((has) => has.openInvocations > 0 || (has.openJobs > 0 && has.invocations > 0));
+      for await (const account of busy) {
         signal.throwIfAborted();
-        if (this.isHome(account)) await this.adopt(account);
+        if (!this.isHome(account)) continue;
+        await this.adopt(account).catch((err: unknown) => {
+          if (!isDomainError(err, 'log/corrupt')) throw err;
+          logger.error({ account, err }, 'the workflows of a damaged account cannot go on');
+        });
       }
     });
   }
@@ -84,8 +91,7 @@ export class Scheduler implements Part {
     for (const record of view.list('invocation')) {
       const { id, ended } = record;
       // One that was cancelled may have jobs that nobody has ended yet.
-      const isOpen = ended === undefined || (isBusy && ended.state === 'cancelled');
-      if (isOpen || isUntidy(record)) this.look(account, id);
+      if (isUnderWay(record) || (isBusy && ended?.state === 'cancelled')) this.look(account, id);
     }
   }
 
@@ -279,10 +285,6 @@ export class Scheduler implements Part {
     // What follows from its end.
     one.isWanted = true;
   }
-}
-
-function isUntidy({ tidy, told, tidied, ended }: InvocationRecord): boolean {
-  return (tidy || told) === true && !tidied && ended?.state === 'scheduled';
 }
 
 const LOOKED_AT: ReadonlySet<string> = new Set(['invocation.created', 'invocation.reviewed', 'invocation.ended']);

@@ -4,6 +4,7 @@
  */
 import { readdir, rm } from 'node:fs/promises';
 import { basename, join, resolve } from 'node:path';
+import { isDomainError } from '../../protocol/runtime/errors.js';
 import { makeFolders } from '../../protocol/runtime/folders.js';
 import { type AcrossHomes, withElsewhereNamed } from './across-homes.js';
 import { giveBackWaiting, type JobSide } from './lending/job-side.js';
@@ -56,9 +57,15 @@ export class Recovery {
 
   /** Jobs of accounts at home here that the log has and no note names: they came from another node. */
   private async adoptAll(signal: AbortSignal): Promise<void> {
-    for await (const account of this.deps.log.accounts()) {
+    const { log, leases, across, logger } = this.deps;
+    for await (const account of log.census.where(({ openJobs }) => openJobs > 0)) {
       signal.throwIfAborted();
-      if (this.deps.leases.current(account) !== undefined) await this.deps.across.adopt(account);
+      if (leases.current(account) === undefined) continue;
+      await across.adopt(account).catch((err: unknown) => {
+        // The jobs of the accounts behind it must not wait for that.
+        if (!isDomainError(err, 'log/corrupt')) throw err;
+        logger.error({ account, err }, 'the jobs of a damaged account cannot be taken up');
+      });
     }
   }
 

@@ -1,7 +1,6 @@
 /**
- * Which accounts are in memory. Bounded by the records of their views: the least recently used go first, one in use
- * never. A view that somebody still holds when it was evicted is taken back as it is, because two views of one account
- * would each see only the appends made through themselves.
+ * The accounts in memory: loads each once, and lets residents.ts say which go. A view that somebody still holds when it was
+ * evicted is taken back as it is, because two views of one account would each see only the appends made through themselves.
  *
  * A generation ends with each failed write; what belongs to an older one is never used again.
  */
@@ -13,11 +12,15 @@ import type { Store } from '../runtime/store.js';
 import { checkAccount, loadAccount } from './account-loader.js';
 import type { AccountState, SegmentState } from './account-state.js';
 import { ChangeTimes } from './change-times.js';
+import { Residents } from './residents.js';
 import type { RowReader } from './rows.js';
 import type { FoldedView } from './view.js';
 
-/** An account without a record takes memory too: that of about so many records. */
-const ACCOUNT_WEIGHT = 20;
+/** That an account was checked is remembered for one account per so many records of the bound. Forgetting costs a check. */
+const RECORDS_PER_CHECKED = 4;
+
+/** `pass` is reading for a pass over many accounts. */
+export type Purpose = 'read' | 'write' | 'pass';
 
 export interface AccountCacheDeps {
   store: Pick<Store, 'get' | 'getSync' | 'iterate' | 'commit'>;
@@ -32,8 +35,7 @@ export interface AccountCacheDeps {
 
 export class AccountCache {
   private generation = 0;
-  /** In order of use, the latest last. */
-  private readonly states = new Map<string, AccountState>();
+  private readonly residents: Residents;
   private readonly loading = new Map<string, Promise<void>>();
   private readonly evicted = new Map<string, WeakRef<FoldedView>>();
   private readonly stateOf = new WeakMap<FoldedView, AccountState>();
@@ -48,8 +50,6 @@ export class AccountCache {
   /** The last of them: it may read a gigabyte, so one follows the other. */
   private checking: Promise<void> = Promise.resolve();
   readonly times: ChangeTimes;
-  /** The weight of all states in memory. */
-  private weight = 0;
 
   constructor(
     private readonly deps: AccountCacheDeps,
@@ -57,6 +57,7 @@ export class AccountCache {
   ) {
     this.background = new Background({ log: deps.log });
     this.times = new ChangeTimes(deps);
+    this.residents = new Residents({ clock: deps.clock, onEvicted: (state) => this.keepWhileHeld(state) }, options);
   }
 
   stop(): Promise<void> {
@@ -64,14 +65,13 @@ export class AccountCache {
   }
 
   /** Loads when needed. Each call is answered by one `release`. For reading, what is on the disk is good enough. */
-  async acquire(account: string, purpose: 'read' | 'write'): Promise<AccountState> {
+  async acquire(account: string, purpose: Purpose): Promise<AccountState> {
     for (;;) {
       if (purpose === 'write') await this.deps.ready();
       if (this.damaged.has(account)) throw this.damaged.get(account);
-      const state = this.states.get(account) ?? this.revive(account);
+      const state = this.residents.get(account) ?? this.revive(account);
       if (state) {
-        this.states.delete(account);
-        this.states.set(account, state);
+        if (purpose !== 'pass') this.residents.used(state);
         state.users++;
         return state;
       }
@@ -86,9 +86,7 @@ export class AccountCache {
 
   release(state: AccountState): void {
     state.users--;
-    if (this.states.get(state.account) !== state) return;
-    this.weigh(state);
-    if (this.weight > this.options.viewRecordsMax) this.evict();
+    this.residents.released(state);
   }
 
   isCurrent(state: AccountState): boolean {
@@ -97,10 +95,9 @@ export class AccountCache {
 
   /** Everything in memory may be ahead of the disk, or beside it. */
   forget(): void {
-    this.states.clear();
+    this.residents.clear();
     this.loading.clear();
     this.evicted.clear();
-    this.weight = 0;
     // A failed write may have left anything.
     this.checked.clear();
     this.damaged.clear();
@@ -121,6 +118,8 @@ export class AccountCache {
         check: !this.checked.has(account),
         save: !this.deps.isInDoubt(),
         applied: this.nextApplied(),
+        recordsMax: Math.ceil(this.options.viewRecordsMax / 2),
+        onRead: () => this.residents.grew(account),
       });
       // Also when it is of no use any more: later times must be above all that is stored.
       this.times.found(loaded.applied);
@@ -128,17 +127,26 @@ export class AccountCache {
         this.deps.log.info({ account, changes: loaded.refolded }, 'an account was folded anew');
       }
       if (generation !== this.generation) return;
-      this.checked.add(account);
-      const { unchecked } = loaded;
+      this.noteChecked(account);
+      const { unchecked, unsavedRow } = loaded;
+      // Whatever is written of the account comes after it, and if it fails everything here is forgotten.
+      if (unsavedRow && !this.deps.isInDoubt()) this.deps.store.commit([unsavedRow]).catch(() => {});
       if (unchecked) this.background.run('check a log', (signal) => this.checkBehind(account, unchecked, signal));
-      this.states.set(account, loaded.state);
-      this.weigh(loaded.state);
+      this.residents.add(loaded.state);
       this.stateOf.set(loaded.state.view, loaded.state);
     } catch (error) {
       // What was folded anew could not be saved: whoever waits looks again, and knows then that the disk is in doubt.
       if (generation === this.generation) throw error;
     } finally {
       if (generation === this.generation) this.loading.delete(account);
+    }
+  }
+
+  private noteChecked(account: string): void {
+    this.checked.add(account);
+    for (const oldest of this.checked) {
+      if (this.checked.size <= this.options.viewRecordsMax / RECORDS_PER_CHECKED) return;
+      this.checked.delete(oldest);
     }
   }
 
@@ -169,25 +177,12 @@ export class AccountCache {
     const state = view && this.stateOf.get(view);
     if (!state) return undefined;
     this.collected.unregister(view);
-    this.weigh(state);
+    this.residents.add(state);
     return state;
   }
 
-  private weigh(state: AccountState): void {
-    const weight = state.view.weight + ACCOUNT_WEIGHT;
-    this.weight += weight - state.weight;
-    state.weight = weight;
-  }
-
-  private evict(): void {
-    for (const [account, state] of this.states) {
-      if (this.weight <= this.options.viewRecordsMax) return;
-      if (state.users > 0) continue;
-      this.weight -= state.weight;
-      state.weight = 0;
-      this.states.delete(account);
-      this.evicted.set(account, new WeakRef(state.view));
-      this.collected.register(state.view, account, state.view);
-    }
+  private keepWhileHeld({ account, view }: AccountState): void {
+    this.evicted.set(account, new WeakRef(view));
+    this.collected.register(view, account, view);
   }
 }

@@ -14,12 +14,14 @@ import type { Entry, HybridTime, JsonValue } from './entry.js';
 import { foldInto, REDUCER_VERSION } from './fold.js';
 import { HYBRID_TIME_ZERO, HybridClock } from './hybrid-clock.js';
 import { below, entryKey, LOG_NAMESPACE, parseSegmentKey, recordKey } from './namespaces.js';
+import { Outlines } from './outline.js';
 import { deleteOutlines, newsOps, readOutlines } from './outline-rows.js';
 import type { StoredRecord } from './patch.js';
 import { type AccountRow, accountRow, positionRow, putRecord, type RowReader, segmentRow } from './rows.js';
 import { chainHash, decodeEntry, headerHash } from './segment.js';
 import { shareableOps } from './shareable.js';
-import { FoldedView } from './view.js';
+import { countRecord, emptyTally, type Tally } from './tally.js';
+import { FoldedView, type StoredView } from './view.js';
 
 export interface LoaderDeps {
   store: Pick<Store, 'get' | 'getSync' | 'iterate' | 'commit'>;
@@ -36,6 +38,10 @@ export interface LoadRequest {
   save: boolean;
   /** An apply time above all given out so far: what folding anew changes gets this one, or a higher one if stored ones are. */
   applied: number;
+  /** So many records the view keeps in memory at most. */
+  recordsMax?: number;
+  /** Called whenever the view reads a record from the disk. */
+  onRead?: () => void;
 }
 
 export interface Loaded {
@@ -45,6 +51,8 @@ export interface Loaded {
   applied: number;
   /** It was to be checked, and is too long for that: its segments as they are now, to be checked behind it. */
   unchecked: ReadonlyMap<string, SegmentState> | undefined;
+  /** The account's row lacked its totals. This one has them, and is to be written before anything else of the account. */
+  unsavedRow: StoreOp | undefined;
 }
 
 /** Following the chains of so many entries takes a tenth of a second. */
@@ -65,12 +73,15 @@ export async function loadAccount(deps: LoaderDeps, request: LoadRequest): Promi
   const isShort = entries <= CHECKED_AT_ONCE;
   const isFolded = row === undefined || row.reducer === REDUCER_VERSION;
   if (request.check && isShort && isFolded) await check(deps, account, segments);
-  const found = isFolded && row?.outlines === 1 ? await openStored(deps, request) : undefined;
-  const opened = found ?? (await openAnew(deps, request, { row, segments, isFolded }));
+  let opened: Opened;
+  if (segments.size === 0) opened = openEmpty(deps, request);
+  else if (isFolded && row?.outlines === 1) opened = await openStored(deps, request, row);
+  else opened = await openAnew(deps, request, { row, segments, isFolded });
   const clock = new HybridClock(deps, opened.clockLast ?? row?.clock ?? HYBRID_TIME_ZERO);
-  const { view, lastOutlines, refolded } = opened;
+  const { view, tally, lastOutlines, refolded, unsavedRow } = opened;
   return {
-    state: { account, generation, view, clock, segments, lastOutlines, users: 0, weight: 0 },
+    state: { account, generation, view, tally, clock, segments, lastOutlines, users: 0 },
+    unsavedRow,
     refolded,
     applied: Math.max(row?.applied ?? 0, opened.applied ?? 0),
     unchecked: request.check && !isShort && isFolded ? copyOf(segments) : undefined,
@@ -94,6 +105,8 @@ function copyOf(segments: ReadonlyMap<string, SegmentState>): ReadonlyMap<string
 
 interface Opened {
   view: FoldedView;
+  tally: Tally;
+  unsavedRow?: StoreOp;
   lastOutlines: number;
   clockLast?: HybridTime;
   applied?: number;
@@ -106,11 +119,24 @@ async function check(deps: LoaderDeps, account: string, segments: ReadonlyMap<st
     deps.rows.record(key, bytes);
 }
 
-async function openStored(deps: LoaderDeps, { account, save }: LoadRequest): Promise<Opened> {
+/** An account that is new here has nothing to save, and may grow as large as any other. */
+function openEmpty(deps: LoaderDeps, request: LoadRequest): Opened {
+  const stored = { outlines: new Outlines(), times: new Map(), read: recordsOf(deps, request) };
+  return { view: FoldedView.stored(request.account, stored, request.recordsMax), tally: emptyTally(), lastOutlines: 0 };
+}
+
+async function openStored(deps: LoaderDeps, request: LoadRequest, row: AccountRow): Promise<Opened> {
+  const { account, save } = request;
   const { outlines, times, last, joining } = await readOutlines(deps, account);
   // Nobody waits for it: whatever is written of the account comes after it, and if it fails everything here is forgotten.
   if (save && joining.length > 0) deps.store.commit(joining).catch(() => {});
-  return { view: FoldedView.stored(account, { outlines, times, read: recordsOf(deps, account) }), lastOutlines: last };
+  const view = FoldedView.stored(account, { outlines, times, read: recordsOf(deps, request) }, request.recordsMax);
+  if (row.tally !== undefined) return { view, tally: row.tally, lastOutlines: last };
+  const tally = { ...emptyTally(), bytes: view.usedBytes() };
+  for await (const [key, bytes] of deps.store.iterate(LOG_NAMESPACE.record, below(account))) {
+    countRecord(tally, deps.rows.record(key, bytes), 1);
+  }
+  return { view, tally, lastOutlines: last, unsavedRow: putAccount(account, row.clock, row.applied, tally) };
 }
 
 /** From the entries when another version folded them; from the records when they have no outlines yet. */
@@ -143,18 +169,20 @@ async function openAnew(
     records = folded;
   }
   const view = new FoldedView(account, records.values());
+  const tally = { ...emptyTally(), bytes: view.usedBytes() };
+  for (const record of records.values()) countRecord(tally, record, 1);
   const news = newsOps(account, view.takeNews(), 0);
   if (request.save && row !== undefined) {
-    await deps.store.commit([...ops, ...news.ops, putAccount(account, clockLast, applied)]);
+    await deps.store.commit([...ops, ...news.ops, putAccount(account, clockLast, applied, tally)]);
   }
-  // An account that is new here has nothing to save, and may grow as large as any other.
-  if (request.save || row === undefined) view.isStored(recordsOf(deps, account));
+  if (request.save || row === undefined) view.isStored(recordsOf(deps, request));
   view.saved();
-  return { view, lastOutlines: news.last, clockLast, applied, refolded };
+  return { view, tally, lastOutlines: news.last, clockLast, applied, refolded };
 }
 
-function recordsOf({ store, rows }: LoaderDeps, account: string): (kind: string, id: string) => StoredRecord {
+function recordsOf({ store, rows }: LoaderDeps, { account, onRead }: LoadRequest): StoredView['read'] {
   return (kind, id) => {
+    onRead?.();
     const key = recordKey(account, kind, id);
     const bytes = store.getSync(LOG_NAMESPACE.record, key);
     if (bytes === undefined) throw rows.corrupt(LOG_NAMESPACE.record, key, 'it is missing');

@@ -7,6 +7,7 @@ import type { AccountView, RecordKind } from '../account/records.js';
 import type { Part } from '../runtime/lifecycle.js';
 import type { StoreOp } from '../runtime/store.js';
 import type { BlobNeeds } from './blob-needs.js';
+import type { Census } from './census.js';
 import type { ChangeTimes } from './change-times.js';
 import type { Draft, Entry, SegmentKey, WriterId } from './entry.js';
 import type { Listed } from './shareable.js';
@@ -69,8 +70,13 @@ export interface AccountLog extends Part {
   readonly writer: WriterId;
   /** Which blobs the accounts here need. */
   readonly needs: Pick<BlobNeeds, 'of' | 'all' | 'onNeeded'>;
-  /** Loads the view when needed. Ask again after a failed append: that view may show what was not saved. */
-  view(account: string): Promise<AccountView>;
+  /** Totals and names of all accounts here, without loading any. */
+  readonly census: Pick<Census, 'all' | 'of' | 'where' | 'recordOf'>;
+  /**
+   * Loads the view when needed. Ask again after a failed append: that view may show what was not saved. Who goes over many
+   * accounts asks `inPassing`, so that those of people at work stay in memory.
+   */
+  view(account: string, options?: { inPassing: boolean }): Promise<AccountView>;
   /**
    * Read, decide, write: `build` sees the current view and returns drafts (or none). Nothing else of the account runs
    * between its read and its write. Resolves when entries, views and `also` are fsynced in one batch.

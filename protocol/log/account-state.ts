@@ -18,6 +18,7 @@ import type { StoredRecord } from './patch.js';
 import { type AccountRow, type PositionRow, putJson, putRecord, type SegmentRow } from './rows.js';
 import { type ChainedEntry, type ChainState, headerHash, toHex } from './segment.js';
 import { shareableOps } from './shareable.js';
+import { countChanges, type Tally } from './tally.js';
 import type { FoldedView } from './view.js';
 
 /**
@@ -50,14 +51,13 @@ export interface AccountState {
   /** The log's when this was loaded; another one means: forgotten. */
   readonly generation: number;
   readonly view: FoldedView;
+  readonly tally: Tally;
   readonly clock: HybridClock;
   readonly segments: Map<string, SegmentState>;
   /** The number of its last row of outlines. */
   lastOutlines: number;
   /** Operations that hold it; while there are any it is not evicted. */
   users: number;
-  /** What the cache counts for it. */
-  weight: number;
 }
 
 export function newSegment(key: SegmentKey, row: SegmentRow): SegmentState {
@@ -125,9 +125,10 @@ export function stage(
   for (const { before, record } of changed.values()) {
     ops.push(putRecord(state.account, record), ...shareableOps(state.account, before, record));
   }
+  countChanges(state, changed.values(), head === undefined);
   const { ops: rows, needed } = needs.ops(applied);
   ops.push(...newsOfView(state));
-  ops.push(...rows, putPosition(segment), putAccount(state.account, state.clock.last, applied));
+  ops.push(...rows, putPosition(segment), putAccount(state.account, state.clock.last, applied, state.tally));
   return { ops, needed };
 }
 
@@ -138,8 +139,8 @@ export function newsOfView(state: AccountState): StoreOp[] {
   return ops;
 }
 
-export function putAccount(account: string, clock: HybridTime, applied: number): StoreOp {
-  const row: AccountRow = { reducer: REDUCER_VERSION, clock, applied, outlines: 1 };
+export function putAccount(account: string, clock: HybridTime, applied: number, tally?: Tally): StoreOp {
+  const row: AccountRow = { reducer: REDUCER_VERSION, clock, applied, outlines: 1, tally };
   return putJson(LOG_NAMESPACE.account, account, row);
 }
 

@@ -11,7 +11,7 @@
  * | log.record      | account/kind/id              | JSON: the folded record with its stamps                   |
  * | log.outline     | account/number               | JSON: what a view must know of records; see outline.ts    |
  * | log.changed     | account/kind/id              | when anything in a history or a collection last changed   |
- * | log.account     | account                      | JSON: reducer version, hybrid clock, last apply time      |
+ * | log.account     | account                      | JSON: reducer version, clock, last apply time, totals     |
  * | log.journal     | writer/position              | JSON: account, epoch, seq                                 |
  * | log.writer      | writer                       | JSON: last position                                       |
  * | log.owner       | id                           | the account that a shareable thing belongs to             |

@@ -194,12 +194,21 @@ export class Outlines {
 
   /** Bytes of all blobs, each once however many datasets show it, and all tags, sorted. */
   usage(): { bytes: number; tags: string[] } {
+    const uses = this.allUses();
+    uses.sortedTags ??= [...uses.tags.keys()].sort();
+    return { bytes: uses.bytes, tags: uses.sortedTags.slice() };
+  }
+
+  usedBytes(): number {
+    return this.allUses().bytes;
+  }
+
+  private allUses(): Uses {
     if (!this.uses) {
       this.uses = { bytes: 0, blobs: new Map(), tags: new Map() };
       for (const outlines of this.kinds.values()) for (const one of outlines.values()) countUses(this.uses, one, 1);
     }
-    this.uses.sortedTags ??= [...this.uses.tags.keys()].sort();
-    return { bytes: this.uses.bytes, tags: this.uses.sortedTags.slice() };
+    return this.uses;
   }
 
   /** Names (`kind/id`) of what is derived from that. */

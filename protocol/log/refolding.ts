@@ -29,17 +29,26 @@ export class Refolding {
     return this.done;
   }
 
+  /** Somebody has gone over all accounts and found none of another version. This version never makes one. */
+  noneIsOld(): void {
+    this.done ??= Promise.resolve();
+    this.isSaved = true;
+  }
+
   /** The rows are on the disk: one that is full lacks what it could not take. Error: `log/not-folded`. */
   async whenSaved(): Promise<void> {
     if (this.isSaved) return;
     await this.loadOld();
+    if (this.isSaved) return;
     const [account] = await this.old();
     if (account !== undefined) throw logErrors('not-folded', { account });
     this.isSaved = true;
   }
 
   private async loadOld(): Promise<void> {
-    for (const account of await this.old()) await this.deps.load(account);
+    const old = await this.old();
+    if (old.length === 0) this.noneIsOld();
+    for (const account of old) await this.deps.load(account);
   }
 
   private async old(): Promise<string[]> {

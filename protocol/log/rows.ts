@@ -11,6 +11,7 @@ import { LOG_NAMESPACE, recordKey } from './namespaces.js';
 import type { Outline } from './outline.js';
 import type { StoredRecord } from './patch.js';
 import { vectorSchema } from './segment.js';
+import { tallySchema } from './tally.js';
 
 const count = z.number().int().nonnegative();
 const hex16 = z.string().regex(/^[0-9a-f]{16}$/);
@@ -44,6 +45,8 @@ export const accountRow = z.object({
   applied: count,
   /** Outlines are kept beside the records. Programs that know of none leave it out when they write this row. */
   outlines: z.literal(1).optional(),
+  /** They leave this out too. Totals that make no sense count as none, because they can be counted again. */
+  tally: tallySchema.optional().catch(undefined),
 });
 export type AccountRow = z.output<typeof accountRow>;
 

@@ -43,6 +43,9 @@ export class ShareableIndex {
   constructor(private readonly deps: { store: Pick<Store, 'get' | 'iterate'>; refolding: Refolding }) {}
 
   async ownerOf(id: string): Promise<string | undefined> {
+    // A thing never changes its owner, so only a row that is missing leaves a doubt.
+    const known = await this.deps.store.get(LOG_NAMESPACE.owner, id);
+    if (known !== undefined) return textOf(known);
     await this.deps.refolding.whenDone();
     return textOf(await this.deps.store.get(LOG_NAMESPACE.owner, id));
   }

@@ -30,12 +30,14 @@ import type {
 } from './account-log.js';
 import { type AccountState, newSegment, newsOfView, putAccount, type SegmentState, stage } from './account-state.js';
 import { BlobNeeds } from './blob-needs.js';
+import { Census } from './census.js';
 import { LEAD_MAX_MS } from './change-times.js';
 import { type CheckedDraft, checkDraft } from './draft-check.js';
 import { type Draft, type Entry, type JsonObject, type SegmentKey, segmentKeyText, type WriterId } from './entry.js';
 import { logErrors } from './errors.js';
 import { FutureDates } from './future-dates.js';
 import { LogReader } from './log-reader.js';
+import { MEMORY_BYTES, viewRecordsIn } from './memory-bound.js';
 import { LOG_NAMESPACES } from './namespaces.js';
 import { OwnJournal } from './own-journal.js';
 import { Refolding } from './refolding.js';
@@ -64,8 +66,6 @@ export interface AccountLogOptions {
   viewRecordsMax?: number;
 }
 
-const VIEW_RECORDS_MAX = 500_000;
-
 type Build = Parameters<AccountLog['append']>[1];
 
 function built(build: Build, view: AccountView): { drafts: Draft[]; also: StoreOp[] } {
@@ -79,6 +79,7 @@ export async function openAccountLog(deps: AccountLogDeps, options: AccountLogOp
 
 class StoreAccountLog implements AccountLog {
   readonly needs: BlobNeeds;
+  readonly census: Census;
   private readonly rows: RowReader;
   private readonly reader: LogReader;
   private readonly memory: WorkingMemory;
@@ -99,10 +100,12 @@ class StoreAccountLog implements AccountLog {
     this.reader = new LogReader({ store: deps.store, rows: this.rows, trust: deps.trust });
     this.memory = new WorkingMemory(
       { store: deps.store, clock: deps.clock, log: deps.log, rows: this.rows, journal: ownJournal },
-      { viewRecordsMax: options.viewRecordsMax ?? VIEW_RECORDS_MAX },
+      { viewRecordsMax: options.viewRecordsMax ?? viewRecordsIn(MEMORY_BYTES) },
     );
     const { store } = deps;
-    const refolding = new Refolding({ store, rows: this.rows, load: (account) => this.view(account) });
+    const view = (account: string) => this.view(account, { inPassing: true });
+    const refolding = new Refolding({ store, rows: this.rows, load: view });
+    this.census = new Census({ store, rows: this.rows, refolding, view });
     this.shareable = new ShareableIndex({ store, refolding });
     this.needs = new BlobNeeds({ store, refolding });
   }
@@ -115,8 +118,8 @@ class StoreAccountLog implements AccountLog {
     return this.memory.stop();
   }
 
-  view(account: string): Promise<AccountView> {
-    return this.memory.work(account, async (state) => state.view, 'read');
+  view(account: string, options?: { inPassing: boolean }): Promise<AccountView> {
+    return this.memory.work(account, async (state) => state.view, options?.inPassing ? 'pass' : 'read');
   }
 
   append(account: string, build: Build): Promise<{ entries: Entry[]; view: AccountView }> {
@@ -237,7 +240,7 @@ class StoreAccountLog implements AccountLog {
       this.times.next(state.clock.lastMs + LEAD_MAX_MS + 1);
       const applied = this.memory.nextApplied(state);
       state.view.bumpHistories(applied);
-      const ops = [...newsOfView(state), putAccount(account, state.clock.last, applied)];
+      const ops = [...newsOfView(state), putAccount(account, state.clock.last, applied, state.tally)];
       await this.memory.commit(state, undefined, ops);
     });
   }

@@ -155,6 +155,10 @@ export class FoldedView implements AccountView {
     return this.outlines.usage();
   }
 
+  usedBytes(): number {
+    return this.outlines.usedBytes();
+  }
+
   historiesWithCollisions(): Iterable<string> {
     return this.outlines.withCollisions();
   }
@@ -226,7 +230,12 @@ export class FoldedView implements AccountView {
   }
 
   private trim(): void {
-    if (this.loaded - this.pinned <= this.recordsMax || this.read === undefined) return;
+    if (this.loaded - this.pinned > this.recordsMax) this.forgetSaved();
+  }
+
+  /** Gives up the records that can be read again from the disk. */
+  forgetSaved(): void {
+    if (this.read === undefined) return;
     const before = [...this.slots.values()];
     this.slots.clear();
     this.loaded = 0;

@@ -8,7 +8,7 @@
 import type { Clock } from '../runtime/clock.js';
 import type { Logger } from '../runtime/logger.js';
 import type { Store, StoreOp } from '../runtime/store.js';
-import { AccountCache } from './account-cache.js';
+import { AccountCache, type Purpose } from './account-cache.js';
 import type { AccountState, SegmentState } from './account-state.js';
 import type { ChangeTimes } from './change-times.js';
 import { logErrors } from './errors.js';
@@ -80,7 +80,7 @@ export class WorkingMemory {
    * Runs on the account's state, loaded and held. What `run` does before its first await happens in one step with the
    * check that the state is still good.
    */
-  work<T>(account: string, run: (state: AccountState) => Promise<T>, purpose: 'read' | 'write' = 'write'): Promise<T> {
+  work<T>(account: string, run: (state: AccountState) => Promise<T>, purpose: Purpose = 'write'): Promise<T> {
     const promise = this.tryWork(account, run, purpose);
     const settled = promise.then(
       () => {},
@@ -127,11 +127,7 @@ export class WorkingMemory {
     }
   }
 
-  private async tryWork<T>(
-    account: string,
-    run: (state: AccountState) => Promise<T>,
-    purpose: 'read' | 'write',
-  ): Promise<T> {
+  private async tryWork<T>(account: string, run: (state: AccountState) => Promise<T>, purpose: Purpose): Promise<T> {
     if (this.stopped) throw logErrors('stopped');
     if (!ACCOUNT_ID.test(account)) throw new Error(`not an account id: ${account}`);
     for (let tries = 0; tries < TRIES_MAX; tries++) {

@@ -70,6 +70,16 @@ export interface InvocationRecord extends Folded, Created {
   tidied: boolean;
 }
 
+/** Its steps have their jobs, and what its owner wanted at their end is still to be done. */
+export function isUntidy({ tidy, told, tidied, ended }: InvocationRecord): boolean {
+  return (tidy || told) === true && !tidied && ended?.state === 'scheduled';
+}
+
+/** Its home has something left to do for it. */
+export function isUnderWay(record: InvocationRecord): boolean {
+  return record.ended === undefined || isUntidy(record);
+}
+
 export const invocation = defineKind<InvocationRecord, Created>()({
   defaults: { steps: {}, reviews: {}, tidied: false },
   isShareable: true,

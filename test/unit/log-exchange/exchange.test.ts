@@ -305,6 +305,7 @@ function bound(log: AccountLog): AccountLog {
     writer: log.writer,
     needs: log.needs,
     times: log.times,
+    census: log.census,
     view: (account) => log.view(account),
     append: (account, build) => log.append(account, build),
     accounts: () => log.accounts(),
