@@ -71,8 +71,9 @@ export async function loadAccount(deps: LoaderDeps, request: LoadRequest): Promi
   let entries = 0;
   for (const { chain } of segments.values()) entries += chain.seq;
   const isShort = entries <= CHECKED_AT_ONCE;
-  const isFolded = row === undefined || row.reducer === REDUCER_VERSION;
-  if (request.check && isShort && isFolded) await check(deps, account, segments);
+  // Without its row nobody knows who folded it, or what its totals are.
+  const isFolded = row?.reducer === REDUCER_VERSION;
+  if (request.check && (segments.size === 0 || (isShort && isFolded))) await check(deps, account, segments);
   let opened: Opened;
   if (segments.size === 0) opened = openEmpty(deps, request);
   else if (isFolded && row?.outlines === 1) opened = await openStored(deps, request, row);
@@ -146,7 +147,7 @@ async function openAnew(
   { row, segments, isFolded }: { row: AccountRow | undefined; segments: Map<string, SegmentState>; isFolded: boolean },
 ): Promise<Opened> {
   const { account } = request;
-  const held = row === undefined ? new Map<string, StoredRecord>() : await loadRecords(deps, account);
+  const held = await loadRecords(deps, account);
   let records = held;
   let clockLast = row?.clock ?? HYBRID_TIME_ZERO;
   let applied = Math.max(request.applied, (row?.applied ?? 0) + 1);
@@ -172,10 +173,10 @@ async function openAnew(
   const tally = { ...emptyTally(), bytes: view.usedBytes() };
   for (const record of records.values()) countRecord(tally, record, 1);
   const news = newsOps(account, view.takeNews(), 0);
-  if (request.save && row !== undefined) {
+  if (request.save) {
     await deps.store.commit([...ops, ...news.ops, putAccount(account, clockLast, applied, tally)]);
   }
-  if (request.save || row === undefined) view.isStored(recordsOf(deps, request));
+  if (request.save) view.isStored(recordsOf(deps, request));
   view.saved();
   return { view, tally, lastOutlines: news.last, clockLast, applied, refolded };
 }

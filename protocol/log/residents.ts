@@ -14,7 +14,9 @@ import type { Clock } from '../runtime/clock.js';
 import type { AccountState } from './account-state.js';
 
 /** What is kept for an account beside its records and outlines takes the memory of about so many records. */
-const ACCOUNT_WEIGHT = 20;
+const ACCOUNT_WEIGHT = 8;
+/** Each start of a node that writes to the account adds a segment. So many take the memory of a record. */
+const SEGMENTS_PER_RECORD = 2;
 /** An account with so many records is large, whatever the bound. */
 const LARGE_RECORDS = 10_000;
 /** A large account that nobody has asked for in this time is not open in a browser. */
@@ -98,7 +100,8 @@ export class Residents {
   }
 
   private weigh(resident: Resident): void {
-    const weight = resident.state.view.weight + ACCOUNT_WEIGHT;
+    const { view, segments } = resident.state;
+    const weight = view.weight + Math.floor(segments.size / SEGMENTS_PER_RECORD) + ACCOUNT_WEIGHT;
     resident.line.weight += weight - resident.weight;
     resident.weight = weight;
   }

@@ -6,7 +6,7 @@ import { manualClock } from './fixture.js';
 
 const BOUND = 1000;
 
-/** Accounts weigh 20, and 1 for each record that was read and for each 16 that they have. */
+/** An account weighs 8, and 1 for each record that was read and for each 16 that it has. The usual one weighs 25. */
 function memory() {
   const clock = manualClock();
   const loads: string[] = [];
@@ -23,13 +23,13 @@ function memory() {
       },
       forgetSaved: () => read.set(account, 0),
     };
-    const state = { account, view, users: 0 } as unknown as AccountState;
+    const state = { account, view, segments: new Map(), users: 0 } as unknown as AccountState;
     loads.push(account);
     residents.add(state);
     return state;
   };
   /** As a request does: its records are read after the log has let the account go. */
-  const ask = (account: string, { size = 80, records = 0, inPassing = false } = {}) => {
+  const ask = (account: string, { size = 272, records = 0, inPassing = false } = {}) => {
     const state = residents.get(account) ?? load(account, size);
     if (!inPassing) residents.used(state);
     residents.released(state);
