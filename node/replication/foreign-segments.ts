@@ -21,7 +21,7 @@ const OFFER_MS = 10 * 60_000;
 const ACCOUNTS_AT_ONCE = 16;
 
 export interface ForeignSegmentsDeps {
-  log: Pick<AccountLog, 'accounts' | 'vector' | 'writers'>;
+  log: Pick<AccountLog, 'census' | 'vector' | 'writers'>;
   leases: LeaseSource;
   ledger: Pick<Ledger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'>;
   lane: SegmentLane;
@@ -49,7 +49,7 @@ export class ForeignSegments {
 
   /** At the start. */
   async countAll(signal: AbortSignal): Promise<void> {
-    for await (const account of this.deps.log.accounts()) this.toCount(account);
+    for await (const account of this.deps.log.census.writtenByOthers(await this.ownWriters())) this.toCount(account);
     await this.count(signal);
     this.isCounted = true;
   }
@@ -131,7 +131,7 @@ export class ForeignSegments {
     // In place before it is complete, so that no change is missed.
     this.waiting.set(peer, accounts);
     try {
-      for await (const account of this.deps.log.accounts()) accounts.add(account);
+      for await (const account of this.deps.log.census.writtenByOthers(await this.ownWriters())) accounts.add(account);
     } catch (error) {
       this.waiting.delete(peer);
       throw error;
@@ -147,9 +147,13 @@ export class ForeignSegments {
     await ledger.confirmForeign(account, peer, here, storeId);
   }
 
+  private async ownWriters(): Promise<Set<string>> {
+    return new Set((await this.deps.log.writers()).map(({ writer }) => writer));
+  }
+
   /** Describes the segments that are not this node's own; undefined when there are none. */
   private async describe(account: string): Promise<{ digest: string; entries: number } | undefined> {
-    const own = new Set((await this.deps.log.writers()).map(({ writer }) => writer));
+    const own = await this.ownWriters();
     const vector = await this.deps.log.vector(account);
     const foreign = Object.keys(vector)
       .filter((name) => !own.has(parseSegmentKey(name)?.writer ?? ''))

@@ -71,7 +71,7 @@ export interface AccountLog extends Part {
   /** Which blobs the accounts here need. */
   readonly needs: Pick<BlobNeeds, 'of' | 'all' | 'onNeeded'>;
   /** Totals and names of all accounts here, without loading any. */
-  readonly census: Pick<Census, 'all' | 'of' | 'where' | 'recordOf'>;
+  readonly census: Pick<Census, 'all' | 'of' | 'where' | 'writtenByOthers' | 'recordOf'>;
   /**
    * Loads the view when needed. Ask again after a failed append: that view may show what was not saved. Who goes over many
    * accounts asks `inPassing`, so that those of people at work stay in memory.

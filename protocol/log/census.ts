@@ -52,6 +52,17 @@ export class Census {
     for await (const { account, tally } of this.all()) if (tally === undefined || isWanted(tally)) yield account;
   }
 
+  /** The accounts that have a segment of another writer than these, each once. */
+  async *writtenByOthers(writers: ReadonlySet<string>): AsyncIterable<string> {
+    let last: string | undefined;
+    for await (const [segment] of this.deps.store.iterate(LOG_NAMESPACE.position)) {
+      const [account = '', , writer = ''] = segment.split('/');
+      if (account === last || writers.has(writer)) continue;
+      last = account;
+      yield account;
+    }
+  }
+
   /** The account's own record, with its address and name. Errors: `log/corrupt`. */
   async recordOf({ account, tally }: Counted): Promise<AccountRecord | undefined> {
     const { store, rows, view } = this.deps;

@@ -12,7 +12,7 @@ import { type Random, randomHex } from '../runtime/random.js';
 import type { Store } from '../runtime/store.js';
 import { stateOf, type UsageFiles, type UsageState } from './files.js';
 import { Notes } from './notes.js';
-import { nextSlice, type SliceDeps } from './slice.js';
+import { nextSlice, type SliceDeps, withUnread } from './slice.js';
 import type { StoredLog } from './stored-log.js';
 import { type Change, firstDay, USAGE_FORMAT } from './tables.js';
 
@@ -85,7 +85,7 @@ export class Collector {
     while (hasRoom() && (line.length > 0 || this.scanned !== undefined)) {
       const account = line.shift();
       if (account === undefined) {
-        line.push(...(await this.nextPage()));
+        line.push(...(await this.nextPage(notes, generation)));
         continue;
       }
       this.changed.delete(account);
@@ -110,13 +110,18 @@ export class Collector {
     return isDone;
   }
 
-  private async nextPage(): Promise<string[]> {
+  private async nextPage(notes: Notes, generation: string): Promise<string[]> {
+    const { log } = this.deps;
     const after = this.scanned ?? '';
-    const page = await this.deps.log.accounts(after, ACCOUNTS_PAGE);
+    const page = await log.accounts(after, ACCOUNTS_PAGE);
+    // What is wrong with one of them is found again, and said, when each is read by itself.
+    const unread = await withUnread({ log, notes, generation }, page).catch(() => page);
+    // A change that came meanwhile may have found no room in `changed`.
+    const due = this.changed.size < CHANGED_MAX ? unread : page;
     // Too many changes meanwhile have set it back to the beginning.
     if (this.scanned === after) this.scanned = page.length < ACCOUNTS_PAGE ? undefined : page.at(-1);
-    for (const account of page) this.changed.add(account);
-    return page;
+    for (const account of due) this.changed.add(account);
+    return due;
   }
 
   /** One damaged log does not keep the others from being counted. */

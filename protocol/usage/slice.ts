@@ -80,6 +80,21 @@ export async function nextSlice(deps: SliceDeps, account: string): Promise<{ cha
   return { changes, isDone: unread().length === 0 };
 }
 
+/** Those of a page of accounts that have entries which were not read yet. */
+export async function withUnread(
+  { log, notes, generation }: Pick<SliceDeps, 'log' | 'notes' | 'generation'>,
+  page: readonly string[],
+): Promise<string[]> {
+  const cursorOf = async (account: string) => [account, await notes.find<Cursor>(generation, account)] as const;
+  const cursors = new Map(await Promise.all(page.map(cursorOf)));
+  const unread = new Set<string>();
+  for (const [segment, seq] of await log.endsOfPage(page)) {
+    const [account = ''] = segment.split('/');
+    if (seq > (cursors.get(account)?.read[segment] ?? 0)) unread.add(account);
+  }
+  return page.filter((account) => unread.has(account));
+}
+
 class Slice {
   private readonly tasks = new Map<Task, Set<string>>(TASKS.map((task) => [task, new Set()]));
   private readonly records = new Map<string, Promise<unknown>>();

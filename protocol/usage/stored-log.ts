@@ -9,7 +9,7 @@ import { REDUCER_VERSION } from '../log/fold.js';
 import { parseHybridTime } from '../log/hybrid-clock.js';
 import { toPlain } from '../log/merge.js';
 import { below, entryKey, LOG_NAMESPACE, parseSegmentKey, recordKey } from '../log/namespaces.js';
-import { accountRow, RowReader, segmentRow } from '../log/rows.js';
+import { accountRow, positionRow, RowReader, segmentRow } from '../log/rows.js';
 import { decodeEntry } from '../log/segment.js';
 import type { Store } from '../runtime/store.js';
 
@@ -53,6 +53,18 @@ export class StoredLog {
   /** The last entry of each segment. */
   async ends(account: string): Promise<[segment: string, seq: number][]> {
     return Object.entries(await this.deps.log().vector(account)).map(([segment, { seq }]) => [segment, seq]);
+  }
+
+  /** The same for a whole page of accounts, in one pass. Errors: `log/corrupt`. */
+  async endsOfPage(page: readonly string[]): Promise<[segment: string, seq: number][]> {
+    const ns = LOG_NAMESPACE.position;
+    const [first, last] = [page[0], page.at(-1)];
+    if (first === undefined || last === undefined) return [];
+    const ends: [string, number][] = [];
+    for await (const [segment, bytes] of this.deps.store.iterate(ns, { gte: first, lt: below(last).lt })) {
+      ends.push([segment, this.rows.json(positionRow, ns, segment, bytes).seq]);
+    }
+    return ends;
   }
 
   /** The processes of that node which have written to the account. */

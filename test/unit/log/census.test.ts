@@ -83,6 +83,17 @@ it('counts no job as open whose outcome arrives before its submission', async ()
   expect((await second.log.census.of(ACCOUNT)).tally).toMatchObject({ jobs: 2, openJobs: 1 });
 });
 
+it('names the accounts in which others have written', async () => {
+  const [home, other] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
+  for (const account of [hex(1), hex(2)]) await home.log.append(account, () => [historyCreated()]);
+  for (const epoch of [2, 3]) {
+    other.leases.epoch = epoch;
+    await other.log.append(hex(2), () => [historyCreated(hex(epoch))]);
+  }
+  await copy(other.log, home.log, hex(2));
+  expect(await collect(home.log.census.writtenByOthers(new Set([home.log.writer])))).toEqual([hex(2)]);
+});
+
 it.each([
   ['lacks its totals', { tally: undefined }],
   ['has totals that make no sense', { tally: { ...AT_THE_END, openJobs: -1 } }],
@@ -102,6 +113,16 @@ it.each([
 
   const third = await openTestLog({ folder: first.folder });
   expect((await third.log.census.of(ACCOUNT)).tally).toEqual(AT_THE_END);
+});
+
+it('folds an account anew whose row is gone, so that its totals do not begin at nothing', async () => {
+  const first = await openTestLog();
+  await first.log.append(ACCOUNT, () => STEPS.flat());
+  await first.store.commit([{ ns: LOG_NAMESPACE.account, key: ACCOUNT, delete: true }]);
+  await first.close();
+  const { log } = await openTestLog({ folder: first.folder });
+  await log.view(ACCOUNT);
+  expect((await log.census.of(ACCOUNT)).tally).toEqual(AT_THE_END);
 });
 
 it('names an account whose row cannot be read, and goes on to the others', async () => {
