@@ -2,6 +2,10 @@
  * Tells the DHT which accounts are at home here and which large blobs are. Records live in the memory of other nodes and for two days: they are given anew
  * after each start, when somebody connects who may have forgotten them or never had them, and twice a day. Small blobs
  * have none: asking the few likely holders is faster than the DHT.
+ *
+ * A record costs milliseconds of processor time, so only the first accounts are given at once and the rest at a slow pace.
+ * That can take hours, and so accounts have a loop of their own. A round is never begun anew before its end, because in a
+ * restless network the last accounts would then never have their turn.
  */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
@@ -18,6 +22,9 @@ const EVERY_MS = 12 * 3600 * 1000;
 const SETTLE_MS = 2000;
 /** New blobs that wait; past it the whole list is gone through instead. */
 const WAITING_MAX = 10_000;
+export const UNPACED_ACCOUNTS = 100;
+/** Between two of the other accounts, unless a round would then outlast `EVERY_MS`. */
+export const ACCOUNT_PAUSE_MS = 1000;
 
 /** Under which name the home of an account is found. */
 export function accountKey(account: string): string {
@@ -38,8 +45,10 @@ export interface ProvidingDeps {
 export class Providing implements Part {
   private readonly background: Background;
   private readonly wakeup: Wakeup;
+  private readonly accountsWakeup: Wakeup;
   private readonly fresh = new Set<string>();
-  private isAllDue = true;
+  private areBlobsDue = true;
+  private areAccountsDue = true;
   private readonly releases: (() => void)[] = [];
 
   constructor(
@@ -48,13 +57,19 @@ export class Providing implements Part {
   ) {
     this.background = new Background({ log: deps.log });
     this.wakeup = new Wakeup(deps.clock);
+    this.accountsWakeup = new Wakeup(deps.clock);
   }
 
   async start(): Promise<void> {
     const { host, blobs, clock } = this.deps;
-    const all = () => {
-      this.isAllDue = true;
+    const allBlobs = () => {
+      this.areBlobsDue = true;
       this.wakeup.wake();
+    };
+    const all = () => {
+      this.areAccountsDue = true;
+      this.accountsWakeup.wake();
+      allBlobs();
     };
     this.releases.push(
       host.onPeer(({ peer, connected }) => {
@@ -65,11 +80,12 @@ export class Providing implements Part {
         this.fresh.add(blob);
         if (this.fresh.size <= WAITING_MAX) return this.wakeup.wake();
         this.fresh.clear();
-        all();
+        allBlobs();
       }),
       clock.every(EVERY_MS, all),
     );
-    this.background.run('provide large blobs', (signal) => this.provideAll(signal));
+    this.background.run('provide accounts', (signal) => this.provideAccounts(signal));
+    this.background.run('provide large blobs', (signal) => this.provideBlobs(signal));
   }
 
   async stop(): Promise<void> {
@@ -77,25 +93,37 @@ export class Providing implements Part {
     await this.background.stop();
   }
 
-  private async provideAll(signal: AbortSignal): Promise<void> {
+  private async provideAccounts(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      if (!this.areAccountsDue) {
+        await this.accountsWakeup.wait(signal);
+        continue;
+      }
+      await sleep(this.deps.clock, SETTLE_MS, signal).catch(() => {});
+      this.areAccountsDue = false;
+      await this.round(this.pacedAccounts(signal), signal);
+    }
+  }
+
+  private async provideBlobs(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       for (const blob of [...this.fresh]) {
         this.fresh.delete(blob);
         await this.provide(blob, signal);
       }
-      if (!this.isAllDue) {
+      if (!this.areBlobsDue) {
         await this.wakeup.wait(signal);
         continue;
       }
       await sleep(this.deps.clock, SETTLE_MS, signal).catch(() => {});
-      this.isAllDue = false;
-      await this.round(signal);
+      this.areBlobsDue = false;
+      await this.round(this.largeBlobs(), signal);
     }
   }
 
-  private async round(signal: AbortSignal): Promise<void> {
+  private async round(keys: AsyncIterable<string>, signal: AbortSignal): Promise<void> {
     const running = new Set<Promise<void>>();
-    for await (const key of this.keys()) {
+    for await (const key of keys) {
       if (signal.aborted) break;
       const one: Promise<void> = this.provide(key, signal).finally(() => running.delete(one));
       running.add(one);
@@ -104,9 +132,16 @@ export class Providing implements Part {
     await Promise.all(running);
   }
 
-  /** Accounts at home here, then large blobs. */
-  private async *keys(): AsyncIterable<string> {
-    for (const account of this.deps.homed()) yield accountKey(account);
+  private async *pacedAccounts(signal: AbortSignal): AsyncIterable<string> {
+    const accounts = [...this.deps.homed()];
+    const pauseMs = Math.min(ACCOUNT_PAUSE_MS, EVERY_MS / accounts.length);
+    for (const [index, account] of accounts.entries()) {
+      if (index >= UNPACED_ACCOUNTS) await sleep(this.deps.clock, pauseMs, signal).catch(() => {});
+      yield accountKey(account);
+    }
+  }
+
+  private async *largeBlobs(): AsyncIterable<string> {
     for await (const { blob, size } of this.deps.blobs.list()) if (size >= this.options.bytesMin) yield blob;
   }
 

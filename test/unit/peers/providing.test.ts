@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { accountKey, Providing } from '../../../node/peers/providing.js';
+import { ACCOUNT_PAUSE_MS, accountKey, Providing, UNPACED_ACCOUNTS } from '../../../node/peers/providing.js';
 import type { BlobRef } from '../../../protocol/blobs/blob.js';
+import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { driveUntil } from '../drain/world.js';
@@ -106,6 +107,56 @@ describe('provider records', () => {
     state.failing = false;
     meet();
     await driveUntil(clock, () => provided.length === 1);
+    await providing.stop();
+  });
+});
+
+describe('the records of many accounts', () => {
+  const PACED = 20;
+  const homed = Array.from({ length: UNPACED_ACCOUNTS + PACED }, (_, index) => index.toString(16).padStart(16, '0'));
+  const keys = homed.map(accountKey);
+
+  /** Lets everything happen that needs no time. */
+  async function standStill(): Promise<void> {
+    for (let turn = 0; turn < 2 * homed.length; turn++) await nextTurn();
+  }
+
+  async function begun(sizes: Record<string, number> = {}) {
+    const made = world(sizes, homed);
+    await made.providing.start();
+    await driveUntil(made.clock, () => made.provided.length > 0, 100);
+    await standStill();
+    return made;
+  }
+
+  it('are given at once for the first, and for the rest at a pace; a stop does not wait for them', async () => {
+    const { clock, provided, providing } = await begun();
+    expect(provided).toEqual(keys.slice(0, UNPACED_ACCOUNTS));
+    for (let more = 1; more <= 3; more++) {
+      clock.advance(ACCOUNT_PAUSE_MS);
+      await standStill();
+      expect(provided).toHaveLength(UNPACED_ACCOUNTS + more);
+    }
+    await providing.stop();
+    expect([provided.length, clock.timersLeft]).toEqual([UNPACED_ACCOUNTS + 3, 0]);
+  });
+
+  it('hold up neither an old large blob nor a new one', async () => {
+    const { provided, providing, add } = await begun({ old: 1000 });
+    add('new', 1000);
+    await standStill();
+    expect(provided.filter((key) => !keys.includes(key))).toEqual(['old', 'new']);
+    expect(provided).toHaveLength(UNPACED_ACCOUNTS + 2);
+    await providing.stop();
+  });
+
+  it('all have their turn while peers keep coming, and then another', async () => {
+    const { clock, provided, providing, meet } = await begun();
+    await driveUntil(clock, () => {
+      meet();
+      return provided.length >= 2 * keys.length;
+    });
+    expect(provided.slice(0, 2 * keys.length)).toEqual([...keys, ...keys]);
     await providing.stop();
   });
 });
