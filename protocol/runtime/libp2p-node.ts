@@ -148,7 +148,9 @@ function sharedTcp(sort: SortSocket): ReturnType<typeof tcp> {
       const listener = createListener(options);
       const { server } = listener as unknown as { server: Server };
       const [toLibp2p] = server.listeners('connection') as [(socket: Socket) => void];
-      server.off('connection', toLibp2p).on('connection', (socket) => sort(socket, toLibp2p));
+      // The first byte may come after the listener has closed, and libp2p would then throw where nobody catches it.
+      const handOn = (socket: Socket) => (server.listening ? toLibp2p(socket) : socket.destroy());
+      server.off('connection', toLibp2p).on('connection', (socket) => sort(socket, handOn));
       return listener;
     };
     return transport;

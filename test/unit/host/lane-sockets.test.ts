@@ -5,6 +5,9 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { laneAddress } from '../../../protocol/runtime/lane-address.js';
 import { LaneSockets, UNPROVEN_MAX, UNPROVEN_MS } from '../../../protocol/runtime/lane-sockets.js';
+import { createNode } from '../../../protocol/runtime/libp2p-node.js';
+import { openGate } from '../../../protocol/trust/gater.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
 import { FrameReader } from '../../../protocol/wire/bulk.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MiB, someBytes } from '../blobs/fixture.js';
@@ -60,6 +63,21 @@ describe('the port of a host', () => {
     socket.write('\u0013/multistream');
     expect(String(await once(socket, 'data'))).toBe('\u0013/multistream');
     socket.destroy();
+  });
+
+  it('drops a connection whose first byte comes when libp2p listens no more', async () => {
+    const waiting: { socket: Socket; handOn: (socket: Socket) => void }[] = [];
+    const node = await createNode(
+      { key: await NodeKey.generate(), gate: openGate },
+      { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: false, dht: false },
+      (socket, handOn) => waiting.push({ socket, handOn }),
+    );
+    await node.start();
+    const ended = closed(connect(Number(String(node.getMultiaddrs()[0]).split('/')[4]), '127.0.0.1'));
+    await vi.waitFor(() => expect(waiting).toHaveLength(1), 20_000);
+    for (const { socket } of waiting) socket.destroy();
+    await Promise.all([ended, node.stop()]);
+    for (const { socket, handOn } of waiting) expect(() => handOn(socket)).not.toThrow();
   });
 
   it('keeps only so many who have proved nothing, and only so long; a lane stays', async () => {
