@@ -14,7 +14,7 @@ import type { Limit } from '../runtime/waiting/limit.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
 import { Bitmap, bitmapBytes } from './bitmap.js';
 import type { BlobId, Bytes, Manifest, PartialBlob } from './blob.js';
-import { asSpaceError, type Disk, errnoOf } from './disk.js';
+import { asSpaceError, type Disk, errnoOf, writeSealed } from './disk.js';
 import { blobErrors } from './errors.js';
 import { chunkLength, chunkMatches, lengthOf } from './manifest.js';
 import { readFully } from './recover.js';
@@ -35,7 +35,7 @@ export interface PartialDeps {
 
 export interface PartialPaths {
   data: string;
-  /** None for a blob of at most one chunk. */
+  /** None for a blob of one chunk. */
   bitmap: string | undefined;
 }
 
@@ -156,14 +156,7 @@ export class PartialFile implements PartialBlob {
 
   private async writeSealed(bytes: Bytes): Promise<void> {
     try {
-      const file = await open(this.paths.data, 'wx', 0o444);
-      try {
-        await this.deps.disk.write(file, bytes, 0);
-        await file.datasync();
-        await file.chmod(0o444); // whatever the umask took away
-      } finally {
-        await file.close();
-      }
+      await writeSealed(this.deps.disk, this.paths.data, bytes);
       this.isSealed = true;
     } catch (error) {
       await rm(this.paths.data, { force: true }).catch(() => {});
@@ -233,9 +226,7 @@ export class PartialFile implements PartialBlob {
     this.deps.closed();
   }
 
-  /** A large one, or an empty one, which nobody writes. */
   private async seal(): Promise<void> {
-    if (this.paths.bitmap === undefined) return this.deps.writes.run(() => this.writeSealed([]));
     const file = await this.open();
     if (this.unsyncedBytes > 0) await this.syncData(file);
     await file.chmod(0o444);
