@@ -37,12 +37,19 @@ export class Attempts {
     this.add(ofAddress);
   }
 
-  /** Her typing errors are forgiven, and nothing else: who has an account must not wipe out her guesses at others. */
+  /**
+   * Her typing errors are forgiven, and nothing else: who has an account must not wipe out her guesses at others. Only so many
+   * are, because one name may open two accounts (current-directory.ts), and she may be guessing at the other.
+   */
   succeeded(login: string, address: string): void {
     const { ofLogin, ofAddress } = keysOf(login, address);
-    const entry = this.failures.get(ofAddress);
-    if (entry !== undefined) entry.count = Math.max(0, entry.count - this.count(ofLogin));
+    const ofForgiven = `forgiven ${ofLogin}`;
+    const forgiven = Math.min(this.count(ofLogin), PER_LOGIN_MAX - this.count(ofForgiven));
     this.failures.delete(ofLogin);
+    if (forgiven <= 0) return;
+    this.add(ofForgiven, forgiven);
+    const entry = this.failures.get(ofAddress);
+    if (entry !== undefined) entry.count = Math.max(0, entry.count - forgiven);
   }
 
   private count(key: string): number {
@@ -53,11 +60,11 @@ export class Attempts {
     return 0;
   }
 
-  private add(key: string): void {
+  private add(key: string, count = 1): void {
     const entry = this.failures.get(key);
     const now = this.deps.clock.monotonic();
     if (entry !== undefined && entry.until > now) {
-      entry.count += 1;
+      entry.count += count;
       return;
     }
     // The oldest goes: it is the nearest to its end anyway.
@@ -65,7 +72,7 @@ export class Attempts {
       const oldest = this.failures.keys().next();
       if (!oldest.done) this.failures.delete(oldest.value);
     }
-    this.failures.set(key, { count: 1, until: now + WINDOW_MS });
+    this.failures.set(key, { count, until: now + WINDOW_MS });
   }
 }
 

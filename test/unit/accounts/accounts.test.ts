@@ -138,10 +138,7 @@ describe('failed sign-ins', () => {
     attempts.failed('ada', 'a');
     expect(attempts.allowed('ada', 'a')).toBe(true);
     // Signing in costs an address nothing, and wipes out no guess at another login.
-    for (let n = 0; n < 100; n++) {
-      attempts.failed('bob', 'b');
-      attempts.succeeded('bob', 'b');
-    }
+    for (let n = 0; n < 100; n++) attempts.succeeded('bob', 'b');
     expect(attempts.allowed('eve', 'b')).toBe(true);
     for (let n = 0; n < 60; n++) attempts.failed(`guess${n}`, 'b');
     attempts.succeeded('bob', 'b');

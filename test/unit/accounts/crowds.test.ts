@@ -69,6 +69,16 @@ it('neither a typing error that was put right nor a busy directory counts agains
   }
 });
 
+it('who has one of two accounts with the same name cannot guess at the other without end', async () => {
+  const { crowd } = open();
+  let guesses = 0;
+  for (let round = 0; round < 20; round++) {
+    guesses += (await crowd(9, 'wrong', () => 'ada'))['accounts/wrong-login'] ?? 0;
+    await crowd(1, 'right', () => 'ada');
+  }
+  expect(guesses).toBe(60 + 10);
+});
+
 it('the line has an end and a deadline, and one address does not fill it', async () => {
   let goOn = () => {};
   const stuck = new Promise<void>((resolve) => {
