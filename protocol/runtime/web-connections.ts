@@ -26,6 +26,7 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
   // Connections must not take the descriptors that the store and the jobs need.
   const connectionsMax = Math.min(limits.connectionsMax, Math.floor((openFilesMax() ?? Infinity) / 2));
   const room = new ConnectionRoom<Socket>({ connectionsMax, perClientMax: limits.perClientMax });
+  const queued = new QueuedAnswers();
   let refused = 0;
 
   server.on('connection', (socket: unknown) => {
@@ -41,7 +42,10 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
       leaving?.destroy();
       // A WebSocket that is passed on has as many listeners as Node.js takes without a warning.
       socket.setMaxListeners(socket.getMaxListeners() + 1);
-      socket.once('close', () => room.leave(socket));
+      socket.once('close', () => {
+        room.leave(socket);
+        queued.close(socket);
+      });
     } else if (deps.clock !== undefined && refused < REFUSED_MAX) {
       refused++;
       socket.once('close', () => refused--);
@@ -53,6 +57,7 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
     const { socket } = request;
     const ended = () => room.requestEnded(socket);
     room.requestBegan(socket);
+    if (response.socket === null) queued.add(socket, response);
     // Who is still sending has not read the answer yet.
     response.on('close', () => (request.complete ? ended() : request.once('end', ended)));
   });
@@ -60,5 +65,24 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
   // A listener where there is none would keep the server from answering such requests itself.
   if (server.listenerCount('upgrade') > 0) {
     server.prependListener('upgrade', ({ socket }: IncomingMessage) => room.requestBegan(socket));
+  }
+}
+
+/**
+ * A client may send requests without waiting for answers. An answer that waits behind another gets no `close` from Node.js
+ * when the connection ends, so whatever is held until then (a turn at the gateway, a place in a tunnel) would be held for ever.
+ */
+class QueuedAnswers {
+  private readonly waiting = new WeakMap<Socket, Set<ServerResponse>>();
+
+  add(socket: Socket, response: ServerResponse): void {
+    const answers = this.waiting.get(socket) ?? new Set();
+    this.waiting.set(socket, answers.add(response));
+    const leave = () => answers.delete(response);
+    response.once('socket', leave).once('close', leave);
+  }
+
+  close(socket: Socket): void {
+    for (const response of this.waiting.get(socket) ?? []) response.destroy().emit('close');
   }
 }

@@ -125,6 +125,28 @@ describe('connections to the network address', () => {
     expect(await asked(await open(server))).toContain('served');
   });
 
+  it('end every answer when they close, also those that wait behind another', async () => {
+    const server = await listening({});
+    const accepted = once(server, 'connection');
+    const client = await open(server);
+    const [socket] = await accepted;
+    const closed: unknown[] = [];
+    const paths = ['/', '/hold', '/hold', '/'];
+    let came = 0;
+    const allCame = new Promise<void>((resolve) => {
+      server.on('request', (_request, response) => {
+        const index = came++;
+        response.on('close', () => closed.push([index, response.destroyed]));
+        if (came === paths.length) resolve();
+      });
+    });
+    client.write(paths.map((path) => `GET ${path} HTTP/1.1\r\nHost: x\r\n\r\n`).join(''));
+    await Promise.all([allCame, once(client, 'data')]);
+    client.destroy();
+    await new Promise((resolve) => socket.once('close', resolve));
+    expect(closed.sort()).toEqual(paths.map((_, index) => [index, true]));
+  });
+
   it('count a machine of IPv6 by its /64, and IPv4 the same in both ways of writing it', () => {
     expect(clientOf('2001:db8:1:2:3:4:5:6')).toBe(clientOf('2001:db8:1:2::1'));
     expect(clientOf('2001:db8:1:2::1')).not.toBe(clientOf('2001:db8:1:3::1'));
