@@ -1,8 +1,7 @@
 /**
- * The shell script that is a run's own process in a batch system, and here where no standing supervisor works. It
- * starts the tool, keeps its logs, ends it at its
- * limits and leaves the marks of run-state.ts. It needs nothing of the node, so a run goes on, within its limits, while there
- * is none. Pure.
+ * The shell script that is a run's own process in a batch system, and here where no standing supervisor works. It starts the tool,
+ * keeps its logs, ends it at its limits and leaves the marks of run-state.ts. It needs nothing of the node, so a run goes on, within
+ * its limits, while there is none. Pure.
  *
  * Logs pass through `cat` under a bound on the size of files: that bounds them to the block and delays no line. A tool that
  * wrote to the files itself would empty them with each `> /dev/stderr`.

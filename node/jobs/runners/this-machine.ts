@@ -24,7 +24,7 @@ import { ENV_PROGRAM, RESET_OPTION, supervisorScript } from './supervisor.js';
 const LOOK_MS = 250;
 /** A supervisor's last mark may be seen before its word that it is free. */
 const WORD_MS = 5000;
-/** Process ids do not come round in so short a time, so all processes of such a run have ids that were given during it. */
+/** Process ids do not come round in so short a time, so all that its tool started has ids that were given during the run. */
 const SHORT_RUN_MS = 1000;
 /** Processes that were killed leave their group within moments. */
 const FENCE_TRIES = 100;
@@ -105,7 +105,8 @@ export class ThisMachine implements Runner {
     this.own.delete(id);
     // The group of a supervisor that ended long ago may be somebody else's.
     if (own !== undefined && !own.shell.isFree) signalGroup(pidOf(id), 'SIGKILL');
-    const isShort = own !== undefined && this.deps.clock.monotonic() - own.startedAt < SHORT_RUN_MS;
+    // The tool's own process is older than its run: only a supervisor that is free has seen it end.
+    const isShort = own?.shell.isFree && this.deps.clock.monotonic() - own.startedAt < SHORT_RUN_MS;
     if (needsSweep(spec)) sweep(spec.folder, [], isShort ? own.lastIdBefore : undefined);
     if (own?.shell.isFree) this.shells.giveBack(own.shell);
     for (let tries = 0; !removeFence(spec) && tries < FENCE_TRIES; tries++)

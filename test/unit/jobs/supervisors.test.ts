@@ -1,5 +1,5 @@
 /** Both supervisors of this machine keep the same promises, and the standing one keeps one run from the next. */
-import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -12,7 +12,7 @@ import { bashOfThisMachine } from '../../../node/jobs/runners/shells.js';
 import type { CommandWork } from '../../../node/jobs/runners/start.js';
 import { ThisMachine } from '../../../node/jobs/runners/this-machine.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
-import { gone } from './processes.js';
+import { gone, isGone } from './processes.js';
 import { looked } from './running.js';
 
 const PATH = '/usr/bin:/bin';
@@ -132,6 +132,19 @@ describe.runIf(bashOfThisMachine())('one run after the other', () => {
       "setsid sh -c 'echo $$ >pid; exec sleep 1000' >&- 2>&- & until [ -s pid ]; do :; done; cat pid",
     );
     await gone(Number(stdout));
+  });
+
+  it('leave no tool, though it was forked before its short run, when the supervisor is killed with its helpers', async () => {
+    runner.close();
+    runner = new ThisMachine({ clock: { ...clock, monotonic: () => 0 } }, { path: PATH });
+    const first = await run('true');
+    await looked(() => childrenOf(first.supervisor) >= 4);
+    const { spec, id, folder, supervisor } = await start('echo $$ >pid; exec sleep 100');
+    const pid = join(runPaths(folder).working, 'pid');
+    const tool = await looked(() => (existsSync(pid) && Number(readFileSync(pid, 'utf8'))) || undefined);
+    process.kill(-supervisor, 'SIGKILL');
+    await runner.release(spec, id);
+    await looked(() => isGone(tool));
   });
 
   it('have another supervisor when something has kept a log of the first open', async () => {
