@@ -32,9 +32,9 @@ import {
 const BLOCK_BYTES = 1024;
 /** bash remembers something of each child. */
 const RUNS_MAX = 1000;
-/** Variables that bash refuses, or gives values of its own. */
+/** Variables that bash refuses, gives values of its own, or acts on: it computes OPTIND, and cuts the file of its history. */
 const OF_BASH =
-  /^(BASH\w*|COMP_WORDBREAKS|DIRSTACK|EPOCH\w+|E?UID|FUNCNAME|GROUPS|HISTCMD|LINENO|PIPESTATUS|POSIXLY_CORRECT|PPID|S?RANDOM|SECONDS|SHELLOPTS|SHLVL)$/;
+  /^(BASH\w*|COMP_WORDBREAKS|DIRSTACK|EPOCH\w+|E?UID|FUNCNAME|GROUPS|HIST\w+|LINENO|OPTIND|PIPESTATUS|POSIXLY_CORRECT|PPID|S?RANDOM|SECONDS|SHELLOPTS|SHLVL)$/;
 
 const STATE = `"$folder"${stateFolder('')}`;
 

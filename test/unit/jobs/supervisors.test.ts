@@ -1,5 +1,5 @@
 /** Both supervisors of this machine keep the same promises, and the standing one keeps one run from the next. */
-import { existsSync, mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -56,7 +56,7 @@ async function run(script: string, more?: More) {
   await followRun({ runner, clock, freeBytes: async () => 1e12 }, { spec, id, active: new ActiveRun(folder) }, events);
   const [stdout, stderr] = ['stdout', 'stderr'].map((log) => readFileSync(join(folder, log), 'latin1'));
   const isSignalled = (readMarks(folder).exitCode ?? 0) > 128 && statSync(stateFile(folder, 'said')).size > 0;
-  return { ...readMarks(folder), supervisor, stdout, stderr, isSignalled };
+  return { ...readMarks(folder), supervisor, stdout, stderr, isSignalled, folder };
 }
 
 describe.each([
@@ -125,6 +125,15 @@ describe.runIf(bashOfThisMachine())('one run after the other', () => {
     expect(second.stdout).not.toMatch(/^(SECRET|SCRIPT|OLDPWD|folder)=/m);
     // Whatever started the tests may have left high ones open.
     expect(second.stderr?.match(/^\d\d?$/gm)).toEqual(['0', '1', '2', '3']);
+  });
+
+  it('have variables whose values bash does not act on', async () => {
+    const kept = join(root, 'kept');
+    writeFileSync(kept, 'a\nb\n');
+    const environment = { OPTIND: 'a[$(: >evaluated)]', HISTFILE: kept, HISTFILESIZE: '0' };
+    const { folder } = await run('true', { environment });
+    expect(existsSync(join(runPaths(folder).working, 'evaluated'))).toBe(false);
+    expect(readFileSync(kept, 'utf8')).toBe('a\nb\n');
   });
 
   it('leave no process, also none that has left the group', async () => {
