@@ -8,7 +8,10 @@
 import { nextTurn } from '../../protocol/runtime/clock.js';
 
 export interface Batches<Item, Result> {
-  /** Calls `staged` in the step that hands the batch to the store; otherwise the next one waits until it is written. */
+  /**
+   * Calls `staged` in the step that hands the batch to the store; otherwise the next one waits until it is written. That call
+   * throws when an earlier batch has failed meanwhile, and nothing is written then.
+   */
   write(some: readonly Item[], staged: () => void): Promise<Result>;
   /** Called for each batch that is on the disk, in their order. */
   written(result: Result): void;
@@ -27,7 +30,11 @@ export async function inOverlappingBatches<Item, Result>(
     const staged = new Promise<void>((resolve) => {
       tellStaged = resolve;
     });
-    const done = write(items.slice(first, first + atOnce), tellStaged).then(written, (error: unknown) => {
+    const stage = () => {
+      if (failure !== undefined) throw failure.error;
+      tellStaged();
+    };
+    const done = write(items.slice(first, first + atOnce), stage).then(written, (error: unknown) => {
       if (failure === undefined || first < failure.first) failure = { first, error };
     });
     if (first + atOnce < items.length) {

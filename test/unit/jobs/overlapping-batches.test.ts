@@ -46,6 +46,26 @@ describe('batches that overlap', () => {
     expect([batches.length, written]).toEqual([2, [0, 1]]);
   });
 
+  it('writes no batch that reaches the store only after the one before it has failed', async () => {
+    const steps: (() => void)[] = [];
+    const written: number[] = [];
+    const done = inOverlappingBatches([0, 1], 1, {
+      write: async (some, staged) => {
+        if (some[0] === 0) staged();
+        await new Promise<void>((resolve) => steps.push(resolve));
+        if (some[0] === 0) throw new Error('the disk is full');
+        staged();
+        return some;
+      },
+      written: (some) => written.push(...some),
+    }).catch((error: Error) => error.message);
+    for (const step of [0, 1]) {
+      await someTurns();
+      steps[step]?.();
+    }
+    expect([await done, written]).toEqual(['the disk is full', []]);
+  });
+
   it('gives the failure of the earliest batch, though a later one failed sooner', async () => {
     const { batches, written, done } = begin(1);
     await someTurns();
