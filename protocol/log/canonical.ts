@@ -14,7 +14,8 @@ export function isJson(value: unknown): value is JsonValue {
   }
   const prototype = Object.getPrototypeOf(value);
   // The prototype of a plain object has none, whichever realm made it.
-  return (prototype === null || Object.getPrototypeOf(prototype) === null) && Object.values(value).every(isJson);
+  if (prototype !== null && Object.getPrototypeOf(prototype) !== null) return false;
+  return Object.keys(value).every((field) => field === UNNAMEABLE || isJson((value as JsonObject)[field]));
 }
 
 /** The copy lacks the field `__proto__`, at every depth. */
