@@ -149,6 +149,7 @@ export class JoinedParts implements NetworkListener, Part {
       log,
       leases,
       unmerged: core.unmerged,
+      changes: deps.domain.changes,
       courier: network.lanes,
       holders: network.peers,
       followers: [this.adoption],

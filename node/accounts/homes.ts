@@ -23,7 +23,7 @@ import { type Clock, nextTurn, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
-import { startDeadline, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
+import { orAborted, startDeadline, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import type { Holders } from '../replication/holders.js';
 import { Gathering, type LogCourier } from './gathering.js';
@@ -62,6 +62,8 @@ const SLOW_RETRY_MS = 30_000;
 /** So long a seal before a hand-over may take, while a user waits; the coordinator compares everything at the end. */
 const SEAL_FLUSH_MS = 10_000;
 const LEAVE_FLUSH_MS = 60_000;
+/** So long a seal waits for large changes. Their user is served meanwhile. */
+const CHANGES_WAIT_MS = 30_000;
 
 export interface HomesDeps {
   /** PeerId of this node. */
@@ -71,6 +73,8 @@ export interface HomesDeps {
   log: AccountLog;
   leases: HeldLeases;
   unmerged?: Unmerged;
+  /** What is written in slices would be cut in two by a seal. */
+  changes?: { whenWritten(account: string): Promise<void> | undefined };
   courier: LogCourier;
   holders: Holders;
   followers: readonly HomeFollower[];
@@ -223,6 +227,8 @@ export class Homes implements Part {
    * and with the log partners, as far as they answer. Followed by `leave`, or by `unseal`.
    */
   async seal(account: string, signal: AbortSignal): Promise<void> {
+    const written = this.deps.changes?.whenWritten(account);
+    if (written) await waitAtMost(this.deps.clock, CHANGES_WAIT_MS, orAborted(written, signal));
     if (this.deps.leases.current(account) === undefined) return;
     if (!this.sealing.has(account)) this.sealing.set(account, waited());
     await this.deps.log.seal(account);

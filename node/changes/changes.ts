@@ -14,7 +14,7 @@ import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js'
 import { checkDraft } from '../../protocol/log/draft-check.js';
 import { logErrors } from '../../protocol/log/errors.js';
 import { below, numberKey } from '../../protocol/log/namespaces.js';
-import { type Clock, sleep } from '../../protocol/runtime/clock.js';
+import { type Clock, nextTurn, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
@@ -72,6 +72,8 @@ export class Changes implements ChangeWriter, Part {
   private readonly background: Background;
   /** What an earlier process left, as `account/change`. */
   private readonly left = new Set<string>();
+  /** Large changes that are being planned or written, each with its account. */
+  private readonly underWay = new Map<Promise<void>, string>();
 
   constructor(private readonly deps: ChangesDeps) {
     this.background = new Background({ log: deps.logger });
@@ -93,14 +95,47 @@ export class Changes implements ChangeWriter, Part {
 
   async write(account: string, plan: Plan): Promise<AccountView> {
     let begun: Begun | undefined;
-    const { view } = await this.deps.log.append(account, (now) => {
+    let end = () => {};
+    const appended = this.deps.log.append(account, (now) => {
       const steps = plan.steps(now)[Symbol.iterator]();
       const { taken, isAll } = firstOf(steps);
       if (isAll) return draftsOf(now, taken);
       begun = { steps: resumed(taken, steps), firstHid: nextHid(now, plan) };
+      end = this.begin(account);
       return [];
     });
-    return begun === undefined ? view : this.writeSlices(account, plan, begun);
+    try {
+      const { view } = await appended;
+      return begun === undefined ? view : await this.writeSlices(account, plan, begun);
+    } finally {
+      end();
+    }
+  }
+
+  /** Resolves when no large change of the account is under way any more. Undefined: none is. */
+  whenWritten(account: string): Promise<void> | undefined {
+    const ofAccount = () => [...this.underWay].flatMap(([work, owner]) => (owner === account ? [work] : []));
+    const wait = async () => {
+      for (let all = ofAccount(); all.length > 0; all = ofAccount()) {
+        await Promise.all(all);
+        // Its request may go on with another.
+        await nextTurn();
+      }
+    };
+    return ofAccount().length === 0 ? undefined : wait();
+  }
+
+  /** What it returns ends it. */
+  private begin(account: string): () => void {
+    let end = () => {};
+    const ended = new Promise<void>((resolve) => {
+      end = resolve;
+    });
+    this.underWay.set(ended, account);
+    return () => {
+      this.underWay.delete(ended);
+      end();
+    };
   }
 
   private async writeSlices(account: string, plan: Plan, { steps, firstHid }: Begun): Promise<AccountView> {
@@ -170,7 +205,7 @@ export class Changes implements ChangeWriter, Part {
       for (let waitMs = afterMs; ; waitMs = AGAIN_MS) {
         await sleep(clock, waitMs, signal);
         try {
-          return await this.finish(account, change, signal);
+          return await this.finish(account, change, signal).finally(this.begin(account));
         } catch (error) {
           signal.throwIfAborted();
           logger.warn({ account, reason: describeError(error) }, 'a large change is not finished yet; tried again');

@@ -2,6 +2,8 @@ import { afterEach, describe, expect, it } from 'vitest';
 import type { LogCourier } from '../../../node/accounts/gathering.js';
 import { HeldLeases } from '../../../node/accounts/held-leases.js';
 import { type HomeFollower, Homes } from '../../../node/accounts/homes.js';
+import { Changes } from '../../../node/changes/changes.js';
+import { SLICE_WEIGHT } from '../../../node/changes/plan.js';
 import type { Holder, Holders } from '../../../node/replication/holders.js';
 import { hidOf } from '../../../protocol/account/records.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
@@ -13,6 +15,7 @@ import {
   copy,
   datasetCreated,
   HISTORY,
+  hex,
   historyCreated,
   leaseToken,
   openTestLog,
@@ -94,7 +97,12 @@ async function world() {
     },
   };
   const holders = new FakeHolders();
+  const changes = new Changes({
+    ...{ log: mine.log, store: mine.store, leases, clock, logger: silentLogger },
+    ...{ whenHere: async () => {}, ids: { next: () => hex(0x9000) } },
+  });
   const homes = new Homes({
+    changes,
     self: 'me',
     isOwnClaim: () => state.isOwnClaim,
     log: mine.log,
@@ -114,7 +122,22 @@ async function world() {
     return log;
   };
   const lease = (epoch: number) => ({ epoch, token: leaseToken(ACCOUNT, epoch, 'me') });
-  return { clock, mine, leases, homes, holders, others, hanging, refusing, offered, told, state, other, lease };
+  return {
+    clock,
+    mine,
+    leases,
+    homes,
+    holders,
+    others,
+    hanging,
+    refusing,
+    offered,
+    told,
+    state,
+    other,
+    lease,
+    changes,
+  };
 }
 
 describe('an account that comes home', () => {
@@ -287,6 +310,24 @@ describe('a merge', () => {
     expect(told).toEqual([]);
     homes.unseal(ACCOUNT);
     await driveUntil(clock, () => told.length > 0);
+    await homes.stop();
+  });
+
+  it('lets a large change end before the account is sealed, also when its request goes on with another', async () => {
+    const { clock, mine, homes, changes } = await atHome();
+    const write = (first: number) => {
+      const steps = Array.from({ length: 3 * SLICE_WEIGHT }, (_, at) => datasetCreated(hex(first + at), first + at));
+      return changes.write(ACCOUNT, { name: 'making', steps: () => steps });
+    };
+    let sealed: Promise<void> | undefined;
+    mine.log.onApplied(() => {
+      sealed ??= homes.seal(ACCOUNT, never);
+    });
+    await write(0x1000);
+    expect(homes.status(ACCOUNT)).toEqual({ at: 'here' });
+    expect((await write(0x2000)).itemIds(HISTORY, 'dataset')).toHaveLength(1 + 6 * SLICE_WEIGHT);
+    await drive(clock, sealed as Promise<void>);
+    await expect(write(0x3000)).rejects.toMatchObject({ code: 'log/sealed' });
     await homes.stop();
   });
 
