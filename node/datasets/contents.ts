@@ -137,34 +137,32 @@ export function pageOfRows(kept: ItemRow[], { order, offset, limit }: RowQuery):
 }
 
 export function selectItems(items: readonly ItemFacts[], query: ContentsQuery, view?: AccountView): ContentsPage {
-  const wanted = compileQuery(query, fieldsFor(items, query, view));
+  const hid = view && relatedHid(query);
+  const fields = hid === undefined ? FIELDS : withRelated(hid, new Set([...relatedTo(items, hid)].flat()));
+  const wanted = compileQuery(query, fields);
   const byRow = new Map(items.map((item) => [rowOf(item), item]));
   const { rows, total, size } = pageOfRows([...byRow.keys()].filter(wanted.fits), wanted);
   return { items: rows.map((row) => byRow.get(row) as ItemFacts), total, size };
 }
 
 /** `related-eq=HID` asks for what an item was made from and what was made of it; it needs the jobs. */
-export function asksForRelated({ q = [] }: ContentsQuery): boolean {
-  return q.some((name) => RELATED.test(name));
+export function relatedHid({ q = [], qv = [] }: ContentsQuery): string | undefined {
+  const wanted = q.findIndex((name) => RELATED.test(name));
+  return wanted < 0 ? undefined : (qv[wanted] ?? '');
 }
 
-function fieldsFor(items: readonly ItemFacts[], query: ContentsQuery, view: AccountView | undefined): Fields<ItemRow> {
-  const wanted = (query.q ?? []).findIndex((name) => RELATED.test(name));
-  if (wanted < 0 || view === undefined) return FIELDS;
-  const hid = query.qv?.[wanted] ?? '';
-  const related = relatedTo(items, Number(hid));
+export function withRelated(hid: string, related: ReadonlySet<string>): Fields<ItemRow> {
   return { ...FIELDS, related: { kind: 'text', of: (row) => (related.has(row.id) ? hid : '') } };
 }
 
-function relatedTo(items: readonly ItemFacts[], hid: number): Set<string> {
-  const related = new Set<string>();
-  const roots = new Set(items.filter((item) => item.hid === hid).map((item) => item.id));
+/** For each item the ids that it shows to be related, so that the walk can be cut in slices. */
+export function* relatedTo(items: readonly ItemFacts[], hid: string): Iterable<string[]> {
+  const number = Number(hid);
+  const roots = new Set(items.filter((item) => item.hid === number).map((item) => item.id));
   for (const item of items) {
-    if (roots.has(item.id)) related.add(item.id);
-    if (item.kind !== 'dataset') continue;
-    const inputs = Object.values(item.job?.inputs ?? {}).flatMap((list) => list.map(({ id }) => id));
-    if (inputs.some((id) => roots.has(id))) related.add(item.id);
-    if (roots.has(item.id)) for (const id of inputs) related.add(id);
+    const given = item.kind === 'dataset' ? Object.values(item.job?.inputs ?? {}) : [];
+    const inputs = given.flatMap((list) => list.map(({ id }) => id));
+    if (roots.has(item.id)) yield [item.id, ...inputs];
+    else yield inputs.some((id) => roots.has(id)) ? [item.id] : [];
   }
-  return related;
 }

@@ -2,11 +2,11 @@
 import type { AccountView } from '../../protocol/account/records.js';
 import { talliesOf } from '../histories/tallies.js';
 import {
-  asksForRelated,
   type ContentsPage,
   type ContentsQuery,
   compileQuery,
   pageOfRows,
+  relatedHid,
   selectItems,
 } from './contents.js';
 import { datasetFacts, historyItems, type ItemFacts, type JobActivity } from './facts.js';
@@ -19,7 +19,7 @@ export function listItems(
   query: ContentsQuery,
   activity: JobActivity,
 ): ContentsPage {
-  const tallies = asksForRelated(query) ? undefined : talliesOf(view, activity);
+  const tallies = relatedHid(query) === undefined ? talliesOf(view, activity) : undefined;
   if (tallies === undefined) {
     const items = histories.flatMap((history) => historyItems(view, history, activity));
     return selectItems(items, query, view);

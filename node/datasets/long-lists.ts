@@ -6,7 +6,15 @@ import { itemsIn } from '../histories/item-walk.js';
 import { page } from '../histories/query.js';
 import { talliesOf } from '../histories/tallies.js';
 import type { ItemRef } from './bulk.js';
-import { asksForRelated, type ContentsPage, type ContentsQuery, compileQuery, selectItems } from './contents.js';
+import {
+  type ContentsPage,
+  type ContentsQuery,
+  compileQuery,
+  relatedHid,
+  relatedTo,
+  selectItems,
+  withRelated,
+} from './contents.js';
 import { collectionFacts, datasetFacts, type ItemFacts, type JobActivity } from './facts.js';
 import type { ItemRow } from './item-row.js';
 import { factsOf } from './listing.js';
@@ -26,12 +34,14 @@ export async function longPage(
   query: ContentsQuery,
   activity: JobActivity,
 ): Promise<LongPage> {
-  const tallies = asksForRelated(query) ? undefined : talliesOf(view, activity);
+  const tallies = talliesOf(view, activity);
   if (tallies === undefined) {
     const found = selectItems(await allItems(view, histories, activity), query, view);
     return { ...found, refs: () => found.items.map(refOf) };
   }
-  const wanted = compileQuery(query);
+  const hid = relatedHid(query);
+  const fields = hid === undefined ? undefined : await relatedFields(await allItems(view, histories, activity), hid);
+  const wanted = compileQuery(query, fields);
   const all = histories.map((history) => tallies.of(history).now().blocks);
   const only = all.length === 1 && wanted.byHid !== undefined ? all[0] : undefined;
   const sorted = async (kept: ItemRow[]) => ({
@@ -49,6 +59,14 @@ export async function longPage(
 }
 
 const LISTING = 'listing items';
+
+async function relatedFields(items: readonly ItemFacts[], hid: string) {
+  const related = new Set<string>();
+  await new Slices(LISTING).each(relatedTo(items, hid), (ids) => {
+    for (const id of ids) related.add(id);
+  });
+  return withRelated(hid, related);
+}
 
 function refOf({ kind, id }: ItemRef): ItemRef {
   return { kind, id };

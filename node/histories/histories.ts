@@ -413,8 +413,9 @@ export class Histories {
 
   stats(view: AccountView, record: HistoryRecord): HistoryStats {
     const stats = historyStats(view, record, this.deps.activity);
-    // Whoever polls with this time must see every later change.
-    return { ...stats, updatedAt: this.deps.log.times.tell(stats.updatedAt) };
+    // Whoever polls with this time must see every later change. A copy of the stats would gather all their `ids`.
+    stats.updatedAt = this.deps.log.times.tell(stats.updatedAt);
+    return stats;
   }
 
   /** Milliseconds; when the history or anything in it last changed. */

@@ -1,13 +1,16 @@
 /** Running totals and kept rows say what a walk over all records says, whatever came in whichever order. */
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { LocalJobActivity } from '../../../node/datasets/activity.js';
 import type { ContentsQuery } from '../../../node/datasets/contents.js';
 import { UPDATE_TIME_SLACK_MS } from '../../../node/datasets/contents.js';
 import type { JobActivity } from '../../../node/datasets/facts.js';
 import { type JobQuery, newestFirst, selectJobs } from '../../../node/datasets/job-queries.js';
 import { listItems } from '../../../node/datasets/listing.js';
+import { longPage } from '../../../node/datasets/long-lists.js';
 import { Backlog, RECORDS_PER_TURN } from '../../../node/histories/backlog.js';
+import { Histories } from '../../../node/histories/histories.js';
+import { RowBlocks } from '../../../node/histories/row-blocks.js';
 import { historyChangedAt, historyStats } from '../../../node/histories/stats.js';
 import { type JobState, jobState, type LocalJobState } from '../../../node/jobs/job.js';
 import { patchesOf } from '../../../protocol/account/entries.js';
@@ -28,6 +31,8 @@ import {
   jobEnded,
   jobSubmitted,
   manualClock,
+  openTestLog,
+  removeTestLogs,
 } from '../log/fixture.js';
 
 const HISTORIES = [HISTORY, hex(0xb2)];
@@ -199,6 +204,32 @@ it('totals, pages and lists of jobs are those of a walk, whenever they are first
     }),
     { seed: 50, numRuns: 150 },
   );
+});
+
+it('the totals of a history gather no id until the ids are read', async () => {
+  onTestFinished(removeTestLogs);
+  const { view, activity, clock, apply } = world();
+  apply(datasetCreated(hex(0xc0), 1, { content: holding('a-blob') }), 1);
+  const histories = new Histories({ log: (await openTestLog()).log, ids: { next: () => '' }, clock, activity });
+  const idRuns = vi.spyOn(RowBlocks.prototype, 'idRuns');
+  onTestFinished(() => idRuns.mockRestore());
+  const stats = histories.stats(view, view.get('history', HISTORY) as HistoryRecord);
+  expect([stats.count, idRuns.mock.calls]).toEqual([1, []]);
+  expect(stats.ids).toEqual({ ok: [hex(0xc0)] });
+});
+
+it('`related` finds an item, what it was made from and what was made of it', async () => {
+  const { view, activity, apply } = world();
+  apply(datasetCreated(hex(0xc1), 1), 1);
+  for (const hid of [2, 3, 4]) {
+    const { type, payload } = jobSubmitted(hex(0xe0 + hid), hex(0xc0 + hid));
+    apply({ type, payload: { ...payload, inputs: { in: [{ kind: 'dataset', id: hex(0xc0 + hid - 1) }] } } }, hid);
+    apply(datasetCreated(hex(0xc0 + hid), hid, { job: hex(0xe0 + hid), output: 'out' }), hid);
+  }
+  const hids = async (query: ContentsQuery) =>
+    Array.from((await longPage(view, [HISTORY], query, activity)).items, ({ hid }) => hid);
+  expect(await hids({ q: ['related'], qv: ['2'] })).toEqual([1, 2, 3]);
+  expect(await hids({ q: ['hid-gt', 'related-eq'], qv: ['2', '3'], order: 'name,hid-dsc' })).toHaveLength(2);
 });
 
 it('indexes that are made in pieces miss nothing that changes between the pieces', () => {
