@@ -11,13 +11,15 @@ import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
+import { Slices } from '../../protocol/runtime/slices.js';
+import { itemsIn } from '../histories/item-walk.js';
 import { settleHids } from './settle.js';
 import type { RunStart, Unmerged } from './unmerged.js';
 
 const RETRY_MS = 2000;
 
 export interface MergesDeps {
-  log: Pick<AccountLog, 'append'>;
+  log: Pick<AccountLog, 'append' | 'view'>;
   /** Without it a crash forgets what was not merged yet. */
   unmerged?: Pick<Unmerged, 'left' | 'merged'>;
   /** At home here, and not just arriving. */
@@ -129,14 +131,16 @@ export class Merges implements Part {
 
   async settle(account: string, histories: ReadonlySet<string>, items: ReadonlySet<string> = new Set()): Promise<void> {
     if (histories.size === 0 && items.size === 0) return;
-    await this.deps.log.append(account, (view) => {
-      const all = new Set(histories);
-      // A new number names its item, not the history.
-      for (const id of items) {
-        const history = view.get('dataset', id)?.history ?? view.get('collection', id)?.history;
-        if (history !== undefined) all.add(history);
-      }
-      return settleHids(view, all, items);
+    const view = await this.deps.log.view(account);
+    const slices = new Slices('reading what is merged');
+    const all = new Set(histories);
+    // A new number names its item, not the history.
+    await slices.each(items, (id) => {
+      const history = view.get('dataset', id)?.history ?? view.get('collection', id)?.history;
+      if (history !== undefined) all.add(history);
     });
+    // Settling takes one step, which then finds the records in memory.
+    for (const history of all) await slices.each(itemsIn(view, history, 'dataset'), () => {});
+    await this.deps.log.append(account, (now) => settleHids(now, all, items));
   }
 }

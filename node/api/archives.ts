@@ -3,6 +3,7 @@ import { Readable } from 'node:stream';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import { type ArchivedDataset, collectionPaths, historyPaths } from '../datasets/archive-paths.js';
 import type { ContentsQuery } from '../datasets/contents.js';
 import { type ZipMember, zipOf } from '../datasets/zip-writer.js';
@@ -44,14 +45,14 @@ export const archiveRoutes: Routes<Uses> = (app, deps) => {
       const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
       const said = parse(archiveQuery, { ...(request.query as object), ...namesIn(request) });
       if (said.format === 'tgz') throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip' });
-      const items = datasets.list(view, record.id, wanted(said)).items;
+      await histories.catchUp(view, [record]);
+      const { items } = await datasets.longPage(view, record.id, wanted(said));
       const name = said.filename || record.name;
-      const files = readable(
-        deps,
-        request,
-        view,
-        historyPaths(view, items, (id) => datasets.get(view, id), name),
-      );
+      const files: ArchivedDataset[] = [];
+      const paths = historyPaths(view, items, (id) => datasets.get(view, id), name);
+      await new Slices('listing an archive').each(paths, (some) => {
+        for (const file of readable(deps, request, view, some)) files.push(file);
+      });
       return (said.dry_run ?? true) ? files.map(({ path: at }) => at) : sendZip(deps, reply, view, files, name);
     });
   }

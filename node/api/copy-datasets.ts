@@ -124,7 +124,9 @@ async function show(
   source: string | undefined,
   message?: CopyPage['message'],
 ): Promise<unknown> {
-  const { id } = source === undefined ? await histories.current(view.account) : histories.own(view, source);
+  const history = source === undefined ? await histories.current(view.account) : histories.own(view, source);
+  const { id } = history;
+  await histories.catchUp(view, [history]);
   const query = { deleted: false, visible: true, order: 'hid-dsc' };
   const { items, total } = datasets.list(view, id, { ...query, limit: SHOWN_MAX });
   const page = copyPage({

@@ -32,10 +32,8 @@ export const historyGraphRoutes: Routes<'histories' | 'datasets' | 'toolbox'> = 
     const wish = parse(query, said);
     const seed = pair('seed', wish.seed_src, wish.seed_id);
     const around = pair('seed_scope', wish.seed_scope_src, wish.seed_scope_id);
-    const items = (await datasets.allItems(view, record.id)).filter(
-      (item) => item.kind === 'collection' || histories.mayRead(caller, view, item.record),
-    );
-    const graph = historyGraph(view, items, {
+    const graph = await historyGraph(view, await datasets.allItems(view, record.id), {
+      maySee: (item) => item.kind === 'collection' || histories.mayRead(caller, view, item.record),
       limit: wish.limit,
       includeDeleted: wish.include_deleted,
       around,

@@ -36,7 +36,8 @@ export const pluginRoutes: Routes<Uses> = (app, deps) => {
     const { history_id: history } = parse(oneQuery, request.query);
     if (history === undefined) return answer(plugin);
     const { view } = requireHistory(request);
-    const { items } = datasets.list(view, histories.own(view, history).id, {
+    await histories.catchUp(view, [histories.own(view, history)]);
+    const { items } = datasets.list(view, history, {
       q: ['deleted', 'visible', 'history_content_type'],
       qv: ['false', 'true', 'dataset'],
       limit: DATASETS_MAX,

@@ -23,7 +23,7 @@ const cleanupBody = z.object({ item_ids: z.array(entityId).max(10_000) });
 const NAME = 'listing what was put away';
 
 export const storageRoutes: Routes<Uses> = (app, deps) => {
-  const lists: [path: string, items: (view: AccountView) => Item[] | Promise<Item[]>][] = [
+  const lists: [path: string, items: (view: AccountView) => Promise<Item[]>][] = [
     ['datasets/discarded', (view) => discardedDatasets(deps, view)],
     ['histories/discarded', (view) => storedHistories(deps, view, 'deleted')],
     ['histories/archived', (view) => storedHistories(deps, view, 'archived')],
@@ -42,7 +42,7 @@ export const storageRoutes: Routes<Uses> = (app, deps) => {
     });
   }
 
-  const cleanups: [path: string, items: (view: AccountView) => Item[] | Promise<Item[]>, purge: Purge][] = [
+  const cleanups: [path: string, items: (view: AccountView) => Promise<Item[]>, purge: Purge][] = [
     [
       '/api/storage/datasets',
       (view) => discardedDatasets(deps, view),
@@ -50,7 +50,7 @@ export const storageRoutes: Routes<Uses> = (app, deps) => {
     ],
     [
       '/api/storage/histories',
-      (view) => [...storedHistories(deps, view, 'deleted'), ...storedHistories(deps, view, 'archived')],
+      (view) => storedHistories(deps, view, 'deleted', 'archived'),
       (account, id) => deps.histories.delete(account, id, { purge: true }),
     ],
   ];
@@ -108,14 +108,18 @@ async function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: Accoun
   return items;
 }
 
-function storedHistories({ histories }: Pick<ApiDeps, Uses>, view: AccountView, mark: 'deleted' | 'archived'): Item[] {
-  return [...view.list('history')]
-    .filter((record) => record[mark] && !record.purged)
-    .map((record) => ({
-      id: record.id,
-      name: record.name,
-      type: 'history',
-      size: histories.stats(view, record).size,
-      update_time: galaxyTime(lastChange(record)),
-    }));
+async function storedHistories(
+  { histories }: Pick<ApiDeps, Uses>,
+  view: AccountView,
+  ...marks: ('deleted' | 'archived')[]
+): Promise<Item[]> {
+  const records = [...view.list('history')].filter((record) => marks.some((mark) => record[mark]) && !record.purged);
+  await histories.catchUp(view, records);
+  return records.map((record) => ({
+    id: record.id,
+    name: record.name,
+    type: 'history',
+    size: histories.stats(view, record).size,
+    update_time: galaxyTime(lastChange(record)),
+  }));
 }

@@ -63,6 +63,7 @@ export const unprivilegedToolRoutes: Routes<Uses> = (app, deps) => {
     const body = parse(createBody, request.body);
     const tool = await userTools.read(request.caller, body.representation as JsonObject);
     const history = history_id === undefined ? histories.pickCurrent(view) : histories.own(view, history_id);
+    if (history) await histories.catchUp(view, [history]);
     return toolbox.form(tool, toolContext(view, history?.id ?? '', deps), {});
   });
 

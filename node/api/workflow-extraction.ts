@@ -13,6 +13,7 @@ import type { ApiDeps, Routes } from './context.js';
 import { apiErrors } from './errors.js';
 import { extractedPage, extractionPage } from './extraction-page.js';
 import { sendFormPage, several } from './form-page.js';
+import { LongList } from './long-json.js';
 import { extractionJob } from './serializers/extraction.js';
 import { entityId, entityIdParam, parse } from './validation.js';
 
@@ -60,7 +61,8 @@ export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/histories/:id/extraction_summary', async (request) => {
     const { view } = requireAccount(request);
     const { id } = histories.own(view, entityIdParam(request.params));
-    return { history_id: id, jobs: jobsOf(deps, view, id), warnings: [] };
+    const jobs = new LongList(await originsOf(deps, view, id), (origin) => extractionJob(origin, deps.toolbox));
+    return { history_id: id, jobs, warnings: [] };
   });
 
   app.post('/api/histories/:id/extract_workflow', async (request) => {
@@ -85,7 +87,7 @@ export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
     const { view } = requireAccount(request);
     const { history_id: id } = parse(z.object({ history_id: entityId.optional() }), request.query);
     const history = id === undefined ? await histories.current(view.account) : histories.own(view, id);
-    return sendFormPage(reply, shown(deps, view, history));
+    return sendFormPage(reply, await shown(deps, view, history));
   });
 
   app.post('/workflow/build_from_current_history', async (request, reply) => {
@@ -93,9 +95,9 @@ export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
     const wish = parse(form, request.body);
     const history = histories.own(view, wish.history_id);
     const { job_ids: jobs, implicit_collection_jobs_ids: mapped } = wish;
-    if (!wish.workflow_name) return sendFormPage(reply, shown(deps, view, history, 'The workflow needs a name.'));
+    if (!wish.workflow_name) return sendFormPage(reply, await shown(deps, view, history, 'The workflow needs a name.'));
     if (jobs.length + mapped.length === 0) {
-      return sendFormPage(reply, shown(deps, view, history, 'Choose at least one step.'));
+      return sendFormPage(reply, await shown(deps, view, history, 'Choose at least one step.'));
     }
     const chosen = (id: string): ChosenInput => {
       const given = wish[`name|${id}`];
@@ -159,17 +161,17 @@ function named(ids: readonly string[] | null | undefined, given: readonly string
   return (ids ?? []).map((id, index) => ({ id, name: given?.[index] }));
 }
 
-function jobsOf({ datasets, toolbox }: Pick<ApiDeps, Uses>, view: AccountView, history: string) {
-  return originsIn(view, datasets.items(view, history)).map((origin) => extractionJob(origin, toolbox));
+async function originsOf({ datasets }: Pick<ApiDeps, Uses>, view: AccountView, history: string) {
+  return originsIn(view, await datasets.allItems(view, history));
 }
 
-function shown(
+async function shown(
   deps: Pick<ApiDeps, Uses>,
   view: AccountView,
   history: { id: string; name: string },
   message?: string,
-): string {
-  const jobs = jobsOf(deps, view, history.id);
-  const isCut = jobs.length > SHOWN_MAX;
-  return extractionPage({ history, jobs: jobs.slice(0, SHOWN_MAX), isCut, ...(message ? { message } : {}) });
+): Promise<string> {
+  const origins = await originsOf(deps, view, history.id);
+  const jobs = origins.slice(0, SHOWN_MAX).map((origin) => extractionJob(origin, deps.toolbox));
+  return extractionPage({ history, jobs, isCut: origins.length > SHOWN_MAX, ...(message ? { message } : {}) });
 }

@@ -294,7 +294,9 @@ const NO_CONTEXT = { dataset: () => undefined, collection: () => undefined, choi
 
 async function runHistory({ histories }: Pick<ApiDeps, 'histories'>, { view }: Caller, asked: string | undefined) {
   if (view === undefined) return '';
-  return asked ? histories.own(view, asked).id : (histories.pickCurrent(view)?.id ?? '');
+  const history = asked ? histories.own(view, asked) : histories.pickCurrent(view);
+  if (history) await histories.catchUp(view, [history]);
+  return history?.id ?? '';
 }
 
 async function asked(

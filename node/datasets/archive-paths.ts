@@ -57,21 +57,20 @@ export function collectionPaths(
   return found;
 }
 
-/** Datasets by number and name, collections as folders. */
-export function historyPaths(
+/** Datasets by number and name, collections as folders. The files of each item come when they are asked for. */
+export function* historyPaths(
   view: AccountView,
-  items: readonly ItemFacts[],
+  items: Iterable<ItemFacts>,
   facts: (id: string) => DatasetFacts,
   folder: string,
-): ArchivedDataset[] {
+): Iterable<ArchivedDataset[]> {
   const paths = new FreePaths();
   const above = `${fileName(folder)}/`;
-  return items.flatMap((item) => {
-    if (item.kind === 'collection') return collectionPaths(view, item, facts, paths, `${above}${item.hid} `);
-    if (!hasBytes(item)) return [];
+  for (const item of items) {
     const name = `${item.hid} ${fileName(item.record.name)}`;
-    return [{ id: item.id, path: paths.free(above, name, endingOf(item, item.record.name)) }];
-  });
+    if (item.kind === 'collection') yield collectionPaths(view, item, facts, paths, `${above}${item.hid} `);
+    else yield hasBytes(item) ? [{ id: item.id, path: paths.free(above, name, endingOf(item, item.record.name)) }] : [];
+  }
 }
 
 /** What stays at another node is left out. */

@@ -1,9 +1,10 @@
 /**
- * How the items of a history came of each other: pure. A run of a tool is one node, however many jobs it took, and what a
+ * How the items of a history came of each other. A run of a tool is one node, however many jobs it took, and what a
  * list's elements went into, the list went into. Runs are called `tool_request`, as in Galaxy, and by the id of the
  * request where a client made one; other runs by their first job.
  */
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import type { CollectionFacts, ItemFacts } from '../datasets/facts.js';
 import { datasetsIn, jobsMaking } from '../datasets/places.js';
 import { isUpload } from '../jobs/job.js';
@@ -24,6 +25,7 @@ export interface GraphEdge {
 export interface GraphWish {
   limit: number;
   includeDeleted: boolean;
+  maySee(item: ItemFacts): boolean;
   /** Its neighbours are shown, instead of the newest items. */
   around?: NodeRef | undefined;
   /** Only what is connected with it. */
@@ -38,19 +40,29 @@ export interface HistoryGraph {
   isSeedThere: boolean | undefined;
 }
 
-/** `items`: everything in the history that the reader may see. */
-export function historyGraph(view: AccountView, items: readonly ItemFacts[], wish: GraphWish): HistoryGraph {
-  const shown = new Map(items.filter((item) => wish.includeDeleted || !item.deleted).map((item) => [item.id, item]));
+/** `items`: everything in the history. */
+export async function historyGraph(
+  view: AccountView,
+  items: readonly ItemFacts[],
+  wish: GraphWish,
+): Promise<HistoryGraph> {
+  const slices = new Slices('drawing the graph of a history');
+  const shown = new Map<string, ItemFacts>();
+  await slices.each(items, (item) => {
+    if ((wish.includeDeleted || !item.deleted) && wish.maySee(item)) shown.set(item.id, item);
+  });
   const lists = [...shown.values()].filter((item): item is CollectionFacts => item.kind === 'collection');
   const listsOf = new Map<string, CollectionFacts[]>();
   for (const list of lists) {
-    for (const { id } of datasetsIn(view, list.record)) listsOf.set(id, [...(listsOf.get(id) ?? []), list]);
+    await slices.each(datasetsIn(view, list.record), ({ id }) => listsOf.set(id, [...(listsOf.get(id) ?? []), list]));
   }
   const isTop = (item: ItemFacts) => item.visible || item.kind === 'collection' || !listsOf.has(item.id);
-  const { chosen, isCapped } = choose([...shown.values()].filter(isTop), wish);
+  const { chosen, isCapped } = await choose([...shown.values()].filter(isTop), wish, slices);
 
   const requests = new Map<string, string>();
-  for (const { id, jobs = [] } of view.list('toolRequest')) for (const job of jobs) requests.set(job, id);
+  await slices.each(view.list('toolRequest'), ({ id, jobs = [] }) => {
+    for (const job of jobs) requests.set(job, id);
+  });
   const nodes = new Map<string, GraphNode>();
   const edges = new Map<string, GraphEdge>();
   const add = (node: GraphNode) => nodes.set(keyOf(node.ref), node);
@@ -58,6 +70,7 @@ export function historyGraph(view: AccountView, items: readonly ItemFacts[], wis
   for (const item of chosen) {
     add({ ref: refOf(item), item });
     const jobs = makersOf(view, item);
+    if (slices.isDue(1 + jobs.length)) await slices.pause();
     const [first] = jobs;
     if (first === undefined || isUpload(first)) continue;
     const run: NodeRef = { src: 'tool_request', id: requests.get(first.id) ?? first.id };
@@ -88,10 +101,10 @@ export function historyGraph(view: AccountView, items: readonly ItemFacts[], wis
 }
 
 /** The newest, or those whose numbers are nearest to one. */
-function choose(items: readonly ItemFacts[], { limit, around }: GraphWish): { chosen: ItemFacts[]; isCapped: boolean } {
-  const centre = around && items.find((item) => keyOf(refOf(item)) === keyOf(around));
+async function choose(items: readonly ItemFacts[], { limit, around }: GraphWish, slices: Slices) {
+  const centre = around && items.find((item) => item.id === around.id && refOf(item).src === around.src);
   const distance = (item: ItemFacts) => (centre ? Math.abs(item.hid - centre.hid) : -item.hid);
-  const ordered = [...items].sort((a, b) => distance(a) - distance(b) || (a.id < b.id ? 1 : -1));
+  const ordered = await slices.sorted(items, (a, b) => distance(a) - distance(b) || (a.id < b.id ? 1 : -1));
   return { chosen: ordered.slice(0, limit), isCapped: ordered.length > limit };
 }
 

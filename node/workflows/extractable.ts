@@ -1,5 +1,6 @@
-/** What of a history can be part of a workflow: jobs with what they made, and data that was there before them. Pure. */
+/** What of a history can be part of a workflow: jobs with what they made, and data that was there before them. */
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import type { ItemFacts } from '../datasets/facts.js';
 import { datasetsIn, jobsMaking } from '../datasets/places.js';
 import { isUpload } from '../jobs/job.js';
@@ -14,7 +15,8 @@ export interface Origin {
 }
 
 /** In the order of the history. */
-export function originsIn(view: AccountView, items: readonly ItemFacts[]): Origin[] {
+export async function originsIn(view: AccountView, items: readonly ItemFacts[]): Promise<Origin[]> {
+  const slices = new Slices('finding the steps of a history');
   const found = new Map<string, Origin>();
   const put = (key: string, origin: Omit<Origin, 'items'>, item: ItemFacts) => {
     const known = found.get(key);
@@ -23,9 +25,10 @@ export function originsIn(view: AccountView, items: readonly ItemFacts[]): Origi
   };
   const elements = new Set<string>();
   for (const item of items) {
-    if (item.kind === 'collection') for (const { id } of datasetsIn(view, item.record)) elements.add(id);
+    if (item.kind === 'collection') await slices.each(datasetsIn(view, item.record), ({ id }) => elements.add(id));
   }
-  for (const item of [...items].sort((a, b) => a.hid - b.hid)) {
+  for (const item of await slices.sorted(items, (a, b) => a.hid - b.hid)) {
+    if (slices.isDue()) await slices.pause();
     if (item.kind === 'dataset') {
       // Its collection stands for it.
       if (!item.visible && elements.has(item.id)) continue;

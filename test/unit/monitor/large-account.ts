@@ -91,6 +91,10 @@ export function* largeOperations(account: string, many: number, collection: () =
   yield ['contents by name', 'GET', `${history}/contents?order=name-asc&keys=id`];
   yield ['all datasets', 'GET', '/api/datasets?limit=100000'];
   yield ['all jobs', 'GET', '/api/jobs?limit=100000'];
+  yield ['related items', 'GET', `${history}/contents?v=dev&q=related&qv=1`];
+  yield ['graph', 'GET', `${history}/graph`];
+  yield ['extraction summary', 'GET', `${history}/extraction_summary`];
+  yield ['archive listing', 'GET', `${history}/contents/archive`];
   yield ['citations', 'GET', `${history}/citations`];
   yield bulk('add_tags', { tags: ['group:a'] });
   yield ['hide all', 'PUT', `${history}/contents`, { items, visible: false }];
