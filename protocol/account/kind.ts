@@ -4,9 +4,9 @@
  * The compiler names what a new one lacks.
  */
 import { z } from 'zod';
-import { copyOfJson, isJson } from '../log/canonical.js';
 import type { JsonObject, JsonValue } from '../log/entry.js';
 import type { Patch } from '../log/patch.js';
+import { copyOfJson, isJson } from './json.js';
 
 /** 16 lower-case hex digits; see protocol/wire/ids.ts. */
 export const entityId = z.string().regex(/^[0-9a-f]{16}$/);

@@ -1,6 +1,7 @@
 /** Every kind of record that an account's log makes. A new kind is a file under `kinds/` and a line here. */
-import { copyOfJson } from '../log/canonical.js';
+
 import type { JsonObject } from '../log/entry.js';
+import { copyOfJson } from './json.js';
 import type { Folded, KindDefinition } from './kind.js';
 import { account, key, session } from './kinds/account.js';
 import { collection } from './kinds/collection.js';

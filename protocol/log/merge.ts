@@ -3,8 +3,10 @@
  * under a total order, which is why merging is commutative, associative and idempotent. Stamps are unique within an
  * account unless a writer is broken; then the canonical JSON decides, so that even broken entries fold alike everywhere.
  */
+
+import { UNNAMEABLE } from '../account/json.js';
 import { defaultsOf } from '../account/kinds.js';
-import { canonicalJson, UNNAMEABLE } from './canonical.js';
+import { canonicalJson } from './canonical.js';
 import { type JsonObject, type JsonValue, type Stamp, timeOf } from './entry.js';
 import { parseHybridTime } from './hybrid-clock.js';
 import type { Patch, StoredRecord } from './patch.js';
