@@ -50,11 +50,11 @@ addUpgradeCommand(program, 'coordinator', optionsOf, async (options) =>
   (await import('../coordinator/migrations.js')).coordinatorMigrations(options),
 );
 addVersionCommand(program, 'coordinator', optionsOf);
-await answerVersionOnTerminal('coordinator', optionsOf);
 addReceiptCommands(program);
 addCoordinatorBackupCommands(program);
 addUsageCommands(program, 'coordinator', optionsOf);
 addConfigCommands(program);
 addInstallCommands(program, 'coordinator', COORDINATOR_SOURCE);
 
-await program.parseAsync();
+// The bundle is CommonJS, which has no `await` at its top. A rejection ends the process all the same.
+void answerVersionOnTerminal('coordinator', optionsOf).then(() => program.parseAsync());

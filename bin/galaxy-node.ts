@@ -50,7 +50,6 @@ addDoctorCommand(program, 'node', optionsOf, async () => (await import('./doctor
 addLeaveCommands(program, optionsOf);
 addUpgradeCommand(program, 'node', optionsOf, async () => (await import('../node/migrations.js')).NODE_MIGRATIONS);
 addVersionCommand(program, 'node', optionsOf);
-await answerVersionOnTerminal('node', optionsOf);
 addBackupCommands(program, { kind: 'node', optionsOf });
 addUserCommands(program, optionsOf);
 addConfigCommands(program);
@@ -61,4 +60,5 @@ addUsageCommands(program, 'node', optionsOf);
 addJobCommands(program, optionsOf);
 addInstallCommands(program, 'node', NODE_SOURCE);
 
-await program.parseAsync();
+// The bundle is CommonJS, which has no `await` at its top. A rejection ends the process all the same.
+void answerVersionOnTerminal('node', optionsOf).then(() => program.parseAsync());

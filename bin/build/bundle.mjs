@@ -1,7 +1,9 @@
 // Puts the two programs, and the processes and threads that they start, into a few files each: a node loads some thousand
-// modules, which is half of the CPU time of its start. The compiled modules stay beside them, for whoever imports them.
-import { rmSync, writeFileSync } from 'node:fs';
+// modules, which is half of the CPU time of its start. code-cache.mjs loads the bundles. The compiled modules stay beside them, for whoever imports them.
+import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
+import { isBuiltin } from 'node:module';
 import { basename, join } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import { rolldown } from 'rolldown';
 import { APART, licenses } from './packages.mjs';
 
@@ -14,6 +16,14 @@ const STARTED = [
   'protocol/usage/engine-main',
   'bin/build/read-tools',
 ];
+
+/** A bundle becomes the body of a function. Code from a cache cannot use `import()`, so code-cache.mjs lends its own. */
+function forCodeCache(code) {
+  const isApart = (name) => APART.test(name) || isBuiltin(name);
+  return code
+    .replace(/^#!.*/, '')
+    .replaceAll(/\bimport\("([^"]+)"\)/g, (call, name) => (isApart(name) ? `importApart("${name}")` : call));
+}
 
 const root = new URL('../../', import.meta.url).pathname;
 const folder = join(root, 'dist/bundled/program');
@@ -28,16 +38,26 @@ const bundle = await rolldown({
   ),
   platform: 'node',
   external: APART,
+  plugins: [{ name: 'for the code cache', renderChunk: forCodeCache }],
 });
 const { output } = await bundle.write({
   dir: folder,
-  format: 'esm',
-  entryFileNames: '[name].js',
+  format: 'cjs',
+  strict: true,
+  entryFileNames: '[name]-[hash].js',
   chunkFileNames: '[name]-[hash].js',
   // What a module does to the world at its start (polyfills) comes before those that count on it.
   strictExecutionOrder: true,
 });
 await bundle.close();
 writeFileSync(join(folder, 'LICENSES.txt'), licenses(output));
+copyFileSync(join(root, 'bin/build/code-cache.mjs'), join(folder, 'code-cache.mjs'));
+const { CACHES, writeCache } = await import(join(folder, 'code-cache.mjs'));
+rmSync(CACHES, { recursive: true, force: true });
+for (const { name, fileName, isEntry } of output) {
+  writeCache(fileName, setFlagsFromString);
+  if (isEntry)
+    writeFileSync(join(folder, `${name}.js`), `import { load } from './code-cache.mjs';\nload('${fileName}');\n`);
+}
 for (const name of PROGRAMS)
   writeFileSync(join(root, `dist/bin/${name}.js`), `#!/usr/bin/env node\nimport '../bundled/program/${name}.js';\n`);

@@ -7,4 +7,4 @@ import { createDatatypes } from '../../node/datasets/datatype-registry.js';
 import { BUNDLED_VERDICTS, createToolbox } from '../../node/toolbox/toolbox.js';
 import { silentLogger } from '../../protocol/runtime/logger.js';
 
-await createToolbox({ datatypes: createDatatypes(), log: silentLogger }, { folders: [], cache: BUNDLED_VERDICTS });
+void createToolbox({ datatypes: createDatatypes(), log: silentLogger }, { folders: [], cache: BUNDLED_VERDICTS });

@@ -150,7 +150,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       .filter((path) => /^dist\/bundled\/.*\.js$/.test(path))
       .map((path) => readFileSync(installed(path), 'utf8'));
     const imports =
-      /(?:^import (?:[^"\n]* from )?|\bawait \(?import\(|createRequire\(import\.meta\.url\)\()"((?:@[\w-]+\/)?\w[\w.-]*)["/]/gm;
+      /(?:^(?:let [\w$]+ = )?require\(|\bimportApart\(|\bawait \(?import\(|\.href\)\()"((?:@[\w-]+\/)?\w[\w.-]*)["/]/gm;
     const names = new Set(code.flatMap((text) => Array.from(text.matchAll(imports), ([, name = '']) => name)));
     expect(names).toContain('level');
     const there = new Set(RUNTIME.map(([path]) => nameOf(path)));
