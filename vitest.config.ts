@@ -10,6 +10,7 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['test/unit/**/*.test.ts'],
+          setupFiles: ['./test/support/quick-folders.ts'],
           maxWorkers: 3,
           // A file leaves nothing behind it: modules are loaded once for each worker, which saves a third of the time.
           isolate: false,
