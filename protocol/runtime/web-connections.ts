@@ -57,6 +57,8 @@ export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomL
     const { socket } = request;
     const ended = () => room.requestEnded(socket);
     room.requestBegan(socket);
+    // An answer that is passed on or streamed has as many listeners as Node.js takes without a warning, before these two.
+    response.setMaxListeners(response.getMaxListeners() + 2);
     if (response.socket === null) queued.add(socket, response);
     // Who is still sending has not read the answer yet.
     response.on('close', () => (request.complete ? ended() : request.once('end', ended)));
