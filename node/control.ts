@@ -48,7 +48,7 @@ export function controlCommands(deps: ControlDeps): Record<string, ControlHandle
     ...linkCommands(accounts, passwords),
     ...userAdminCommands({ accounts, histories }),
     ...workflowCommands(accounts, toolbox, deps.url),
-    ...jobCommands({ jobs, viewWith: (job) => histories.viewWithJob(job) }),
+    ...jobCommands({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
     ...optionCommands(core.live),
     drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),
     away: awayCommand({

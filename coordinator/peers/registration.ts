@@ -1,10 +1,3 @@
-/**
- * `/galaxy/register/1`: each node's open line to the coordinator, and what the coordinator makes of its end.
- *
- * A stream that ends is followed by one redial: when it is refused the process is gone, and the node gets no more users
- * within a second. When it is answered, only the stream broke, and the node comes back by itself.
- */
-import { isOtherSpace } from '../../protocol/membership/announcement.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { asError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/host.js';
@@ -37,7 +30,9 @@ import type { Reports } from '../reports.js';
 import type { Terms } from '../terms.js';
 import { othersThere } from '../versions.js';
 import { type Audience, Commands, commandProblem } from './commands.js';
+import { PeerNews, statusOf } from './peer-news.js';
 import type { ReachabilityCheck } from './reachability.js';
+import { UrlChecks } from './url-checks.js';
 
 type Channel = MessageChannel<typeof registerChannel.down, typeof registerChannel.up>;
 
@@ -82,13 +77,8 @@ const DIGEST_INTERVAL_MS = 1000;
 const RIVAL_MS = 2500;
 /** A node that says nothing for this long loses its line. */
 const SILENT_LINE_MS = 60_000;
-/** Public URLs are fetched again this often; a failed one sooner. */
-const URL_AGAIN_MS = 5 * 60_000;
-const URL_RETRY_MS = 30_000;
 /** A node that does not tell its member list is registered all the same. */
 const MEMBERS_MS = 5000;
-/** Beyond so many nodes, changes that come close together go in one message: after a restart all of them come at once. */
-const LINES_AT_ONCE = 50;
 /** A date that has moved further ahead than this since a hello is not trusted with a credential. */
 const DATE_JUMP_MS = 5000;
 const TOKENS_PER_MESSAGE = 200;
@@ -98,15 +88,11 @@ export class Registrations {
   private readonly lines = new Map<string, Line>();
   private readonly background: Background;
   private readonly hungUpOn = new Set<string>();
-  private readonly checking = new Set<string>();
   private readonly turns = new Turns();
-  /** What all nodes were told last. */
-  private readonly told = new Map<string, PeerStatus>();
-  /** What they are told next. */
-  private readonly news = new Set<string>();
-  private cancelNews: Cancel | undefined;
   private readonly undo: Cancel[] = [];
   private readonly commands: Commands;
+  private readonly urls: UrlChecks;
+  private readonly news: PeerNews;
 
   constructor(
     private readonly deps: RegistrationsDeps,
@@ -120,6 +106,19 @@ export class Registrations {
       clock,
       log,
     });
+    this.urls = new UrlChecks({
+      ...deps,
+      background: this.background,
+      tell: (peer, url) => {
+        const line = this.lines.get(peer);
+        if (line) this.send(line, { kind: 'reachable', url });
+      },
+    });
+    this.news = new PeerNews({
+      clock,
+      listeners: () => this.lines.size,
+      tell: (statuses) => this.sendPeers(this.welcomed(), statuses),
+    });
   }
 
   async start(): Promise<void> {
@@ -127,7 +126,7 @@ export class Registrations {
     this.undo.push(
       deps.members.onChange(({ tokens, peers }) => this.membersChanged(tokens, peers)),
       deps.registry.onChange((peer) => this.hangUpOnTheDead(peer)),
-      deps.registry.onChange((peer) => this.peerChanged(peer)),
+      deps.registry.onChange((peer) => this.news.changed(peer)),
       deps.directory.onRehomed(({ account, from, to, epoch }) => {
         if (from !== to) this.commands.give(from, { what: 'seal', account, to, epoch });
         this.background.run('telling the new home', async () => {
@@ -147,7 +146,7 @@ export class Registrations {
 
   async stop(): Promise<void> {
     for (const undo of this.undo.splice(0)) undo();
-    this.cancelNews?.();
+    this.news.stop();
     this.commands.stop();
     for (const line of this.lines.values()) line.channel.abort(new Error('the coordinator stops'));
     this.lines.clear();
@@ -180,7 +179,7 @@ export class Registrations {
     if (line === undefined) return;
     try {
       await this.welcome(line, hello);
-      this.checkUrl(line.peer);
+      this.urls.check(line.peer);
       await this.listen(line);
     } finally {
       if (this.lines.get(line.peer) === line) {
@@ -332,7 +331,7 @@ export class Registrations {
         this.deps.heads.observe(line.peer, message.heads);
         this.deps.reports?.observe(line.peer, message.written);
         line.digests.tell();
-        if (before !== message.publicUrl) this.checkUrl(line.peer);
+        if (before !== message.publicUrl) this.urls.check(line.peer);
       } else if (message.kind === 'done') this.commands.done(line.peer, message.command, message.code);
     }
   }
@@ -352,28 +351,6 @@ export class Registrations {
         if (signal.aborted) return;
         this.deps.log.debug({ peer, err: error }, 'a redial failed');
         registry.redialed(peer, 'refused');
-      }
-    });
-  }
-
-  private checkUrl(peer: string): void {
-    const publicUrl = this.deps.registry.get(peer)?.record.publicUrl ?? null;
-    if (publicUrl === null || this.checking.has(peer)) return;
-    this.checking.add(peer);
-    this.background.run('fetching a public URL', async (signal) => {
-      try {
-        const check = await this.deps.reachability.url(publicUrl, peer, signal);
-        const before = this.deps.registry.get(peer)?.url;
-        this.deps.registry.urlChecked(peer, publicUrl, check);
-        const { verified, reason } = check;
-        const isNews = before?.verified !== verified || before.reason !== reason;
-        if (isNews) this.deps.log.info({ peer, publicUrl, verified, reason }, 'a public URL was checked');
-        // A node that has started again has forgotten what it was told.
-        const line = this.lines.get(peer);
-        const url = { ok: check.verified, reason: check.reason.slice(0, 500) };
-        if (line) this.send(line, { kind: 'reachable', url });
-      } finally {
-        this.checking.delete(peer);
       }
     });
   }
@@ -413,29 +390,8 @@ export class Registrations {
     this.background.run('hanging up on a dead node', () => this.deps.host.disconnect(peerId));
   }
 
-  /** Changes only: everybody's load to everybody would grow with the square of the network. */
-  private peerChanged(peer: Peer): void {
-    const { peerId } = peer.record;
-    const status = statusOf(peer);
-    const told = this.told.get(peerId);
-    if (told !== undefined && !isNews(told, status)) return;
-    this.told.set(peerId, status);
-    this.news.add(peerId);
-    const isSmall = this.lines.size <= LINES_AT_ONCE;
-    if (isSmall) this.tellNews();
-    else this.cancelNews ??= this.deps.clock.after(this.lines.size, () => this.tellNews());
-  }
-
   private welcomed(): Line[] {
     return [...this.lines.values()].filter(({ isWelcome }) => isWelcome);
-  }
-
-  private tellNews(): void {
-    this.cancelNews?.();
-    this.cancelNews = undefined;
-    const statuses = [...this.news].flatMap((peerId) => this.told.get(peerId) ?? []);
-    this.news.clear();
-    this.sendPeers(this.welcomed(), statuses);
   }
 
   private sendPeers(lines: readonly Line[], statuses: readonly PeerStatus[]): void {
@@ -451,8 +407,7 @@ export class Registrations {
     const witness = this.deps.terms.news();
     for (const line of this.welcomed()) {
       this.send(line, { kind: 'beat', time, ...(witness === undefined ? {} : { witness }) });
-      const url = this.deps.registry.get(line.peer)?.url;
-      if (url && monotonic - url.atMs > (url.verified ? URL_AGAIN_MS : URL_RETRY_MS)) this.checkUrl(line.peer);
+      this.urls.checkIfDue(line.peer, monotonic);
     }
     // A line may stay open for longer than a credential lives. One a second, because every member is told of each.
     const due = this.welcomed().find(({ peer }) => this.isDue(peer));
@@ -477,29 +432,4 @@ export class Registrations {
       line.channel.abort(asError(error));
     });
   }
-}
-
-/** Everything but what changes all the time: jobs under way, and a little more or less free space. */
-function isNews(told: PeerStatus, now: PeerStatus): boolean {
-  const lasting = ({ freeBytes: _, queued: __, running: ___, ...rest }: PeerStatus) => JSON.stringify(rest);
-  return lasting(told) !== lasting(now) || isOtherSpace(told.freeBytes, now.freeBytes);
-}
-
-function statusOf(peer: Peer): PeerStatus {
-  const { record, load } = peer;
-  return {
-    peerId: record.peerId,
-    state: record.state,
-    ...(record.last ? { boot: record.last.boot, storeId: record.last.storeId } : {}),
-    routable: peer.routable,
-    ...(peer.awayUntil === undefined ? {} : { awayUntil: Math.round(peer.awayUntil) }),
-    addresses: record.addresses.slice(0, 32),
-    publicUrl: peer.url.verified ? record.publicUrl : null,
-    ...(record.readsGuests ? { readsGuests: true } : {}),
-    capacityBytes: record.capacityBytes,
-    freeBytes: load?.freeBytes ?? 0,
-    slots: load?.slots ?? 0,
-    queued: load?.queued ?? 0,
-    running: load?.running ?? 0,
-  };
 }

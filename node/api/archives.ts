@@ -79,7 +79,7 @@ function readable(
   view: AccountView,
   files: readonly ArchivedDataset[],
 ): ArchivedDataset[] {
-  return files.filter(({ id }) => histories.mayRead(caller, view, datasets.get(view, id).record));
+  return files.filter(({ id }) => histories.items.mayRead(caller, view, datasets.get(view, id).record));
 }
 
 function namesIn({ params }: FastifyRequest): object {

@@ -154,7 +154,7 @@ export async function readableCollection(
   request: FastifyRequest,
 ): Promise<{ view: AccountView; facts: CollectionFacts }> {
   const id = entityIdParam(request.params);
-  const view = (await histories.collectionHolder(request.caller, id)) ?? requireHistory(request).view;
+  const view = (await histories.items.collectionHolder(request.caller, id)) ?? requireHistory(request).view;
   return { view, facts: await collections.read(view, id) };
 }
 

@@ -32,7 +32,7 @@ export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
     const said = parse(storeBody, request.body);
     const wanted = parse(z.object(shape), request.query);
     const store = await storeNamed(deps, caller, said, closedSignal(reply));
-    const made = await histories.importItems(caller.account, history.id, store, {
+    const made = await histories.imports.into(caller.account, history.id, store, {
       node: deps.identity.peerId,
       discarded: said.discarded_data ?? undefined,
     });

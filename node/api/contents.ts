@@ -95,7 +95,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
   /** The one that the path names; in a history that may be read it can still be restricted. */
   const openDataset = (request: FastifyRequest, view: OwnedHistory['view'], history: string) => {
     const facts = datasets.get(view, entityIdParam(request.params), history);
-    if (histories.mayRead(request.caller, view, facts.record)) return facts;
+    if (histories.items.mayRead(request.caller, view, facts.record)) return facts;
     throw datasetErrors('not-accessible');
   };
 
@@ -106,7 +106,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     const found = await datasets.longPage(view, record.id, coreQuery(query, only));
     const isDetailed = detailChooser(query, deps.clock.now());
     const answers = new LongList(found.items, (item) => {
-      const isClosed = item.kind === 'dataset' && !histories.mayRead(request.caller, view, item.record);
+      const isClosed = item.kind === 'dataset' && !histories.items.mayRead(request.caller, view, item.record);
       return isClosed ? datasetClosed(item) : answerItem(deps, view, item, query, isDetailed(item));
     });
     return { found, answers };

@@ -31,7 +31,7 @@ export const convertedRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/datasets/:id/converted', async (request) => {
     const { view, facts } = await source(request);
     const readable = conversions(deps, view, facts).filter(({ record }) =>
-      histories.mayRead(request.caller, view, record),
+      histories.items.mayRead(request.caller, view, record),
     );
     return Object.fromEntries(readable.map(({ extension, id }) => [extension, id]));
   });
@@ -42,7 +42,7 @@ export const convertedRoutes: Routes<Uses> = (app, deps) => {
     const { ext } = request.params as { ext: string };
     const known = conversions(deps, view, facts).findLast(({ extension }) => extension === ext);
     const found = known ?? (await convert(deps, request, view, facts, ext));
-    if (!histories.mayRead(request.caller, view, found.record)) throw datasetErrors('not-accessible');
+    if (!histories.items.mayRead(request.caller, view, found.record)) throw datasetErrors('not-accessible');
     return chooseKeys(itemSummary(found), () => datasetDetailed(found, datatypes, view.account), wanted, 'detailed');
   });
 };

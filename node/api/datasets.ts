@@ -197,7 +197,7 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
     const { view, facts: found } = await facts(request);
     const holding = [...view.list('collection')].filter(({ elements }) => elements.some(({ id }) => id === found.id));
     // Who may read one dataset is not shown what lies beside it.
-    const shown = holding.filter((record) => histories.mayReadAround(request.caller, view, record));
+    const shown = holding.filter((record) => histories.items.mayReadAround(request.caller, view, record));
     return shown.map(({ id }) => {
       const collection = collections.get(view, id);
       return longCollection(collections, view, collection);

@@ -33,7 +33,7 @@ export const historyGraphRoutes: Routes<'histories' | 'datasets' | 'toolbox'> = 
     const seed = pair('seed', wish.seed_src, wish.seed_id);
     const around = pair('seed_scope', wish.seed_scope_src, wish.seed_scope_id);
     const graph = await historyGraph(view, await datasets.allItems(view, record.id), {
-      maySee: (item) => item.kind === 'collection' || histories.mayRead(caller, view, item.record),
+      maySee: (item) => item.kind === 'collection' || histories.items.mayRead(caller, view, item.record),
       limit: wish.limit,
       includeDeleted: wish.include_deleted,
       around,

@@ -66,7 +66,7 @@ export async function importArchive(
   const store = await storeGiven(deps, caller, given, signal);
   const job = randomHex(deps.random, 8);
   const { discarded_data: discarded } = parse(storeBody.pick({ discarded_data: true }), given.fields);
-  const history = await deps.histories.importStore(account, store, {
+  const history = await deps.histories.imports.asHistory(account, store, {
     ...{ job, node: deps.identity.peerId },
     discarded: discarded ?? undefined,
   });

@@ -52,7 +52,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
   /** The caller's own, or anybody's for an administrator. */
   const found = async (request: FastifyRequest): Promise<Invocation> => {
     const id = entityIdParam(request.params, 'invocation');
-    const view = await histories.invocationHolder(requireCaller(request), id);
+    const view = await histories.items.invocationHolder(requireCaller(request), id);
     if (view === undefined) throw invocationErrors('not-found', { what: 'invocation', id });
     return invocations.get(view, id);
   };

@@ -75,7 +75,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   /** Any job that the caller may look at, though it may be another's. */
   const facts = async (request: FastifyRequest): Promise<JobFacts> => {
     const id = entityIdParam(request.params);
-    const view = await histories.jobHolder(requireSomebody(request), id);
+    const view = await histories.items.jobHolder(requireSomebody(request), id);
     if (view === undefined) throw apiErrors('not-found', { what: 'job', id });
     return factsOf(view, id);
   };

@@ -58,7 +58,7 @@ export const pluginRoutes: Routes<Uses> = (app, deps) => {
         return sendVisualization(reply, plugin, { id: null, title: plugin.html, config: {} });
       }
       const { view, facts } = await datasetOf(deps, request, id);
-      const mayRead = ({ record }: typeof facts) => histories.mayRead(request.caller, view, record);
+      const mayRead = ({ record }: typeof facts) => histories.items.mayRead(request.caller, view, record);
       const config = startOf(plugin.name, facts, genomeSource(datasets, view, mayRead), deps.tables);
       return sendVisualization(reply, plugin, { id: null, title: facts.record.name, config });
     }),

@@ -4,27 +4,24 @@
  */
 
 import type { EntryPayload } from '../../protocol/account/entries.js';
-import type { AccountView, DatasetRecord, HistoryRecord } from '../../protocol/account/records.js';
+import type { AccountView, HistoryRecord } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import type { Draft, JsonObject } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type ChangeWriter, writerOf } from '../changes/changes.js';
-import { datasetErrors } from '../datasets/errors.js';
 import type { JobActivity } from '../datasets/facts.js';
-import { jobErrors } from '../jobs/errors.js';
-import { type Community, mayRead, mayReadDataset, type Reader } from './access.js';
+import type { Community, Reader } from './access.js';
 import { historyErrors } from './errors.js';
+import { ItemAccess } from './item-access.js';
 import { itemCopies } from './item-copies.js';
-import { requireMutable } from './mutable.js';
+import { own, requireMutable } from './mutable.js';
 import { type AtOtherHomes, type OwnedHistory, Owners } from './owners.js';
 import { historyDeletion } from './purge.js';
 import { asksForSize, type HistoryQuery, selectHistories } from './selection.js';
 import { Sharing } from './sharing.js';
 import { ShownThings } from './shown-things.js';
 import { type HistoryStats, historyChangedAt, historyStats } from './stats.js';
-import { type Discarded, type ItemDrafts, itemDrafts, storeDrafts } from './store/import.js';
-import { importJob } from './store/import-job.js';
-import type { ReadStore } from './store/read.js';
+import { HistoryImports } from './store/history-imports.js';
 import { catchUp } from './tallies.js';
 
 export type { Reader } from './access.js';
@@ -56,13 +53,15 @@ const DEFAULT_NAME = 'Unnamed history';
 export class Histories {
   /** Who may read what, and changes of that. */
   readonly sharing: Sharing;
-  private readonly owners: Owners;
+  readonly items: ItemAccess;
+  readonly imports: HistoryImports;
   private readonly shown: ShownThings<'history'>;
   private readonly community: Community;
 
   constructor(private readonly deps: HistoriesDeps) {
-    this.owners = new Owners(deps);
     this.community = deps.community ?? { rolesOf: () => new Set(), admitsVisitors: true };
+    this.items = new ItemAccess(new Owners(deps), this.community);
+    this.imports = new HistoryImports(deps);
     this.shown = new ShownThings({ ...deps, community: this.community }, 'history', {
       notFound: (id) => historyErrors('not-found', { id }),
       notAccessible: () => historyErrors('not-accessible'),
@@ -198,44 +197,6 @@ export class Histories {
     return own(view, id);
   }
 
-  /** What was read of an archive, as a new history, and a job that says so: `job` is its id. */
-  async importStore(
-    account: string,
-    store: ReadStore,
-    { job, ...said }: { job: string; node: string; discarded?: Discarded | undefined },
-  ): Promise<HistoryRecord> {
-    const { ids, clock } = this.deps;
-    const id = ids.next();
-    const now = clock.now();
-    const view = await writerOf(this.deps).write(account, {
-      name: 'importing a history',
-      makes: { kind: 'history', id },
-      steps: () => [
-        ...storeDrafts(store, { ...said, history: id, now, nextId: () => ids.next() }),
-        ...importJob(job, id, now, said.node),
-      ],
-    });
-    return own(view, id);
-  }
-
-  /** Its datasets and collections, after what is in the history. Errors: `histories/not-found`, `histories/immutable`. */
-  async importItems(
-    account: string,
-    history: string,
-    store: ReadStore,
-    said: { node: string; discarded?: Discarded | undefined },
-  ): Promise<Pick<ItemDrafts, 'datasets' | 'collections'>> {
-    const { ids, clock, log } = this.deps;
-    const place = { ...said, history, now: clock.now(), nextId: () => ids.next() };
-    let made: ItemDrafts | undefined;
-    await log.append(account, (before) => {
-      requireMutable(own(before, history));
-      made = itemDrafts(store, { ...place, firstHid: before.nextHid(history) });
-      return made.drafts;
-    });
-    return made ?? { datasets: [], collections: [] };
-  }
-
   /** The history the user works in; made when she has none, and once, however many requests of a page ask. */
   async current(account: string): Promise<HistoryRecord> {
     const known = this.pickCurrent(await this.deps.log.view(account));
@@ -308,67 +269,9 @@ export class Histories {
     return this.shown.byLink(reader, username, slug);
   }
 
-  /**
-   * The view to read a dataset from: the caller's, or that of its owner. Undefined: there is none with this id.
-   * Errors: `datasets/not-accessible`.
-   */
-  async holderOf(reader: Reader, dataset: string): Promise<AccountView | undefined> {
-    if (reader.view?.get('dataset', dataset)) return reader.view;
-    const view = await this.owners.viewWith(dataset);
-    const record = view?.get('dataset', dataset);
-    if (view === undefined || record === undefined) return undefined;
-    if (mayReadDataset(reader, view, record, this.community)) return view;
-    throw datasetErrors('not-accessible');
-  }
-
-  /**
-   * The view to read a collection from: the caller's, or that of its owner for who reads its history. Undefined: there is
-   * none with this id. Errors: `histories/not-accessible`.
-   */
-  async collectionHolder(reader: Reader, collection: string): Promise<AccountView | undefined> {
-    if (reader.view?.get('collection', collection)) return reader.view;
-    const view = await this.owners.viewWith(collection);
-    const record = view?.get('collection', collection);
-    if (view === undefined || record === undefined) return undefined;
-    if (this.mayReadAround(reader, view, record)) return view;
-    throw historyErrors('not-accessible');
-  }
-
-  /**
-   * The view to read a job from: the caller's, or that of its owner for an administrator and for who may read all that it
-   * made. Undefined: there is none with this id. Errors: `jobs/not-accessible`.
-   */
-  async jobHolder(reader: Reader, job: string): Promise<AccountView | undefined> {
-    if (reader.view?.get('job', job)) return reader.view;
-    const view = await this.owners.viewWith(job);
-    const record = view?.get('job', job);
-    if (view === undefined || record === undefined) return undefined;
-    const made = Object.values(record.outputs).map((id) => view.get('dataset', id));
-    const isOpen = made.length > 0 && made.every((one) => one && this.mayRead(reader, view, one));
-    if (reader.admin || isOpen) return view;
-    throw jobErrors('not-accessible');
-  }
-
-  /** For the node's operator, who may see all. */
-  viewWithJob(job: string): Promise<AccountView | undefined> {
-    return this.owners.viewWith(job);
-  }
-
-  /** The view to read an invocation from: the caller's, for an administrator that of its owner. Undefined: there is none. */
-  async invocationHolder(reader: Reader, invocation: string): Promise<AccountView | undefined> {
-    if (!reader.admin || reader.view?.get('invocation', invocation)) return reader.view;
-    return this.owners.viewWith(invocation);
-  }
-
-  /** Whether the history that an item of `view` is in may be read, and so what else is in it. */
-  mayReadAround(reader: Reader, view: AccountView, { history }: { history: string }): boolean {
-    const record = view.get('history', history);
-    return record !== undefined && mayRead(reader, view.account, record, this.community);
-  }
-
-  /** Whether a dataset in a readable history may be read too. */
-  mayRead(reader: Reader, view: AccountView, dataset: DatasetRecord): boolean {
-    return mayReadDataset(reader, view, dataset, this.community);
+  /** As `ItemAccess.holderOf`. */
+  holderOf(reader: Reader, dataset: string): Promise<AccountView | undefined> {
+    return this.items.holderOf(reader, dataset);
   }
 
   /** For changes: her own or an error that says whose it is not. */
@@ -450,12 +353,6 @@ export class Histories {
     );
     return ids.map((id) => own(view, id));
   }
-}
-
-function own(view: AccountView, id: string): HistoryRecord {
-  const record = view.get('history', id);
-  if (record === undefined) throw historyErrors('not-found', { id });
-  return record;
 }
 
 function currentDraft(account: string, history: string): Draft {

@@ -1,4 +1,4 @@
-/** Whether a history and what is in it may still be changed. */
+/** Whether a history is its caller's, and whether it and what is in it may still be changed. */
 import type { AccountView, HistoryRecord } from '../../protocol/account/records.js';
 import { historyErrors } from './errors.js';
 
@@ -13,4 +13,11 @@ export function requireMutable(record: HistoryRecord): void {
 export function requireMutableHistory(view: AccountView, history: string): void {
   const record = view.get('history', history);
   if (record !== undefined) requireMutable(record);
+}
+
+/** Error: `histories/not-found`. */
+export function own(view: AccountView, id: string): HistoryRecord {
+  const record = view.get('history', id);
+  if (record === undefined) throw historyErrors('not-found', { id });
+  return record;
 }

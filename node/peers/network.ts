@@ -1,8 +1,3 @@
-/**
- * A node's life in its network: host, member list, registration, the protocols it serves to others, and the lanes that
- * replication uses. Built when the node has joined; a stand-alone node has none of it.
- */
-import type { BlobAccess } from '../../protocol/blobs/access.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
@@ -22,7 +17,6 @@ import type { Random } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
 import { cutOffUnadmitted, memberGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
@@ -49,6 +43,7 @@ import { askStanding } from './join.js';
 import { NetworkLanes } from './lanes.js';
 import { OriginCheck } from './origin-check.js';
 import { PeerBook } from './peer-book.js';
+import { PeerRights, type PeerRightsOptions } from './peer-rights.js';
 import { type DigestFields, type Hello, Registration, type Welcome } from './registration.js';
 import { RemoteDirectory } from './remote-directory.js';
 import { WrittenHeads } from './written-heads.js';
@@ -99,15 +94,13 @@ export interface NetworkDeps {
   saveRecord: (record: NetworkRecord) => Promise<void>;
 }
 
-export interface NetworkOptions {
+export interface NetworkOptions extends PeerRightsOptions {
   listen: readonly string[];
   announce: readonly string[];
   fastLane?: boolean;
   publicUrl: string | null;
   heartbeatMs: number;
   capacityBytes: number;
-  mayHoldFrom: readonly string[] | null;
-  maySendTo?: readonly string[] | null;
 }
 
 /** Who asks whether another node is there waits no longer than this. */
@@ -351,7 +344,12 @@ export class Network implements Part {
 
   private async serve(): Promise<void> {
     const { host, members, fastLane } = this;
-    const { clock, log, store, info, blobs } = this.deps;
+    const { clock, log, store, info, blobs, gate } = this.deps;
+    const {
+      peers,
+      record: { coordinator },
+    } = this;
+    const rights = new PeerRights({ members, peers, gate, clock, coordinator }, this.options);
     await serveCalls({ host, clock, log }, 'members', [
       answer(membersCall, async ({ version, after }) => {
         const ours = members.version();
@@ -371,13 +369,13 @@ export class Network implements Part {
       logger: log,
       storeId: info.storeId,
       policy: {
-        mayRead: (peer) => this.mayRead(peer),
-        mayPush: (peer) => this.mayPush(peer),
-        mayList: (peer) => this.mayList(peer),
+        mayRead: (peer) => rights.mayRead(peer),
+        mayPush: (peer) => rights.mayPush(peer),
+        mayList: (peer) => rights.mayList(peer),
         mayStore: (peer, segment) => this.origins.whyNot(peer, segment),
       },
     });
-    await serveBlobs({ host, fastLane, blobs, access: this.access(), clock, log }, { storeId: info.storeId });
+    await serveBlobs({ host, fastLane, blobs, access: rights.toBlobs(), clock, log }, { storeId: info.storeId });
     await host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
       // Only the coordinator speaks for users, unless it is away.
       if (stream.remotePeer !== this.record.coordinator && !this.deps.takesDetours?.()) {
@@ -445,48 +443,6 @@ export class Network implements Part {
     if (welcome.members.digest !== this.members.version().digest)
       await bringMembers(this.meeting, this.record.coordinator);
     await this.deps.onRegistered(welcome);
-  }
-
-  /**
-   * The home, its holders and the repository read; that is: members that are in good standing. Which of them holds what
-   * is not a secret among trusted institutions; what a holder can read is said in docs/TRUST.md.
-   */
-  private mayRead(peer: string): string | undefined {
-    return this.members.admits(peer, this.deps.clock.now()) ? undefined : 'you are not a member of this network';
-  }
-
-  /** For a repository that lost what it had. Where this node may not send copies, it does not offer them either. */
-  private mayList(peer: string): string | undefined {
-    if (peer !== this.record.coordinator) return 'only the coordinator asks for it';
-    const allowed = this.options.maySendTo;
-    if (allowed == null || allowed.includes(REPOSITORY_DOMAIN)) return undefined;
-    return 'this node sends nothing to the repository (replication.maySendTo)';
-  }
-
-  private mayPush(peer: string): string | undefined {
-    const leaving = this.deps.gate.refusal('entries');
-    if (leaving !== undefined) return leaving;
-    if (peer === this.record.coordinator) return undefined;
-    return this.mayHold(this.peers.nameOf(peer));
-  }
-
-  private mayHold(institution: string): string | undefined {
-    const allowed = this.options.mayHoldFrom;
-    if (allowed === null || allowed.includes(institution)) return undefined;
-    return `this node holds nothing of ${institution} (replication.mayHoldFrom)`;
-  }
-
-  private access(): BlobAccess {
-    return {
-      mayServe: (peer) =>
-        this.members.admits(peer, this.deps.clock.now())
-          ? { allowed: true }
-          : { allowed: false, reason: 'you are not a member of this network' },
-      mayHold: (peer) => {
-        const reason = this.deps.gate.refusal('replicas') ?? this.mayPush(peer);
-        return reason === undefined ? { allowed: true } : { allowed: false, reason };
-      },
-    };
   }
 }
 

@@ -1,0 +1,50 @@
+/** When the public URLs of registered nodes are fetched, and who learns the result. */
+import type { Background } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Reachability } from '../../protocol/wire/calls/join.js';
+import type { Registry } from '../registry.js';
+import type { ReachabilityCheck } from './reachability.js';
+
+/** Public URLs are fetched again this often; a failed one sooner. */
+const URL_AGAIN_MS = 5 * 60_000;
+const URL_RETRY_MS = 30_000;
+
+export interface UrlChecksDeps {
+  registry: Pick<Registry, 'get' | 'urlChecked'>;
+  reachability: ReachabilityCheck;
+  background: Background;
+  log: Logger;
+  /** Tells the node itself. */
+  tell(peer: string, url: Reachability): void;
+}
+
+export class UrlChecks {
+  private readonly checking = new Set<string>();
+
+  constructor(private readonly deps: UrlChecksDeps) {}
+
+  checkIfDue(peer: string, monotonicMs: number): void {
+    const url = this.deps.registry.get(peer)?.url;
+    if (url && monotonicMs - url.atMs > (url.verified ? URL_AGAIN_MS : URL_RETRY_MS)) this.check(peer);
+  }
+
+  check(peer: string): void {
+    const publicUrl = this.deps.registry.get(peer)?.record.publicUrl ?? null;
+    if (publicUrl === null || this.checking.has(peer)) return;
+    this.checking.add(peer);
+    this.deps.background.run('fetching a public URL', async (signal) => {
+      try {
+        const check = await this.deps.reachability.url(publicUrl, peer, signal);
+        const before = this.deps.registry.get(peer)?.url;
+        this.deps.registry.urlChecked(peer, publicUrl, check);
+        const { verified, reason } = check;
+        const isNews = before?.verified !== verified || before.reason !== reason;
+        if (isNews) this.deps.log.info({ peer, publicUrl, verified, reason }, 'a public URL was checked');
+        // A node that has started again has forgotten what it was told.
+        this.deps.tell(peer, { ok: verified, reason: reason.slice(0, 500) });
+      } finally {
+        this.checking.delete(peer);
+      }
+    });
+  }
+}

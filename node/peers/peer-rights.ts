@@ -1,0 +1,69 @@
+/** What other peers may read at this node, and leave here. Each answer is the reason why not, or undefined. */
+import type { BlobAccess } from '../../protocol/blobs/access.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
+import type { MemberList } from '../../protocol/trust/members.js';
+import type { DrainGate } from '../drain/gate.js';
+import type { PeerBook } from './peer-book.js';
+
+export interface PeerRightsDeps {
+  members: Pick<MemberList, 'admits'>;
+  peers: Pick<PeerBook, 'nameOf'>;
+  gate: Pick<DrainGate, 'refusal'>;
+  clock: Pick<Clock, 'now'>;
+  /** Its PeerId. */
+  coordinator: string;
+}
+
+/** They are read at each question, because they may change while the node runs. */
+export interface PeerRightsOptions {
+  mayHoldFrom: readonly string[] | null;
+  maySendTo?: readonly string[] | null;
+}
+
+export class PeerRights {
+  constructor(
+    private readonly deps: PeerRightsDeps,
+    private readonly options: PeerRightsOptions,
+  ) {}
+
+  /**
+   * The home, its holders and the repository read; that is: members that are in good standing. Which of them holds what
+   * is not a secret among trusted institutions; what a holder can read is said in docs/TRUST.md.
+   */
+  mayRead(peer: string): string | undefined {
+    return this.deps.members.admits(peer, this.deps.clock.now()) ? undefined : 'you are not a member of this network';
+  }
+
+  /** For a repository that lost what it had. Where this node may not send copies, it does not offer them either. */
+  mayList(peer: string): string | undefined {
+    if (peer !== this.deps.coordinator) return 'only the coordinator asks for it';
+    const allowed = this.options.maySendTo;
+    if (allowed == null || allowed.includes(REPOSITORY_DOMAIN)) return undefined;
+    return 'this node sends nothing to the repository (replication.maySendTo)';
+  }
+
+  mayPush(peer: string): string | undefined {
+    const leaving = this.deps.gate.refusal('entries');
+    if (leaving !== undefined) return leaving;
+    if (peer === this.deps.coordinator) return undefined;
+    return this.mayHold(this.deps.peers.nameOf(peer));
+  }
+
+  toBlobs(): BlobAccess {
+    return {
+      mayServe: (peer) => verdict(this.mayRead(peer)),
+      mayHold: (peer) => verdict(this.deps.gate.refusal('replicas') ?? this.mayPush(peer)),
+    };
+  }
+
+  private mayHold(institution: string): string | undefined {
+    const allowed = this.options.mayHoldFrom;
+    if (allowed === null || allowed.includes(institution)) return undefined;
+    return `this node holds nothing of ${institution} (replication.mayHoldFrom)`;
+  }
+}
+
+function verdict(reason: string | undefined): { allowed: true } | { allowed: false; reason: string } {
+  return reason === undefined ? { allowed: true } : { allowed: false, reason };
+}

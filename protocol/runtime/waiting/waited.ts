@@ -1,0 +1,13 @@
+/** Something that one side waits for and another ends. */
+export interface Waited {
+  ended: Promise<void>;
+  end: () => void;
+}
+
+export function waited(): Waited {
+  let end: () => void = () => {};
+  const ended = new Promise<void>((resolve) => {
+    end = resolve;
+  });
+  return { ended, end };
+}
