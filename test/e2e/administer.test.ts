@@ -94,7 +94,7 @@ describe('messages', () => {
 describe('users', () => {
   it('are listed, limited, disabled, let in again and deleted', async () => {
     const { visitor, history } = await newVisitor(url, 'ada');
-    await visitor.paste(history, 'ACGT\n'.repeat(1000));
+    await visitor.waitForDataset((await visitor.paste(history, 'ACGT\n'.repeat(1000))).id);
     const ada = 'ada@example.org';
     expect((await command('user', 'list')).stdout).toMatch(
       /^E-MAIL.*\nada@example.org +ada +active +4\.9 KB +unlimited/,
