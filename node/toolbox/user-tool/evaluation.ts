@@ -38,8 +38,10 @@ export interface Isolate {
 }
 
 export const LIMITS = {
-  /** Each evaluation has so much. */
+  /** For one text or list. In WebAssembly, QuickJS cannot add up what it has taken. */
   memoryBytes: 32 * 1024 * 1024,
+  /** For everything together, the engine and the inputs included. */
+  engineBytes: 128 * 1024 * 1024,
   stackBytes: 256 * 1024,
   /** Times that QuickJS asks whether to go on, once in some 10,000 steps. */
   asksMax: 300,

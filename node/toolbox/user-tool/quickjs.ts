@@ -7,6 +7,7 @@
 import quickjsVariant from '@jitl/quickjs-wasmfile-release-sync';
 import {
   newQuickJSWASMModuleFromVariant,
+  newVariant,
   type QuickJSContext,
   type QuickJSSyncVariant,
   type QuickJSWASMModule,
@@ -15,14 +16,30 @@ import { type Evaluated, type EvaluationRequest, type EvaluationResult, type Fau
 
 export interface Engine {
   evaluate(request: EvaluationRequest): EvaluationResult;
-  /** After a fault that left the engine in an unknown state: it is not to be used again. */
+  /** A fault has left the engine in an unknown state, or it holds too much memory: it is not to be used again. */
   isSpent(): boolean;
 }
+
+const PAGE_BYTES = 64 * 1024;
+/** The module asks for so much at its start. */
+const FIRST_BYTES = 16 * 1024 * 1024;
+
+interface Memory {
+  readonly buffer: ArrayBuffer;
+}
+
+/** Node's types have no WebAssembly. */
+declare const WebAssembly: { Memory: new (pages: { initial: number; maximum: number }) => Memory };
 
 export async function openEngine(): Promise<Engine> {
   // The variant's types are those of a CommonJS module; Node gives its default either way.
   const variant = 'default' in quickjsVariant ? (quickjsVariant as { default: unknown }).default : quickjsVariant;
-  return new QuickjsEngine(await newQuickJSWASMModuleFromVariant(variant as QuickJSSyncVariant));
+  const memory = new WebAssembly.Memory({
+    initial: FIRST_BYTES / PAGE_BYTES,
+    maximum: LIMITS.engineBytes / PAGE_BYTES,
+  });
+  const bounded = newVariant(variant as QuickJSSyncVariant, { wasmMemory: memory });
+  return new QuickjsEngine(await newQuickJSWASMModuleFromVariant(bounded), memory);
 }
 
 /** Lines before the author's code, which positions are counted from. */
@@ -32,10 +49,13 @@ const PRELUDE = 'prelude';
 class QuickjsEngine implements Engine {
   private spent = false;
 
-  constructor(private readonly module: QuickJSWASMModule) {}
+  constructor(
+    private readonly module: QuickJSWASMModule,
+    private readonly memory: Memory,
+  ) {}
 
   isSpent(): boolean {
-    return this.spent;
+    return this.spent || this.isNearlyFull;
   }
 
   evaluate(request: EvaluationRequest): EvaluationResult {
@@ -66,17 +86,26 @@ class QuickjsEngine implements Engine {
     let context: QuickJSContext | undefined;
     try {
       context = runtime.newContext();
-      return this.run(context, request, index, inputs);
+      const result = this.run(context, request, index, inputs);
+      if (!('reason' in result) || !this.isNearlyFull) return result;
+      // Without memory QuickJS cannot even make the error that says so. A new engine also gives the memory back.
+      this.spent = true;
+      return { ...result, reason: NO_MEMORY };
     } catch (error) {
       // The host's own stack, or WebAssembly itself, gave up in the middle of something.
       this.spent = true;
-      return here(error instanceof RangeError ? TOO_DEEP : 'it exhausts the memory that it may use');
+      return here(error instanceof RangeError ? TOO_DEEP : NO_MEMORY);
     } finally {
       if (!this.spent) {
         context?.dispose();
         runtime.dispose();
       }
     }
+  }
+
+  /** Memory never shrinks, and its last steps of growth are of a twentieth at least. */
+  private get isNearlyFull(): boolean {
+    return this.memory.buffer.byteLength > 0.9 * LIMITS.engineBytes;
   }
 
   private run(context: QuickJSContext, request: EvaluationRequest, index: number, inputs: string) {
@@ -143,6 +172,7 @@ function preludeText(inputs: string, runtime: string): string {
 }
 
 const TOO_DEEP = 'it calls itself too deeply';
+const NO_MEMORY = 'it exhausts the memory that it may use';
 
 function inWords(error: unknown): { reason: string; line: number } {
   const { name, message, stack } = (typeof error === 'object' && error !== null ? error : {}) as Record<
@@ -155,8 +185,7 @@ function inWords(error: unknown): { reason: string; line: number } {
   );
   const line = Math.max(0, Number(found?.[1] ?? found?.[2] ?? 1) - 1 - HEADER_LINES);
   if (text === 'interrupted') return { reason: 'it does not come to an end', line };
-  if (/^(?:out of memory|string too long)$/.test(text))
-    return { reason: 'it exhausts the memory that it may use', line };
+  if (/^(?:out of memory|string too long)$/.test(text)) return { reason: NO_MEMORY, line };
   if (/stack overflow|call stack size/i.test(text)) return { reason: TOO_DEEP, line };
   return { reason: typeof name === 'string' ? `${name}: ${text}` : text, line };
 }

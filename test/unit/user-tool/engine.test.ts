@@ -81,6 +81,16 @@ describe('the engine', () => {
       'const a = []; for (;;) a.push(new Uint8Array(1000000))',
       'it exhausts the memory that it may use',
     ],
+    [
+      'a list of more than the memory',
+      'const a = []; while (a.length < 200) a.push(new Uint8Array(1000000)); return a.length',
+      'it exhausts the memory that it may use',
+    ],
+    [
+      'small things without end',
+      'let a; for (;;) a = { a, b: "x".repeat(500) }',
+      'it exhausts the memory that it may use',
+    ],
     ['calls without end', 'const f = () => f() + 1; return f()', 'it calls itself too deeply'],
     ['a result that is too long', 'return "x".repeat(2000000)', 'it gives more than 1048576 characters'],
     ['no result', 'return undefined', 'it gives no value'],
@@ -90,6 +100,11 @@ describe('the engine', () => {
   ])('stops %s and says what it was', async (_, code, reason) => {
     const result = await here.evaluate(request('', {}, { expressions: [{ kind: 'body', code }] }));
     expect(fault(result)).toMatchObject({ where: 'expression', index: 0, reason });
+  });
+
+  it('has room for the largest inputs', async () => {
+    const elements = Array.from({ length: LIMITS.inputBytes / 32 }, (_, id) => ({ id, name: `n${id}` }));
+    expect(await value('inputs.elements.length', { elements })).toBe(String(elements.length));
   });
 
   it('says the line of a mistake', async () => {
