@@ -1,9 +1,13 @@
 import { defineConfig } from 'vitest/config';
+import { ForksFirst } from './test/support/forks-first.js';
 
 export default defineConfig({
   test: {
     setupFiles: ['./protocol/runtime/polyfill.ts'],
     reporters: ['default'],
+    sequence: { sequencer: ForksFirst },
+    // The stages of `npm test` translate the same sources, which is done once.
+    experimental: { fsModuleCache: true },
     projects: [
       {
         extends: true,

@@ -49,7 +49,8 @@ export class TestBrowser {
 
   /** `name` begins the file names of its screenshots. */
   static async open(name: string): Promise<TestBrowser> {
-    const executablePath = programPath('chromium');
+    // The shell is the same engine without a browser's own windows, and needs less processor time.
+    const executablePath = programPath('chromium-headless-shell') ?? programPath('chromium');
     if (executablePath === undefined) throw new Error('chromium is not installed');
     const profile = scratchFolder('galaxy-chromium-');
     try {
