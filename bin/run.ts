@@ -6,6 +6,7 @@
 import { systemClock } from '../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../protocol/runtime/errors.js';
 import { watchTerminal } from '../protocol/runtime/hang-up.js';
+import { keepGarbageYoung } from './garbage.js';
 
 /** Some terminals signal first and close afterwards. */
 const TERMINAL_CLOSES_MS = 1000;
@@ -77,6 +78,7 @@ export async function runUntilStopped(start: () => Promise<Running>, options: { 
   } catch (error) {
     return fail(error, options.json ?? false);
   }
+  keepGarbageYoung();
   const error = await ended;
   return error ? fail(error, options.json ?? false) : end(0);
 }

@@ -6,6 +6,7 @@ import { basename, join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { rolldown } from 'rolldown';
 import { APART, licenses } from './packages.mjs';
+import { withoutLeadingSpreads } from './spreads.mjs';
 
 const PROGRAMS = ['galaxy-node', 'galaxy-coordinator'];
 /** Found beside whoever starts them; see `import.meta.url` in the sources. */
@@ -54,7 +55,9 @@ writeFileSync(join(folder, 'LICENSES.txt'), licenses(output));
 copyFileSync(join(root, 'bin/build/code-cache.mjs'), join(folder, 'code-cache.mjs'));
 const { CACHES, writeCache } = await import(join(folder, 'code-cache.mjs'));
 rmSync(CACHES, { recursive: true, force: true });
-for (const { name, fileName, isEntry } of output) {
+for (const { name, fileName, isEntry, code } of output) {
+  // As a plugin it would come before the bundler's last pass, which takes it out again.
+  writeFileSync(join(folder, fileName), withoutLeadingSpreads(code));
   writeCache(fileName, setFlagsFromString);
   if (isEntry)
     writeFileSync(join(folder, `${name}.js`), `import { load } from './code-cache.mjs';\nload('${fileName}');\n`);

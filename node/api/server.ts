@@ -105,13 +105,11 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     if (!request.routeOptions.config?.public) await options.opening;
   });
   app.addHook('onResponse', (request, reply, done) => {
+    if (log.writes?.('debug') === false) return done();
     const data = {
       request: request.id,
       method: request.method,
-      // It is made only when the line is written.
-      get url() {
-        return withoutSecrets(request.url).slice(0, 500);
-      },
+      url: withoutSecrets(request.url).slice(0, 500),
       status: reply.statusCode,
       ms: Math.round(reply.elapsedTime),
       account: request.caller?.account,

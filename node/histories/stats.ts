@@ -34,18 +34,24 @@ export function historyStats(view: AccountView, history: HistoryRecord, activity
   const { size, active, hidden, deleted } = totals;
   const states = { ...totals.states };
   const empty = active + hidden + deleted === 0;
-  return {
+  const stats = {
     ...{ size, active, hidden, deleted, states, empty, idRuns, updatedAt },
     count: active + hidden,
     state: empty ? 'new' : stateOf(states),
-    get ids() {
-      const present = DATASET_STATES.filter((state) => states[state] > 0);
-      return Object.fromEntries(present.map((state) => [state, idRuns(state).flat()]));
-    },
     unfinished: [...MOVING, ...WAITING, 'paused' as const].reduce((sum, state) => sum + states[state], 0),
     hidCounter: view.nextHid(history.id),
   };
+  return Object.defineProperty(stats, 'ids', IDS) as HistoryStats;
 }
+
+/** All stats share one getter, because a getter of its own would keep each alive until a major collection. */
+const IDS = {
+  enumerable: true,
+  get(this: HistoryStats): HistoryStats['ids'] {
+    const present = DATASET_STATES.filter((state) => this.states[state] > 0);
+    return Object.fromEntries(present.map((state) => [state, this.idRuns(state).flat()]));
+  },
+};
 
 function tallied(view: AccountView, history: HistoryRecord, activity: JobActivity): Sums | undefined {
   const tally = talliesOf(view, activity)?.of(history.id);

@@ -14,6 +14,8 @@ export interface Logger {
   warn(data: object, message: string): void;
   error(data: object, message: string): void;
   child(bindings: object): Logger;
+  /** For lines that are dear to make. A logger without it may write any. */
+  writes?(level: Level): boolean;
   /** Changes the level of this logger and of all that are related to it. */
   setLevel?(level: string): void;
   /** Tells how often folded lines came. The exit of the process does it too. */
@@ -64,16 +66,17 @@ export function createLogger({ level: first, name, output }: LoggerOptions): Log
   const flush = () => folding.flush();
   if (output === undefined) process.once('exit', flush);
 
+  const writes = (wanted: Level) => LEVELS.indexOf(wanted) <= LEVELS.indexOf(level);
   const bound = (bindings: object): Logger => {
     const at = (wanted: Level) => (data: object, message: string) => {
-      if (LEVELS.indexOf(wanted) > LEVELS.indexOf(level)) return;
+      if (!writes(wanted)) return;
       const fields = fieldsOf({ ...bindings, ...data }, (error) => errorForLog(error, level));
       // Who asks for debug wants every line.
       if (level === 'debug') write(wanted, fields, message);
       else folding.take(wanted, fields, message);
     };
     return {
-      ...{ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), flush },
+      ...{ debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error'), writes, flush },
       child: (more) => bound({ ...bindings, ...more }),
       setLevel: (next) => {
         flush();
