@@ -43,8 +43,8 @@ export function sliceText(epoch: number, shift: number, steps: string): string {
   return `{"epoch":${epoch},"shift":${shift},"steps":${steps}}`;
 }
 
-/** Writing so many entries takes some 10 to 20 ms. */
-export const SLICE_WEIGHT = 128;
+/** Writing so many entries takes some 5 to 10 ms. A request of another user takes several turns. */
+export const SLICE_WEIGHT = 64;
 /** So many bytes of an entry cost as much as one more entry. */
 const BYTES_PER_WEIGHT = 512;
 

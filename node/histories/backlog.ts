@@ -4,8 +4,8 @@
  */
 import { nextTurn } from '../../protocol/runtime/clock.js';
 
-/** So many items are read from the disk, each with its job, in about 10 ms. */
-export const RECORDS_PER_TURN = 128;
+/** So many items are read from the disk, each with its job, in about 5 ms. */
+export const RECORDS_PER_TURN = 64;
 
 export interface Changed {
   ids: Set<string>;

@@ -5,8 +5,8 @@
 import { nextTurn } from './clock.js';
 import { markWork } from './work-marks.js';
 
-/** A step may read a record from the disk. So many of those take some 15 ms. */
-export const STEPS_PER_TURN = 200;
+/** A step may read a record from the disk. So many of those take some 8 ms. */
+export const STEPS_PER_TURN = 100;
 /** A comparison in memory costs about a twentieth of such a step. */
 const COMPARISONS_PER_TURN = 20 * STEPS_PER_TURN;
 
