@@ -37,8 +37,7 @@ function sharedHomeOf({ work }: RunSpec): string | undefined {
 /** Synchronous on purpose: a few small calls on the way between submit and start, where each await would cost a turn. */
 export function makeRunFolder({ folder }: RunSpec): void {
   const paths = runPaths(folder);
-  rmSync(folder, { recursive: true, force: true });
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
+  makeEmpty(folder);
   for (const one of [paths.working, paths.outputs, paths.temporary, paths.home]) mkdirSync(one, { mode: 0o700 });
 }
 
@@ -52,13 +51,22 @@ export function makeToolFolder(spec: RunSpec, { command, outputs, links = [] }: 
   const { folder } = spec;
   const paths = runPaths(folder);
   makeRunFolder(spec);
-  rmSync(stateFolder(folder), { recursive: true, force: true });
-  mkdirSync(stateFolder(folder), { mode: 0o700 });
+  makeEmpty(stateFolder(folder));
   for (const { path, target } of links) symlinkSync(target, insideFolder(folder, path));
   for (const { file, precreateFolder } of outputs) if (precreateFolder) mkdirSync(filesFolder(file), { mode: 0o700 });
   writeFileSync(paths.script, command.script, { mode: 0o600 });
   for (const file of command.configFiles) {
     writeFileSync(insideFolder(folder, resolve(paths.working, file.path)), file.text, { mode: 0o600 });
+  }
+}
+
+/** It is nearly always new, and removing what is not there costs more than making it. */
+function makeEmpty(folder: string): void {
+  try {
+    mkdirSync(folder, { mode: 0o700 });
+  } catch {
+    rmSync(folder, { recursive: true, force: true });
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
   }
 }
 
