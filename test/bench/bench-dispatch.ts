@@ -9,6 +9,7 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { HANDLER_DEFAULTS, HandlerPool } from '../../node/jobs/handler-pool.js';
 import type { Submission } from '../../node/jobs/job.js';
 import { JOB_DEFAULTS, JobManager } from '../../node/jobs/manager.js';
@@ -31,6 +32,7 @@ import { derivedId } from '../../protocol/wire/ids.js';
 import { listenAt, Moments } from './moments.js';
 import { type Probe, probesOf } from './probes.js';
 import { cpuMsOfTrees } from './process-tree.js';
+import { machineMs, Receipts } from './receipts.js';
 import { Figures, percentile, type Row } from './rows.js';
 
 export interface DispatchOptions {
@@ -52,6 +54,7 @@ interface Case {
   gapMs: number;
 }
 
+const BUILT_HANDLER = fileURLToPath(new URL('../../node/jobs/handler-main.js', import.meta.url));
 const ACCOUNT = '00000000000000a1';
 const HISTORY = '00000000000000b1';
 const WARM_UP = 10;
@@ -109,13 +112,15 @@ export async function probeDispatch(options: DispatchOptions = {}): Promise<Prob
 async function probe(bench: Bench): Promise<{ submitted: number; pickedUp: number }> {
   const submitted = systemClock.monotonic();
   const [one] = await bench.jobs.submit(ACCOUNT, [trivialJob()]);
-  return { submitted, pickedUp: await bench.picked.of(one?.job ?? '') };
+  return { submitted, pickedUp: await bench.started.of(one?.job ?? '') };
 }
 
 interface Bench {
   jobs: JobManager;
   store: Store;
-  picked: Moments;
+  receipts: Receipts;
+  /** When the node hears that a handler has started each. */
+  started: Moments;
   spoke: Moments;
   ended: Moments;
   /** What this process, the handler and all its children have used so far. */
@@ -124,18 +129,26 @@ interface Bench {
 
 type Measured = [metric: string, ms: number][];
 
+interface Times {
+  job: string;
+  /** In `machineMs`. */
+  submittedAt: number;
+  started: number;
+  spoke: number;
+}
+
 /** Resolves when the job's outcome is stored and its files are gone. */
-async function runOne(bench: Bench): Promise<{ picked: number; spoke: number }> {
-  const from = systemClock.monotonic();
+async function runOne(bench: Bench): Promise<Times> {
+  const [from, submittedAt] = [systemClock.monotonic(), machineMs()];
   const [{ job = '' } = {}] = await bench.jobs.submit(ACCOUNT, [trivialJob()]);
   await bench.ended.of(job);
   await bench.jobs.idle(new AbortController().signal);
-  return { picked: (await bench.picked.of(job)) - from, spoke: (await bench.spoke.of(job)) - from };
+  return { job, submittedAt, started: (await bench.started.of(job)) - from, spoke: (await bench.spoke.of(job)) - from };
 }
 
 /** Jobs and bare commits take turns on an idle node, each after the same pause: a disk that has rested answers later. */
 async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<Measured> {
-  const times: { commit: number; picked: number; spoke: number }[] = [];
+  const times: (Times & { commit: number })[] = [];
   for (let count = -WARM_UP; count < samples; count++) {
     await sleep(systemClock, gapMs);
     const from = systemClock.monotonic();
@@ -145,7 +158,9 @@ async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<Me
     const job = await runOne(bench);
     if (count >= 0) times.push({ commit, ...job });
   }
-  const at = (name: 'commit' | 'picked' | 'spoke', share: number) =>
+  const receipts = await bench.receipts.of(times.map(({ job }) => job));
+  const picked = times.map(({ submittedAt }, index) => (receipts[index] as number) - submittedAt);
+  const at = (name: 'commit' | 'started' | 'spoke', share: number) =>
     percentile(
       times.map((one) => one[name]),
       share,
@@ -163,7 +178,8 @@ async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<Me
   };
   const measured: Measured = [
     ['commit_p50', at('commit', 0.5)],
-    ['picked_p50', at('picked', 0.5)],
+    ['picked_p50', percentile(picked, 0.5)],
+    ['started_p50', at('started', 0.5)],
     ['p50', at('spoke', 0.5)],
     ['p99', at('spoke', 0.99)],
   ];
@@ -220,10 +236,10 @@ async function withJobs<T>(
     { store, clock, random, log },
     { folder: join(folder, 'blobs'), minFreeBytes: 0, capacityBytes: null },
   );
-  const entry = options.handlerEntry;
+  const receipts = new Receipts(folder, options.handlerEntry ?? BUILT_HANDLER);
   const pool = new HandlerPool(
     { clock, log },
-    { ...HANDLER_DEFAULTS, handlers: 1, slots: 32, logLevel: 'silent', ...(entry === undefined ? {} : { entry }) },
+    { ...HANDLER_DEFAULTS, handlers: 1, slots: 32, logLevel: 'silent', entry: receipts.entry },
   );
   const polling = it.pollMs === undefined ? undefined : new PollingExecutor(pool, store, it.pollMs);
   const pipe = join(folder, 'words');
@@ -253,10 +269,10 @@ async function withJobs<T>(
       fetchBytesMax: 2 ** 30,
     },
   );
-  const [picked, spoke, ended] = [new Moments('was picked up'), new Moments('spoke'), new Moments('ended')];
+  const [started, spoke, ended] = [new Moments('was started'), new Moments('spoke'), new Moments('ended')];
   const stopListening = listenAt(pipe, (job) => spoke.note(job));
   jobs.onChange(({ job, state }) => {
-    if (state === 'running') picked.note(job);
+    if (state === 'running') started.note(job);
     else if (state === 'ok') ended.note(job);
   });
   const cpuMs = () => {
@@ -268,7 +284,7 @@ async function withJobs<T>(
     await pool.start();
     await jobs.start();
     polling?.start();
-    return await measure({ jobs, store, picked, spoke, ended, cpuMs });
+    return await measure({ jobs, store, receipts, started, spoke, ended, cpuMs });
   } finally {
     await polling?.stop();
     await jobs.stop();

@@ -4,7 +4,7 @@ import { BULK_ITEMS_MAX } from '../../../node/datasets/datasets.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { Browser } from './browser.js';
 import type { Owner } from './folder.js';
-import { cpuMs, type Measured, memoryMb, type Note, tookMs } from './node-process.js';
+import { cpuMs, type Measured, memoryMb, type Note, tookMs, untilAtRest } from './node-process.js';
 
 /** Calls that are dear are made less often. */
 const CALLS_MS_MAX = 1000;
@@ -43,6 +43,8 @@ async function smallRequests(node: Measured, browser: Browser, calls: number, no
     expectCount('items in the history', stats.total_matches, datasets.length);
   };
   note('first_request', 'ms', await tookMs(first));
+  // An account that was just loaded has its log verified in the background, which is no cost of the calls below.
+  await untilAtRest(node);
   const poll = async (isChanged: boolean) => {
     if ((await browser.poll(systemClock.now())) === isChanged) return;
     throw new Error(isChanged ? 'a poll missed a change' : 'a poll told of a change that nobody made');

@@ -85,6 +85,10 @@ export function memoryMb({ pid }: Measured, field: 'VmRSS' | 'VmHWM'): number {
 /** For a node that has just started. Its usage tables begin their work some seconds later, and that is waited for too. */
 export async function untilQuiet(node: Measured): Promise<void> {
   await sleep(systemClock, COLLECT_AFTER_MS, node.signal);
+  await untilAtRest(node);
+}
+
+export async function untilAtRest(node: Measured): Promise<void> {
   for (const end = systemClock.monotonic() + QUIET_WAIT_MS; systemClock.monotonic() < end; ) {
     const before = allCpuMs(node);
     await sleep(systemClock, QUIET_MS, node.signal);
