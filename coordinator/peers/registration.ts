@@ -1,3 +1,9 @@
+/**
+ * `/galaxy/register/1`: each node's open line to the coordinator, and what the coordinator makes of its end.
+ *
+ * A stream that ends is followed by one redial: when it is refused the process is gone, and the node gets no more users
+ * within a second. When it is answered, only the stream broke, and the node comes back by itself.
+ */
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { asError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/host.js';

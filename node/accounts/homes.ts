@@ -1,3 +1,14 @@
+/**
+ * Accounts coming home and leaving. In a network the coordinator decides who is home; this carries it out on the node:
+ *
+ *   elsewhere → arriving (the whole log is brought, requests wait) → here → leaving (tail pushed) → elsewhere
+ *
+ * A drain seals before it asks for the new home, while requests wait; when none can be named, the account is here again.
+ *
+ * A node that comes back from a crash or from being cut off learns here that accounts went elsewhere meanwhile, seals
+ * what it had and hands the new homes what only it has: nothing is discarded, it is merged. That is owed until it is
+ * done, however often this node or the new home restarts. Until it knows, an account is `checking` (home-check.ts).
+ */
 import type { AccountLog, Applied } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';

@@ -1,4 +1,4 @@
-/** Whether a history is its caller's, and whether it and what is in it may still be changed. */
+/** Whether an account has a history, and whether it and what is in it may still be changed. */
 import type { AccountView, HistoryRecord } from '../../protocol/account/records.js';
 import { historyErrors } from './errors.js';
 

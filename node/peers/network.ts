@@ -1,3 +1,7 @@
+/**
+ * A node's life in its network: host, member list, registration, the protocols it serves to others, and the lanes that
+ * replication uses. Built when the node has joined; a stand-alone node has none of it.
+ */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
