@@ -5,9 +5,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { RUN_MARKER } from './run-spec.js';
 
-/** Trying so many ids costs less than a list of all processes. */
-const TRIED_MAX = 8;
-
 /** The id that the newest process has got; undefined where the system does not say. */
 export function lastProcessId(): number | undefined {
   try {
@@ -49,13 +46,13 @@ export function sweep(folder: string, spared: readonly string[] = [], after?: nu
 
 function processIds(after: number | undefined): number[] {
   const last = after === undefined ? undefined : lastProcessId();
+  if (last !== undefined && last === after) return [];
   // Ids begin anew at the system's bound.
-  const [least, most] = after === undefined || last === undefined || last < after ? [0, Infinity] : [after, last];
-  if (most - least <= TRIED_MAX) return Array.from({ length: most - least }, (_, index) => least + index + 1);
+  const least = after === undefined || last === undefined || last < after ? 0 : after;
   try {
     return readdirSync('/proc')
       .map(Number)
-      .filter((pid) => pid > least && pid <= most);
+      .filter((pid) => pid > least);
   } catch {
     return [];
   }
