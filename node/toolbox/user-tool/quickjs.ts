@@ -86,9 +86,11 @@ class QuickjsEngine implements Engine {
     let context: QuickJSContext | undefined;
     try {
       context = runtime.newContext();
+      const wasNearlyFull = this.isNearlyFull;
       const result = this.run(context, request, index, inputs);
       if (!('reason' in result) || !this.isNearlyFull) return result;
-      // Without memory QuickJS cannot even make the error that says so. A new engine also gives the memory back.
+      // Without memory QuickJS cannot even make the error that says so, and throws null.
+      if (wasNearlyFull && result.reason !== 'null') return result;
       this.spent = true;
       return { ...result, reason: NO_MEMORY };
     } catch (error) {

@@ -102,6 +102,13 @@ describe('the engine', () => {
     expect(fault(result)).toMatchObject({ where: 'expression', index: 0, reason });
   });
 
+  it('does not blame the memory that one expression took for the mistake of the next', async () => {
+    const large = 'const a = []; while (a.length < 118) a.push(new Uint8Array(1000000)); return 1';
+    const expressions = [large, 'return nothing.x'].map((code) => ({ kind: 'body' as const, code }));
+    const reason = "ReferenceError: 'nothing' is not defined";
+    expect(fault(await here.evaluate(request('', {}, { expressions })))).toMatchObject({ index: 1, reason });
+  });
+
   it('has room for the largest inputs', async () => {
     const elements = Array.from({ length: LIMITS.inputBytes / 32 }, (_, id) => ({ id, name: `n${id}` }));
     expect(await value('inputs.elements.length', { elements })).toBe(String(elements.length));
