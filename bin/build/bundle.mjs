@@ -2,7 +2,7 @@
 // modules, which is half of the CPU time of its start. code-cache.mjs loads the bundles. The compiled modules stay beside them, for whoever imports them.
 import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { basename, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { rolldown } from 'rolldown';
 import { APART, licenses } from './packages.mjs';
@@ -54,7 +54,7 @@ await bundle.close();
 writeFileSync(join(folder, 'LICENSES.txt'), licenses(output));
 copyFileSync(join(root, 'bin/build/code-cache.mjs'), join(folder, 'code-cache.mjs'));
 const { CACHES, writeCache } = await import(join(folder, 'code-cache.mjs'));
-rmSync(CACHES, { recursive: true, force: true });
+rmSync(dirname(CACHES), { recursive: true, force: true });
 for (const { name, fileName, isEntry, code } of output) {
   // As a plugin it would come before the bundler's last pass, which takes it out again.
   writeFileSync(join(folder, fileName), withoutLeadingSpreads(code));

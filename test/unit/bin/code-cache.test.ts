@@ -1,0 +1,37 @@
+/** The loader of the bundles, in processes of its own: a cache holds only for the flags of the process that made it. */
+import { execFileSync } from 'node:child_process';
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { scratchFolder } from '../../support/processes.js';
+
+let scratch: ReturnType<typeof scratchFolder>;
+const at = (name = '') => join(scratch.path, 'dist/bundled/program', name);
+
+beforeEach(() => {
+  scratch = scratchFolder();
+  mkdirSync(at(), { recursive: true });
+  copyFileSync(new URL('../../../bin/build/code-cache.mjs', import.meta.url), at('code-cache.mjs'));
+});
+afterEach(() => scratch.remove());
+
+function run(code: string): string {
+  const program = `import * as cache from './code-cache.mjs'; import fs from 'node:fs'; import v8 from 'node:v8'; ${code}`;
+  return execFileSync(process.execPath, ['--input-type=module', '--eval', program], {
+    cwd: at(),
+    encoding: 'utf8',
+  }).trim();
+}
+
+it('V8 takes the cache that the build has written', () => {
+  writeFileSync(at('a.js'), 'exports.answer = () => 42;');
+  run("cache.writeCache('a.js', v8.setFlagsFromString)");
+  const isRejected = "cache.scriptOf('a.js', cache.cacheOf('a.js')).cachedDataRejected";
+  expect(run(`console.log(${isRejected}, cache.load('a.js').answer())`)).toBe('false 42');
+});
+
+it('a bundle that could not be loaded is loaded at the next try', () => {
+  const first = "try { cache.load('late.js') } catch (error) { console.log(error.code) }";
+  const second = "fs.writeFileSync('late.js', 'exports.answer = 42;'); console.log(cache.load('late.js').answer)";
+  expect(run(`${first} ${second}`)).toBe('ENOENT\n42');
+});
