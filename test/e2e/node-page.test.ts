@@ -34,7 +34,9 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     const ada = { email: 'ada@example.org', username: 'ada', password: passwordOf('ada'), admin: true };
     await callControl(data, 'user-create', ada);
     bob = await newVisitor(url, 'bob');
-    await bob.visitor.paste(bob.history, 'ACGT\n'.repeat(20_000));
+    const reads = await bob.visitor.paste(bob.history, 'ACGT\n'.repeat(20_000));
+    // The page counts what users keep once, when it opens.
+    await bob.visitor.waitForDataset(reads.id, 60_000);
     browser = await TestBrowser.open('node-page');
     const { request } = browser.context;
     const token = /"session_csrf_token":"(\w+)"/.exec(await (await request.get(`${url}/login/start`)).text())?.[1];
