@@ -6,6 +6,7 @@
  */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
+import { BYTES_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { batchKeys, recordsOf } from '../../protocol/runtime/leveldb-log.js';
 import { MARK_EVERY_MS } from '../../protocol/runtime/lineage.js';
 import { sha256OfFile } from './hashes.js';
@@ -29,6 +30,8 @@ const HOUSEKEEPING = [
   /^usage\.note\0/,
   /^ledger\.(blobs|index|sets|holders|own)\0/,
 ];
+/** A small blob's bytes leave the store a minute or two after they came, when its file is synced. Their coming does count. */
+const SETTLING = `${BYTES_NAMESPACE}\0`;
 /** The last mark of a process comes so long after its last write, and is told with the next beat and written down there. */
 const QUIET_MS = MARK_EVERY_MS + 1200;
 const LARGE_BYTES = 2 ** 20;
@@ -79,8 +82,9 @@ function strangeRows(then: Buffer, now: Buffer, members: readonly string[]): str
   const before = [...recordsOf(then)].length;
   const keys = [...recordsOf(now)].slice(before).flatMap((record) => [...batchKeys(record)]);
   return keys
-    .filter((key) => !own.has(key) && !HOUSEKEEPING.some((row) => row.test(key)))
-    .map((key) => key.replace('\0', ' '));
+    .filter(({ key, isDeleted }) => !(isDeleted && key.startsWith(SETTLING)))
+    .filter(({ key }) => !own.has(key) && !HOUSEKEEPING.some((row) => row.test(key)))
+    .map(({ key }) => key.replace('\0', ' '));
 }
 
 /** When what went before has come to rest: two looks that show the same. */

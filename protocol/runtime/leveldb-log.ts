@@ -31,7 +31,7 @@ const BATCH_HEADER_BYTES = 12;
 const PUT = 1;
 
 /** The keys that a record of a write-ahead log writes or deletes: after its header, a tag, the key, and what is put there. */
-export function* batchKeys(record: Uint8Array): Generator<string> {
+export function* batchKeys(record: Uint8Array): Generator<{ key: string; isDeleted: boolean }> {
   let at = BATCH_HEADER_BYTES;
   const take = (): Uint8Array => {
     let length = 0;
@@ -45,7 +45,7 @@ export function* batchKeys(record: Uint8Array): Generator<string> {
   };
   while (at < record.length) {
     const tag = record[at++];
-    yield Buffer.from(take()).toString('utf8');
+    yield { key: Buffer.from(take()).toString('utf8'), isDeleted: tag !== PUT };
     if (tag === PUT) take();
   }
 }

@@ -89,3 +89,14 @@ it('what members report of themselves and who has copies is not seen, another’
   await store.commit([{ ns: 'peers', key: 'stranger', value: '{}' }]);
   expect(changesBetween(before, await look(), ['member'])).toEqual([expect.stringMatching(/got peers stranger$/)]);
 });
+
+it('the bytes of a small blob are seen when they come, and not when they leave for its synced file', async () => {
+  const empty = await look();
+  await store.commit([{ ns: 'blob-bytes', key: 'small', value: 'bytes' }]);
+  const before = await look();
+  expect(changesBetween(empty, before)).toEqual([expect.stringMatching(/got blob-bytes small$/)]);
+  await store.commit([{ ns: 'blob-bytes', key: 'small', delete: true }]);
+  expect(changesBetween(before, await look())).toEqual([]);
+  await store.commit([{ ns: 'blob', key: 'small', delete: true }]);
+  expect(changesBetween(before, await look())).toEqual([expect.stringMatching(/got blob small$/)]);
+});
