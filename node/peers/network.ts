@@ -4,9 +4,7 @@
  */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { FastLane } from '../../protocol/blobs/fast-lane.js';
-import { serveBlobs } from '../../protocol/blobs/serve.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { serveLog } from '../../protocol/log/exchange.js';
 import { peerParameters } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { CreateHost } from '../../protocol/runtime/create-host.js';
@@ -19,7 +17,6 @@ import type { Logger } from '../../protocol/runtime/logger.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { cutOffUnadmitted, memberGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
@@ -27,11 +24,9 @@ import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import { MemberList } from '../../protocol/trust/members.js';
 import { bringMembers } from '../../protocol/wire/calls/bring-members.js';
 import type { Reachability } from '../../protocol/wire/calls/join.js';
-import { MEMBERS_PAGE_CHARS, membersCall, reachCall } from '../../protocol/wire/calls/members.js';
 import { type Command, HEADS_PER_DIGEST_MAX, HELLO_STARTS_MAX } from '../../protocol/wire/calls/register.js';
 import { ADDRESSES_MAX } from '../../protocol/wire/calls/shapes.js';
-import { LIMITS, PEERS_MAX, PROTOCOLS } from '../../protocol/wire/limits.js';
-import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
+import { PEERS_MAX } from '../../protocol/wire/limits.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import type { HeldLeases } from '../accounts/held-leases.js';
 import type { DrainGate } from '../drain/gate.js';
@@ -48,6 +43,7 @@ import { NetworkLanes } from './lanes.js';
 import { OriginCheck } from './origin-check.js';
 import { PeerBook } from './peer-book.js';
 import { PeerRights, type PeerRightsOptions } from './peer-rights.js';
+import { servePeers } from './peer-services.js';
 import { type DigestFields, type Hello, Registration, type Welcome } from './registration.js';
 import { RemoteDirectory } from './remote-directory.js';
 import { WrittenHeads } from './written-heads.js';
@@ -107,8 +103,6 @@ export interface NetworkOptions extends PeerRightsOptions {
   capacityBytes: number;
 }
 
-/** Who asks whether another node is there waits no longer than this. */
-const REACH_MS = 2000;
 const LIKELY_HOLDERS_MAX = 16;
 /** Note of the coordinator's word on how far it was. */
 const WITNESS = 'witness';
@@ -347,67 +341,18 @@ export class Network implements Part {
   }
 
   private async serve(): Promise<void> {
-    const { host, members, fastLane } = this;
-    const { clock, log, store, info, blobs, gate } = this.deps;
-    const {
-      peers,
-      record: { coordinator },
-    } = this;
+    const { host, members, peers, fastLane, origins, detection, faults } = this;
+    const { clock, log, store, info, accountLog, blobs, gate, acceptTunnel, takesDetours } = this.deps;
+    const { coordinator } = this.record;
     const rights = new PeerRights({ members, peers, gate, clock, coordinator }, this.options);
-    await serveCalls({ host, clock, log }, 'members', [
-      answer(membersCall, async ({ version, after }) => {
-        const ours = members.version();
-        if (ours.digest === version.digest) return { version: ours, tokens: [] };
-        const { tokens, next } = members.page(after, MEMBERS_PAGE_CHARS);
-        return { version: ours, tokens, ...(next === undefined ? {} : { next }) };
-      }),
-      answer(reachCall, async ({ peer }, { signal }) => ({ reached: await this.reaches(peer, signal) })),
-      this.detection.call(),
-      this.faults.call(host),
-    ]);
-    await serveLog({
-      host,
-      log: this.deps.accountLog,
-      store,
-      clock,
-      logger: log,
-      storeId: info.storeId,
-      policy: {
-        mayRead: (peer) => rights.mayRead(peer),
-        mayPush: (peer) => rights.mayPush(peer),
-        mayList: (peer) => rights.mayList(peer),
-        mayStore: (peer, segment) => this.origins.whyNot(peer, segment),
-      },
-    });
-    await serveBlobs({ host, fastLane, blobs, access: rights.toBlobs(), clock, log }, { storeId: info.storeId });
-    await host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
-      // Only the coordinator speaks for users, unless it is away.
-      if (stream.remotePeer !== this.record.coordinator && !this.deps.takesDetours?.()) {
-        stream.abort(new Error('only the coordinator may open this'));
-        return;
-      }
-      await this.deps.acceptTunnel(stream);
+    await servePeers({
+      ...{ host, fastLane, coordinator, members, peers, rights, origins, detection, faults },
+      ...{ accountLog, blobs, store, storeId: info.storeId, acceptTunnel, takesDetours, clock, log },
     });
     host.onPeer(({ peer, connected }) => {
-      if (!connected || peer === this.record.coordinator) return;
+      if (!connected || peer === coordinator) return;
       this.background.run('compare member lists', () => bringMembers(this.meeting, peer));
     });
-  }
-
-  /** An answer counts, and not an open connection: a line that was cut looks open for long. */
-  private async reaches(peer: string, signal: AbortSignal): Promise<boolean> {
-    const { host, members, peers } = this;
-    if (!members.admits(peer, this.deps.clock.now())) return false;
-    try {
-      await within(this.deps.clock, REACH_MS, signal, async (limit) => {
-        if (!host.isConnected(peer)) await host.connect(peer, peers.status(peer)?.addresses ?? [], limit);
-        await call(host, peer, membersCall, { version: members.version() }, limit);
-      });
-      return true;
-    } catch {
-      signal.throwIfAborted();
-      return false;
-    }
   }
 
   /** A revocation ends connections that are open, too. */

@@ -1,0 +1,99 @@
+/** The protocols that a node serves to other members and to its coordinator. Who may use them is in peer-rights.ts. */
+import type { BlobStore } from '../../protocol/blobs/blob.js';
+import type { FastLane } from '../../protocol/blobs/fast-lane.js';
+import { serveBlobs } from '../../protocol/blobs/serve.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import { serveLog } from '../../protocol/log/exchange.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { ByteStream, Host } from '../../protocol/runtime/host.js';
+import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Store } from '../../protocol/runtime/store.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
+import type { MemberList } from '../../protocol/trust/members.js';
+import { MEMBERS_PAGE_CHARS, membersCall, reachCall } from '../../protocol/wire/calls/members.js';
+import { LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
+import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
+import type { Detection } from './detection.js';
+import type { Faults } from './faults.js';
+import type { OriginCheck } from './origin-check.js';
+import type { PeerBook } from './peer-book.js';
+import type { PeerRights } from './peer-rights.js';
+
+export interface PeerServicesDeps {
+  host: Host;
+  fastLane: FastLane;
+  coordinator: string;
+  members: MemberList;
+  peers: Pick<PeerBook, 'status'>;
+  rights: PeerRights;
+  origins: Pick<OriginCheck, 'whyNot'>;
+  detection: Pick<Detection, 'call'>;
+  faults: Pick<Faults, 'call'>;
+  accountLog: AccountLog;
+  blobs: BlobStore;
+  store: Store;
+  storeId: string;
+  /** HTTP that came through the coordinator. */
+  acceptTunnel: (stream: ByteStream) => Promise<void>;
+  /** Whether HTTP is taken from members too. */
+  takesDetours?: (() => boolean) | undefined;
+  clock: Clock;
+  log: Logger;
+}
+
+/** Who asks whether another node is there waits no longer than this. */
+const REACH_MS = 2000;
+
+export async function servePeers(deps: PeerServicesDeps): Promise<void> {
+  const { host, fastLane, members, rights, blobs, store, storeId, clock, log } = deps;
+  await serveCalls({ host, clock, log }, 'members', [
+    answer(membersCall, async ({ version, after }) => {
+      const ours = members.version();
+      if (ours.digest === version.digest) return { version: ours, tokens: [] };
+      const { tokens, next } = members.page(after, MEMBERS_PAGE_CHARS);
+      return { version: ours, tokens, ...(next === undefined ? {} : { next }) };
+    }),
+    answer(reachCall, async ({ peer }, { signal }) => ({ reached: await reaches(deps, peer, signal) })),
+    deps.detection.call(),
+    deps.faults.call(host),
+  ]);
+  await serveLog({
+    host,
+    log: deps.accountLog,
+    store,
+    clock,
+    logger: log,
+    storeId,
+    policy: {
+      mayRead: (peer) => rights.mayRead(peer),
+      mayPush: (peer) => rights.mayPush(peer),
+      mayList: (peer) => rights.mayList(peer),
+      mayStore: (peer, segment) => deps.origins.whyNot(peer, segment),
+    },
+  });
+  await serveBlobs({ host, fastLane, blobs, access: rights.toBlobs(), clock, log }, { storeId });
+  await host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
+    // Only the coordinator speaks for users, unless it is away.
+    if (stream.remotePeer !== deps.coordinator && !deps.takesDetours?.()) {
+      stream.abort(new Error('only the coordinator may open this'));
+      return;
+    }
+    await deps.acceptTunnel(stream);
+  });
+}
+
+/** An answer counts, and not an open connection: a line that was cut looks open for long. */
+async function reaches(deps: PeerServicesDeps, peer: string, signal: AbortSignal): Promise<boolean> {
+  const { host, members, peers, clock } = deps;
+  if (!members.admits(peer, clock.now())) return false;
+  try {
+    await within(clock, REACH_MS, signal, async (limit) => {
+      if (!host.isConnected(peer)) await host.connect(peer, peers.status(peer)?.addresses ?? [], limit);
+      await call(host, peer, membersCall, { version: members.version() }, limit);
+    });
+    return true;
+  } catch {
+    signal.throwIfAborted();
+    return false;
+  }
+}
