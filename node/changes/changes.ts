@@ -2,11 +2,11 @@
  * Writes changes of any size without holding others up (docs/decisions/051-slices.md).
  *
  * A change that fits one slice is one append. A larger one is first planned and checked whole, in slices, and nothing is
- * written if that refuses it. Then the batch of its first slice also stores all the other slices, and each later batch
- * removes the one that it writes. So after a crash or a failed write the store says exactly what is left, and that is written
+ * written if that refuses it. Then the later slices are stored, the batch of the first one says that the change has begun, and each
+ * later batch removes the slice that it writes. So after a crash or a failed write the store says exactly what is left, and that is written
  * as soon as it can be. What is left is dropped when the account has had another home since: its owner may have gone on there.
  *
- * Namespace `changes`: `account/change/number` → `storedSlice`.
+ * Namespace `changes`: `account/change/0` → `storedHead`; `account/change/number` → `storedSlice`. Slices without a head never began.
  */
 import { isHomeOnly } from '../../protocol/account/home-only.js';
 import type { AccountView } from '../../protocol/account/records.js';
@@ -15,26 +15,35 @@ import { checkDraft } from '../../protocol/log/draft-check.js';
 import { logErrors } from '../../protocol/log/errors.js';
 import { below, numberKey } from '../../protocol/log/namespaces.js';
 import { type Clock, nextTurn, sleep } from '../../protocol/runtime/clock.js';
-import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import { defineErrors, describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { Slices, STEPS_PER_TURN } from '../../protocol/runtime/slices.js';
-import type { Store } from '../../protocol/runtime/store.js';
+import type { Store, StoreOp } from '../../protocol/runtime/store.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 import {
+  completesTheOneBefore,
   draftsOf,
   isCreationOf,
   markedDeleted,
   type Plan,
   SLICE_WEIGHT,
   type Step,
-  sliceText,
+  storedHead,
   storedSlice,
   weightOf,
 } from './plan.js';
 
+const changeErrors = defineErrors('changes', {
+  'cut-short': {
+    kind: 'no-space',
+    say: 'The disk is full. A part of the change is saved, and the rest follows by itself when there is room.',
+    mend: 'Free some space, and do not send the change again.',
+  },
+});
+
 export interface ChangeWriter {
-  /** Resolves when all of it is fsynced. Errors: what the plan throws, and those of `AccountLog.append`. */
+  /** Resolves when all of it is fsynced. Errors: what the plan throws, `changes/cut-short`, and those of `AccountLog.append`. */
   write(account: string, plan: Plan): Promise<AccountView>;
 }
 
@@ -67,6 +76,8 @@ interface Begun {
 
 const NS = NODE_NAMESPACE.changes;
 const AGAIN_MS = 5000;
+/** Other users' commits wait for one that stores slices, so it has about so much text at most. */
+const STORED_AT_ONCE_CHARS = 512 * 1024;
 
 export class Changes implements ChangeWriter, Part {
   private readonly background: Background;
@@ -144,24 +155,44 @@ export class Changes implements ChangeWriter, Part {
     await slices.pause();
     const { first, later } = await this.cut(account, plan, steps, slices);
     const change = `${account}/${ids.next()}`;
-    const keyOf = (index: number) => `${change}/${numberKey(index)}`;
+    const head = keyOf(change, 0);
+    const keys = later.map((_, index) => keyOf(change, index + 1));
     let shift = 0;
+    let view: AccountView | undefined;
     try {
-      let { view } = await log.append(account, (now) => {
+      const rest = await this.storeMost(later.map((value, index) => ({ ns: NS, key: keys[index] as string, value })));
+      ({ view } = await log.append(account, (now) => {
         const epoch = leases.current(account)?.epoch ?? -1;
         shift = nextHid(now, plan) - firstHid;
-        const also = later.map((text, index) => ({ ns: NS, key: keyOf(index), value: sliceText(epoch, shift, text) }));
-        return { drafts: draftsOf(now, first, shift), also };
-      });
-      for (const [index, text] of later.entries()) {
+        const begun = later.length === 0 ? [] : [{ ns: NS, key: head, value: JSON.stringify({ epoch, shift }) }];
+        return { drafts: draftsOf(now, first, shift), also: [...rest, ...begun] };
+      }));
+      for (const [index, key] of keys.entries()) {
         await slices.pause();
-        view = await this.writeSlice(account, keyOf(index), JSON.parse(text) as Step[], shift);
+        const done = key === keys.at(-1) ? [key, head] : [key];
+        view = await this.writeSlice(account, done, JSON.parse(later[index] as string) as Step[], shift);
       }
       return view;
     } catch (error) {
       this.finishLater(change, AGAIN_MS);
-      throw error;
+      const isCutShort = view !== undefined && isDomainError(error) && error.kind === 'no-space';
+      throw isCutShort ? changeErrors('cut-short', {}, { cause: error }) : error;
     }
+  }
+
+  /** Returns the last rows, which are few enough to go with the first slice. */
+  private async storeMost(rows: readonly (StoreOp & { value: string })[]): Promise<StoreOp[]> {
+    let some: StoreOp[] = [];
+    let chars = 0;
+    for (const row of rows) {
+      if (chars >= STORED_AT_ONCE_CHARS) {
+        await this.deps.store.commit(some);
+        [some, chars] = [[], 0];
+      }
+      some.push(row);
+      chars += row.value.length;
+    }
+    return some;
   }
 
   /** Errors: what the plan throws, `log/invalid-entry`, `log/too-large`, `log/home-only`. */
@@ -176,7 +207,7 @@ export class Changes implements ChangeWriter, Part {
       if (step !== undefined && isGuest && isHomeOnly(step)) throw logErrors('home-only');
       if (step !== undefined && isCreationOf(makes, step)) opening = [step, ...markedDeleted(makes, true)];
       else if (step !== undefined) {
-        if (weight + cost > SLICE_WEIGHT && slice.length > 0) {
+        if (weight + cost > SLICE_WEIGHT && slice.length > 0 && !completesTheOneBefore(step)) {
           texts.push(JSON.stringify(slice));
           [slice, weight] = [[], 0];
         }
@@ -190,10 +221,11 @@ export class Changes implements ChangeWriter, Part {
     return { first: [...opening, ...(JSON.parse(first) as Step[])], later };
   }
 
-  private async writeSlice(account: string, key: string, steps: readonly Step[], shift: number): Promise<AccountView> {
+  /** The rows with the keys `done` go in the same batch. */
+  private async writeSlice(account: string, done: readonly string[], steps: readonly Step[], shift: number) {
     const { view } = await this.deps.log.append(account, (now) => ({
       drafts: draftsOf(now, steps, shift),
-      also: [{ ns: NS, key, delete: true }],
+      also: done.map(removal),
     }));
     return view;
   }
@@ -218,32 +250,48 @@ export class Changes implements ChangeWriter, Part {
     const { store, leases, logger } = this.deps;
     const slices = new Slices(FINISHING);
     // Only after a write that succeeded does the store know what became of one that failed.
-    await store.commit([{ ns: NS, key: change, delete: true }]);
+    await store.commit([removal(change)]);
+    const head = keyOf(change, 0);
     const keys: string[] = [];
-    for await (const [key] of store.iterate(NS, below(change))) keys.push(key);
+    for await (const [key] of store.iterate(NS, below(change))) if (key !== head) keys.push(key);
+    const begun = await store.get(NS, head);
+    if (begun === undefined) return keys.length === 0 ? undefined : store.commit(keys.map(removal));
+    const { epoch, shift } = storedHead.parse(jsonOf(begun));
     for (const [index, key] of keys.entries()) {
       const bytes = await store.get(NS, key);
       if (bytes === undefined) continue;
       await slices.pause();
       signal.throwIfAborted();
-      const { epoch, shift, steps } = storedSlice.parse(JSON.parse(Buffer.from(bytes).toString('utf8')));
+      const steps = storedSlice.parse(jsonOf(bytes));
       try {
         await this.deps.whenHere(account);
         if (leases.current(account)?.epoch !== epoch) throw logErrors('not-home', { account });
-        await this.writeSlice(account, key, steps, shift);
+        await this.writeSlice(account, key === keys.at(-1) ? [key, head] : [key], steps, shift);
       } catch (error) {
         if (!FINAL.some((code) => isDomainError(error, code))) throw error;
-        await store.commit(keys.slice(index).map((one) => ({ ns: NS, key: one, delete: true })));
+        await store.commit([head, ...keys.slice(index)].map(removal));
         return logger.warn({ account, reason: describeError(error) }, 'the rest of a large change was dropped');
       }
     }
-    if (keys.length > 0) logger.info({ account }, 'a large change that was cut short is finished');
+    logger.info({ account }, 'a large change that was cut short is finished');
   }
 }
 
 const FINISHING = 'finishing a large change';
 /** Trying again would not help. */
 const FINAL = ['homes/moved', 'log/not-home', 'log/home-only', 'log/invalid-entry', 'log/too-large'];
+
+function keyOf(change: string, index: number): string {
+  return `${change}/${numberKey(index)}`;
+}
+
+function removal(key: string): StoreOp {
+  return { ns: NS, key, delete: true };
+}
+
+function jsonOf(bytes: Uint8Array): unknown {
+  return JSON.parse(Buffer.from(bytes).toString('utf8'));
+}
 
 function nextHid(view: AccountView, { numbersIn }: Plan): number {
   return numbersIn === undefined ? 0 : view.nextHid(numbersIn);

@@ -24,24 +24,21 @@ export interface Plan {
   numbersIn?: string;
 }
 
-/** A slice that is still to be written, as the store has it. */
-export const storedSlice = z.object({
+/** The row that says that a change has begun. */
+export const storedHead = z.object({
   epoch: z.number(),
   /** So many numbers were given to other items while the plan was made. */
   shift: z.number(),
-  steps: z.array(
-    z.object({
-      type: z.string(),
-      payload: z.custom<JsonObject>((value) => typeof value === 'object' && value !== null),
-      retag: retag.optional(),
-    }),
-  ),
 });
 
-/** `steps` is JSON already: making that of a whole plan at once would take too long. */
-export function sliceText(epoch: number, shift: number, steps: string): string {
-  return `{"epoch":${epoch},"shift":${shift},"steps":${steps}}`;
-}
+/** A slice that is still to be written, as the store has it. */
+export const storedSlice = z.array(
+  z.object({
+    type: z.string(),
+    payload: z.custom<JsonObject>((value) => typeof value === 'object' && value !== null),
+    retag: retag.optional(),
+  }),
+);
 
 /** Writing so many entries takes some 5 to 10 ms. A request of another user takes several turns. */
 export const SLICE_WEIGHT = 64;
@@ -50,6 +47,11 @@ const BYTES_PER_WEIGHT = 512;
 
 export function weightOf(bytes: number): number {
   return 1 + Math.floor(bytes / BYTES_PER_WEIGHT);
+}
+
+/** No slice begins with such a step. An imported job without its outcome would be run, and a dataset would lack files. */
+export function completesTheOneBefore({ type }: Step): boolean {
+  return type === 'job.outcome' || type === 'dataset.files';
 }
 
 export function isCreationOf(made: Plan['makes'], { type, payload }: Step): boolean {

@@ -253,7 +253,7 @@ export class Datasets {
     return this.get(view, copy);
   }
 
-  /** Each item succeeds or fails for itself; a crash leaves all that succeeds or none of it. */
+  /** Each item succeeds or fails for itself; after a crash the node finishes what it began (decision 051). */
   async bulk(account: string, history: string, items: readonly ItemRef[], action: BulkOperation): Promise<BulkResult> {
     if (items.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
     const seen = new Map<string, Inspected | string>();

@@ -1,4 +1,4 @@
-/** An import is done in one write; clients that wait for it as for a job find one that has ended. */
+/** An import is done when it is answered; clients that wait for it as for a job find one that has ended. */
 import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/log/entry.js';
 

@@ -1,5 +1,5 @@
 /** Changes that are larger than a slice, on a real log: what a refusal, a crash and other writers leave of them. */
-import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { Changes, type ChangesDeps } from '../../../node/changes/changes.js';
 import { type Plan, SLICE_WEIGHT, type Step } from '../../../node/changes/plan.js';
 import { Collections } from '../../../node/datasets/collections.js';
@@ -10,6 +10,7 @@ import type { HistoryRecord } from '../../../protocol/account/records.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../protocol/runtime/logger.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
+import { storeErrors } from '../../../protocol/runtime/store-errors.js';
 import { eventually } from '../../support/stand-alone.js';
 import {
   ACCOUNT,
@@ -19,6 +20,8 @@ import {
   hex,
   historyCreated,
   holding,
+  jobEnded,
+  jobSubmitted,
   openTestLog,
   removeTestLogs,
   type TestLog,
@@ -124,6 +127,45 @@ describe('a large change', () => {
     changes.open();
     await finished(test);
     expect(await purged(test)).toEqual(before);
+  });
+
+  it('says that it will be finished when the disk fills up after its beginning', async () => {
+    const fullAt = (wanted: number) => (append: number) => {
+      if (append === wanted) throw storeErrors('full', { folder: 'store' });
+    };
+    const test = await filled();
+    const write = (append: number) => changesOn(test, fullAt(append)).changes.write(ACCOUNT, PURGE);
+    await expect(write(2)).rejects.toMatchObject({ code: 'store/full' });
+    await expect(write(3)).rejects.toMatchObject({ code: 'changes/cut-short' });
+  });
+
+  it('stores a long plan in bounded commits, and forgets it when it never began', async () => {
+    const test = await filled();
+    const annotation = 'words '.repeat(2000);
+    const steps = () => IDS.map((id): Step => ({ type: 'dataset.updated', payload: { id, annotation } }));
+    const { changes } = changesOn(test, failsAt(2));
+    const commit = vi.spyOn(test.store, 'commit');
+    await expect(changes.write(ACCOUNT, { name: 'notes', steps })).rejects.toThrow('no more');
+    await changes.stop();
+    const sizes = commit.mock.calls.map(([ops]) => JSON.stringify(ops).length);
+    expect(sizes.length).toBeGreaterThan(3);
+    expect(Math.max(...sizes)).toBeLessThan(600_000);
+    const next = changesOn(test).changes;
+    await next.start();
+    next.open();
+    await finished(test);
+    expect([...(await test.log.view(ACCOUNT)).list('dataset')].filter((one) => one.annotation)).toEqual([]);
+  });
+
+  it('never leaves an imported job without its outcome, for which it would be run', async () => {
+    const test = await filled();
+    const view = await test.log.view(ACCOUNT);
+    const open: number[] = [];
+    const jobs = IDS.flatMap((id, index) => [jobSubmitted(hex(0x7000 + index), id), jobEnded(hex(0x7000 + index), {})]);
+    const { changes } = changesOn(test, () => open.push(view.openJobs().length));
+    await changes.write(ACCOUNT, { name: 'import', steps: () => [datasetCreated(hex(0x6000), 999), ...jobs] });
+    expect(open.length).toBeGreaterThan(5);
+    expect(Math.max(...open)).toBe(0);
   });
 
   it('keeps a tag that was given while it was written', async () => {
