@@ -25,7 +25,9 @@ export interface WebConnectionsDeps {
 export function keepRoom(server: Server, deps: WebConnectionsDeps, limits: RoomLimits): void {
   // Connections must not take the descriptors that the store and the jobs need.
   const connectionsMax = Math.min(limits.connectionsMax, Math.floor((openFilesMax() ?? Infinity) / 2));
-  const room = new ConnectionRoom<Socket>({ connectionsMax, perClientMax: limits.perClientMax });
+  // An address keeps its share of a room that is smaller.
+  const perClientMax = Math.ceil((limits.perClientMax * connectionsMax) / limits.connectionsMax);
+  const room = new ConnectionRoom<Socket>({ connectionsMax, perClientMax });
   const queued = new QueuedAnswers();
   let refused = 0;
 
