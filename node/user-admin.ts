@@ -1,10 +1,12 @@
 /** `galaxy-node user list`, `show`, `disable`, `enable`, `delete` and `quota`, at a running node and at a stopped one. */
+
 import { z } from 'zod';
 import { counted, niceSize } from '../protocol/runtime/amounts.js';
 import type { Accounts } from './accounts/accounts.js';
 import { type PurgeDeps, purgeUser } from './accounts/purge-user.js';
 import { parseAmount, type Quotas } from './accounts/quotas.js';
 import { summaryOf, type UserSummary, userSummaries } from './accounts/user-summary.js';
+import { jobCount } from './datasets/job-queries.js';
 import { commandErrors, parseArguments } from './user-commands.js';
 
 export interface UserAdminDeps {
@@ -66,7 +68,7 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
       const view = await accounts.viewOf(account);
       return {
         ...(await summary(account)),
-        jobs: [...view.list('job')].length,
+        jobs: await jobCount(view),
         workflows: [...view.list('workflow')].filter(({ deleted }) => !deleted).length,
         ...accounts.roles.namesOf(account),
       };

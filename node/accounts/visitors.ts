@@ -19,6 +19,7 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import { splitHostPort } from '../../protocol/runtime/listen.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import { readJson, type Store } from '../../protocol/runtime/store.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
@@ -172,7 +173,7 @@ export class Visitors implements Part {
     if (!session.visitor || account === to) return;
     const view = await this.viewOf(session);
     const before = this.rows.get(account);
-    if (view === undefined || before === undefined || [...view.list('dataset')].length === 0) return;
+    if (view === undefined || before === undefined || !hasDatasets(view)) return;
     const after: Row = { ...before, goesTo: to };
     await this.deps.store.commit([put(account, after)]);
     this.rows.set(account, after);
@@ -220,7 +221,7 @@ export class Visitors implements Part {
     const { accountLog } = this.deps;
     const { tally } = await accountLog.census.of(account);
     if (tally !== undefined) return tally.datasets > 0;
-    return [...(await accountLog.view(account, { inPassing: true })).list('dataset')].length > 0;
+    return hasDatasets(await accountLog.view(account, { inPassing: true }));
   }
 
   /** Also what a home did not take in when it was asked. */
@@ -277,17 +278,31 @@ export class Visitors implements Part {
 
   /** Nothing of hers is needed here any more, and none of her jobs. */
   private async close(account: string): Promise<void> {
-    await this.deps.accountLog.append(account, (now): Draft[] => {
-      const record = now.get('account', account);
-      // She has signed up, and a crash or a full disk kept her row here.
-      if (record === undefined || !isVisitor(record)) return [];
-      return [
-        ...[...now.list('dataset')].filter(({ purged }) => !purged).map(({ id }) => entry('dataset.purged', id)),
-        ...[...now.list('history')].filter(({ purged }) => !purged).map(({ id }) => entry('history.purged', id)),
-        { type: 'account.updated', payload: { id: account, deleted: true } },
-        entry('account.purged', account),
-      ];
-    });
+    const { accountLog } = this.deps;
+    const write = (drafts: (now: AccountView) => Draft[]) =>
+      accountLog.append(account, (now) => {
+        const record = now.get('account', account);
+        // She has signed up, and a crash or a full disk kept her row here.
+        return record === undefined || !isVisitor(record) ? [] : drafts(now);
+      });
+    const purges = (now: AccountView, kind: 'dataset' | 'history') =>
+      [...now.list(kind)].filter(({ purged }) => !purged).map(({ id }) => entry(`${kind}.purged`, id));
+    // She may have copied a large history. Her row stays until the end, so after a crash this goes on.
+    let slice: Draft[] = [];
+    const slices = new Slices('purging what a visitor made');
+    for (const { id, purged } of (await accountLog.view(account)).list('dataset')) {
+      if (!purged) slice.push(entry('dataset.purged', id));
+      if (!slices.isDue()) continue;
+      await write(() => slice);
+      slice = [];
+      await slices.pause();
+    }
+    await write((now) => [
+      ...purges(now, 'dataset'),
+      ...purges(now, 'history'),
+      { type: 'account.updated', payload: { id: account, deleted: true } },
+      entry('account.purged', account),
+    ]);
   }
 
   private async seen(account: string): Promise<void> {
@@ -308,6 +323,10 @@ export class Visitors implements Part {
 
 function put(account: string, value: Row) {
   return { ns: NS, key: account, value: JSON.stringify(value) };
+}
+
+function hasDatasets(view: AccountView): boolean {
+  return view.list('dataset')[Symbol.iterator]().next().done !== true;
 }
 
 function entry(type: string, id: string): Draft {

@@ -108,7 +108,7 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
 
   // Those that all elements can be converted by.
   app.get('/api/dataset_collections/:id/suitable_converters', async (request) => {
-    const { extensions } = collections.get(requireHistory(request).view, entityIdParam(request.params));
+    const { extensions } = await collections.read(requireHistory(request).view, entityIdParam(request.params));
     const [first = [], ...others] = extensions.map((extension) =>
       (deps.toolbox.convertersOf?.(extension) ?? []).map((one) => ({ ...one, extension })),
     );

@@ -4,10 +4,11 @@
  */
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { AccountView } from '../../protocol/account/records.js';
+import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { derivedId } from '../../protocol/wire/ids.js';
 import { datasetErrors } from '../datasets/errors.js';
 import type { DatasetFacts } from '../datasets/facts.js';
+import { jobsOfTools } from '../datasets/job-queries.js';
 import { CONVERTER_INPUT, CONVERTER_OUTPUT } from '../toolbox/conversions.js';
 import type { ApiDeps, Routes } from './context.js';
 import { apiErrors } from './errors.js';
@@ -30,7 +31,7 @@ export const convertedRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/datasets/:id/converted', async (request) => {
     const { view, facts } = await source(request);
-    const readable = conversions(deps, view, facts).filter(({ record }) =>
+    const readable = (await conversions(deps, view, facts)).filter(({ record }) =>
       histories.items.mayRead(request.caller, view, record),
     );
     return Object.fromEntries(readable.map(({ extension, id }) => [extension, id]));
@@ -40,25 +41,35 @@ export const convertedRoutes: Routes<Uses> = (app, deps) => {
     const { view, facts } = await source(request);
     const wanted = parse(z.object(shape), request.query);
     const { ext } = request.params as { ext: string };
-    const known = conversions(deps, view, facts).findLast(({ extension }) => extension === ext);
-    const found = known ?? (await convert(deps, request, view, facts, ext));
+    // Before anything is waited for, so that two who ask at a time ask for the same job.
+    const job = nextJobId(view, facts.id, ext);
+    const known = (await conversions(deps, view, facts)).findLast(({ extension }) => extension === ext);
+    const found = known ?? (await convert(deps, request, view, facts, { to: ext, job }));
     if (!histories.items.mayRead(request.caller, view, found.record)) throw datasetErrors('not-accessible');
     return chooseKeys(itemSummary(found), () => datasetDetailed(found, datatypes, view.account), wanted, 'detailed');
   });
 };
 
 /** What converters made of it, or are making, and nobody has deleted; the newest last. */
-function conversions(
+async function conversions(
   { datasets, toolbox }: Pick<ApiDeps, 'datasets' | 'toolbox'>,
   view: AccountView,
   { id, extension }: DatasetFacts,
-): DatasetFacts[] {
-  const tools = new Set((toolbox.convertersOf?.(extension) ?? []).map(({ tool }) => tool));
-  return [...view.list('job')].flatMap(({ tool, inputs, outputs, cancelled }) => {
-    const isOfIt = tools.has(tool) && inputs[CONVERTER_INPUT]?.some((one) => one.id === id);
-    const made = isOfIt && !cancelled ? datasets.find(view, outputs[CONVERTER_OUTPUT] ?? '') : undefined;
+): Promise<DatasetFacts[]> {
+  const tools = (toolbox.convertersOf?.(extension) ?? []).map(({ tool }) => tool);
+  const isOfIt = ({ inputs, cancelled }: JobRecord) =>
+    !cancelled && (inputs[CONVERTER_INPUT] ?? []).some((one) => one.id === id);
+  return (await jobsOfTools(view, tools, isOfIt)).reverse().flatMap(({ outputs }) => {
+    const made = datasets.find(view, outputs[CONVERTER_OUTPUT] ?? '');
     return made && !made.deleted && made.state !== 'error' ? [made] : [];
   });
+}
+
+function nextJobId(view: AccountView, dataset: string, to: string): string {
+  for (let before = 0; ; before++) {
+    const id = derivedId(dataset, 'converted', to, before);
+    if (view.get('job', id) === undefined) return id;
+  }
 }
 
 async function convert(
@@ -66,7 +77,7 @@ async function convert(
   { caller }: FastifyRequest,
   view: AccountView,
   facts: DatasetFacts,
-  to: string,
+  { to, job }: { to: string; job: string },
 ): Promise<DatasetFacts> {
   const { id, record, genomeBuild } = facts;
   const ways = toolbox.convertersOf?.(facts.extension) ?? [];
@@ -83,9 +94,6 @@ async function convert(
   if (facts.purged) throw datasetErrors('purged', { name: record.name });
   if (facts.content === undefined) throw datasetErrors('not-ready', { name: record.name, state: facts.state });
   const history = await histories.target(view, record.history);
-  // Two who ask at a time ask for the same job.
-  const before = [...view.list('job')].filter(({ inputs }) => inputs[CONVERTER_INPUT]?.some((one) => one.id === id));
-  const job = derivedId(id, 'converted', to, before.length);
   const submission = {
     ...{ tool: tool.id, toolVersion: tool.version, history: history.id },
     state: { [CONVERTER_INPUT]: { src: 'hda', id } },

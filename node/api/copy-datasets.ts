@@ -104,7 +104,7 @@ async function copyItems(
     throw apiErrors('bad-parameter', { parameter: 'The history to copy into', reason: 'is missing' });
   }
   // Each is looked at before the first copy is made.
-  for (const { kind, id } of items) kind === 'dataset' ? datasets.get(view, id) : collections.get(view, id);
+  for (const { kind, id } of items) kind === 'dataset' ? datasets.get(view, id) : collections.record(view, id);
   const targets = await Promise.all(chosen.map((id) => histories.target(view, id)));
   if (name) targets.push(await histories.create(account, { name }));
   for (const { id: history } of targets) {

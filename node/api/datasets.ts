@@ -195,13 +195,10 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
   // Its collection, when Galaxy's client follows an element.
   app.get('/api/datasets/:id/collections', async (request) => {
     const { view, facts: found } = await facts(request);
-    const holding = [...view.list('collection')].filter(({ elements }) => elements.some(({ id }) => id === found.id));
+    const holding = await collections.holding(view, found.id);
     // Who may read one dataset is not shown what lies beside it.
-    const shown = holding.filter((record) => histories.items.mayReadAround(request.caller, view, record));
-    return shown.map(({ id }) => {
-      const collection = collections.get(view, id);
-      return longCollection(collections, view, collection);
-    });
+    const shown = holding.filter(({ record }) => histories.items.mayReadAround(request.caller, view, record));
+    return new LongList(shown, (collection) => longCollection(collections, view, collection));
   });
 };
 

@@ -40,7 +40,7 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses> = (app, deps) =
 
   app.post('/api/dataset_collections/:id/prepare_download', async (request) => {
     const { view } = requireHistory(request);
-    const { id } = deps.collections.get(view, entityIdParam(request.params));
+    const { id } = deps.collections.record(view, entityIdParam(request.params));
     return prepared(exportName({ of: 'collection', collection: id }));
   });
 
@@ -49,8 +49,8 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses> = (app, deps) =
     const wanted = wantedBy(parse(requestId, request.params).id);
     if (wanted.of === 'history') histories.own(view, wanted.history);
     else if (wanted.of === 'invocation') deps.invocations.get(view, wanted.invocation);
-    else if (wanted.of === 'collection') deps.collections.get(view, wanted.collection);
-    else if (wanted.kind === 'collection') deps.collections.get(view, wanted.id);
+    else if (wanted.of === 'collection') deps.collections.record(view, wanted.collection);
+    else if (wanted.kind === 'collection') deps.collections.record(view, wanted.id);
     else deps.datasets.get(view, wanted.id);
     return true;
   });

@@ -48,7 +48,7 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
     if (types.length > 0 && types.length !== ids.length) {
       throw apiErrors('bad-parameter', { parameter: 'types', reason: 'must be as many as there are ids' });
     }
-    return ids.flatMap((id, index) => {
+    const summaryOf = async (id: string, index: number) => {
       if ((types[index] ?? 'Job') === 'Job') {
         const job = view.get('job', id);
         return job?.history === record.id ? [stateOfJob(job)] : [];
@@ -57,8 +57,11 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
         const isHere = view.get('invocation', id)?.history === record.id;
         return isHere ? [invocationJobs(invocations.get(view, id), jobs)] : [];
       }
-      return view.get('collection', id)?.history === record.id ? [statesOfJobs(collections.get(view, id))] : [];
-    });
+      return view.get('collection', id)?.history === record.id ? [statesOfJobs(await collections.read(view, id))] : [];
+    };
+    const summaries: object[] = [];
+    for (const [index, id] of ids.entries()) summaries.push(...(await summaryOf(id, index)));
+    return summaries;
   });
 
   // One item has the job that made it, or the jobs that a collection came of.
@@ -70,7 +73,7 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
   });
   app.get('/api/histories/:history/contents/dataset_collections/:id/jobs_summary', async (request) => {
     const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
-    return statesOfJobs(collections.get(view, entityIdParam(request.params), record.id));
+    return statesOfJobs(await collections.read(view, entityIdParam(request.params), record.id));
   });
 
   app.get('/api/histories/:id/citations', async (request) => {
@@ -114,7 +117,8 @@ export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
   app.post('/api/dataset_collections/:id/copy', async (request, reply) => {
     const { account, view } = requireHistory(request);
     const { dbkey } = parse(copyBody, request.body);
-    const { id, record } = collections.get(view, entityIdParam(request.params));
+    const id = entityIdParam(request.params);
+    const record = collections.record(view, id);
     const copy = await collections.copy(account, id, { history: record.history, copyElements: true });
     const items: ItemRef[] = [{ kind: 'collection', id: copy.id }];
     await datasets.bulk(account, record.history, items, { operation: 'change_dbkey', dbkey });

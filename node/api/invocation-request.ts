@@ -302,7 +302,7 @@ async function thingFor(
   if (named === undefined) return { kind: 'value', value: null };
   const id = parse(entityId, named.id);
   if (named.src === 'hdca') {
-    const { record } = collections.get(caller.view, id);
+    const record = collections.record(caller.view, id);
     if (!isCopied || record.history === history) return { kind: 'collection', id };
     return { kind: 'collection', id: (await collections.copy(caller.account, id, { history, copyElements: true })).id };
   }

@@ -62,8 +62,9 @@ export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, 
     const slices = new Slices('listing jobs');
     // Once the page is full, an account that has not changed since the oldest job on it has nothing to add.
     const changedSince = () => {
-      const oldest = orderBy === 'update_time' ? found[offset + limit - 1] : undefined;
-      return oldest ? lastChange(oldest.record) : (from ?? 0);
+      const oldest = found[offset + limit - 1]?.record;
+      if (oldest === undefined) return from ?? 0;
+      return orderBy === 'update_time' ? lastChange(oldest) : oldest.createdAt;
     };
     for await (const view of viewsAsked(accounts, caller, query.user_id, { ...soughtBy(query), changedSince })) {
       const email = view.get('account', view.account)?.email;

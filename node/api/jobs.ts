@@ -3,9 +3,9 @@ import { Readable } from 'node:stream';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
-import { catchUpJobs, selectJobs } from '../datasets/job-queries.js';
+import { jobsOfTools } from '../datasets/job-queries.js';
 import { hasItsOutputs, ranWith, wantedInputs } from '../datasets/same-inputs.js';
-import { toolContext } from '../datasets/tool-context.js';
+import { readChoices, toolContext } from '../datasets/tool-context.js';
 import { errorReport } from '../jobs/error-report.js';
 import { TERMINAL } from '../jobs/job.js';
 import { replacementOffered } from '../jobs/replacement.js';
@@ -94,8 +94,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     const wanted = wantedInputs(view, inputs);
     const states = body.state == null ? undefined : [body.state].flat();
     const tools = [body.tool_id, shortToolId(body.tool_id)];
-    await catchUpJobs(view);
-    const same = selectJobs(view, { tools, orderBy: 'create_time' }, () => 'ok').filter((record) => {
+    const same = await jobsOfTools(view, tools, (record) => {
       const state = stateOf({ record, local: jobs.local(record.id) });
       const fits = states ? states.includes(state) : !['error', 'failed', 'deleted', 'paused'].includes(state);
       return fits && hasItsOutputs(view, record) && ranWith(view, record, wanted);
@@ -212,7 +211,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
       });
     }
     const history = view.get('history', record.history);
-    if (history) await deps.histories.catchUp(view, [history]);
+    if (history) await readChoices(view, history, deps);
     const form = toolbox.form(tool, toolContext(view, record.history, deps), record.params);
     return { ...form, job_id: record.id, job_remap: replacementOffered(view, record), history_id: record.history };
   });

@@ -61,7 +61,7 @@ export async function runTool(
   const { rerun_remap_job_id: failed } = inputs;
   const replaces = failed === undefined || failed === null ? undefined : parse(entityId, failed);
   const isReused = options.reuses === true && replaces === undefined && tool.dataManager === undefined;
-  const submissions = isReused ? doneBefore(caller.view, plan.submissions) : plan.submissions;
+  const submissions = isReused ? await doneBefore(caller.view, plan.submissions) : plan.submissions;
   const jobs = await deps.jobs.submit(caller.account, submissions, plan.implicit, {
     replaces,
     request: reply.request.id,

@@ -48,7 +48,7 @@ export const tagRoutes: Routes<Uses> = (app, deps) => {
   };
   const content = (caller: Owner, id: string, within?: string): Tagged => {
     if (caller.view.get('collection', id)) {
-      const { tags = [] } = deps.collections.get(caller.view, id, within).record;
+      const { tags = [] } = deps.collections.record(caller.view, id, within);
       return { id, model: 'HistoryDatasetCollectionTagAssociation', tags, change: change(caller, 'collection', id) };
     }
     const { tags = [] } = deps.datasets.get(caller.view, id, within).record;

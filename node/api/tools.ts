@@ -4,7 +4,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { JsonObject } from '../../protocol/log/entry.js';
-import { toolContext } from '../datasets/tool-context.js';
+import { readChoices, toolContext } from '../datasets/tool-context.js';
 import { CONVERTER_INPUT } from '../toolbox/conversions.js';
 import { parameterSchema } from '../toolbox/parameters/parameter-schema.js';
 import { lineageKey } from '../toolbox/shed-tools.js';
@@ -15,11 +15,12 @@ import { requireAdmin, requireHistory } from './auth.js';
 import type { ApiDeps, Routes } from './context.js';
 import { apiErrors } from './errors.js';
 import { jsonField, readForm, releaseAll } from './form-body.js';
+import { LongList } from './long-json.js';
 import { isKnown } from './ranges.js';
 import { findTool, type Ran, runTool } from './run-tool.js';
-import { collectionDetailed } from './serializers/collection.js';
 import { datasetDetailed, namedOutput } from './serializers/dataset.js';
 import { jobSummary } from './serializers/job.js';
+import { longCollection } from './serializers/long-collection.js';
 import { packageStatus, toolRequirements } from './serializers/requirement.js';
 import { isListed, sectionsWithTools, testToolIds } from './serializers/tool-panel.js';
 import { toolTest } from './serializers/tool-tests.js';
@@ -205,7 +206,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
       const caller = requireHistory(request);
       const { src, id: source, history_id: wanted } = parse(conversionBody, request.body);
       const tool = findTool(deps, request, id, undefined);
-      const from = (src === 'hda' ? datasets : collections).get(caller.view, source).record;
+      const from = src === 'hda' ? datasets.get(caller.view, source).record : collections.record(caller.view, source);
       const history = await histories.target(caller.view, wanted ?? from.history);
       const values = { batch: src === 'hdca', values: [{ src, id: source }] };
       const ran = await runTool(reply, deps, caller, history.id, tool, { [CONVERTER_INPUT]: values });
@@ -290,7 +291,7 @@ async function buildForm(
   const history = body.history_id ? histories.own(view, body.history_id) : histories.pickCurrent(view);
   const landing = body.landing_uuid && (await deps.landings.get(request.caller, 'tool', body.landing_uuid)).content;
   const inputs = landing ? landing.state : jsonField(body.inputs ?? {}, 'inputs');
-  if (history) await histories.catchUp(view, [history]);
+  if (history) await readChoices(view, history, deps);
   return toolbox.form(tool, toolContext(view, history?.id ?? '', deps), parse(inputsSchema, inputs));
 }
 
@@ -317,21 +318,21 @@ function runAnswer(
     Object.entries(named ?? {}).flatMap(([name, id]) => {
       // What one of many jobs makes is part of what they make together.
       if (view.get('collection', id)?.parent !== undefined) return [];
-      const facts = collections.get(view, id);
-      return [namedOutput(collectionDetailed(facts, collections.elements(view, facts)), name)];
+      return [{ name, id }];
     });
+  const shaped = (named: { name: string; id: string }[]) =>
+    new LongList(named, ({ name, id }) =>
+      namedOutput(longCollection(collections, view, collections.get(view, id)), name),
+    );
+  const outputs = submitted.flatMap((one) => Object.entries(one.outputs));
+  const records = submitted.flatMap(({ job }) => view.get('job', job) ?? []);
   return {
-    outputs: submitted.flatMap(({ outputs }) =>
-      Object.entries(outputs).map(([name, id]) =>
-        namedOutput(datasetDetailed(datasets.get(view, id), datatypes, account), name),
-      ),
+    outputs: new LongList(outputs, ([name, id]) =>
+      namedOutput(datasetDetailed(datasets.get(view, id), datatypes, account), name),
     ),
-    output_collections: submitted.flatMap((one) => collectionsOf(one.collections)),
-    jobs: submitted.flatMap(({ job }) => {
-      const record = view.get('job', job);
-      return record === undefined ? [] : [jobSummary({ view, record, local: jobs.local(job) })];
-    }),
-    implicit_collections: collectionsOf(implicit),
+    output_collections: shaped(submitted.flatMap((one) => collectionsOf(one.collections))),
+    jobs: new LongList(records, (record) => jobSummary({ view, record, local: jobs.local(record.id) })),
+    implicit_collections: shaped(collectionsOf(implicit)),
     produces_entry_points:
       first !== undefined && toolbox.tool(first.tool, first.toolVersion)?.entryPoints !== undefined,
     errors: [],

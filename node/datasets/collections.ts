@@ -60,10 +60,26 @@ export class Collections {
     return collectionFacts(view as AccountView, existing(view, id, history), this.deps.activity);
   }
 
+  /** As `get`, for who needs nothing of its elements: none is read. */
+  record(view: AccountView | undefined, id: string, history?: string): CollectionRecord {
+    return existing(view, id, history);
+  }
+
   /** As `get`, and the records of a large one are read in slices. */
   async read(view: AccountView, id: string, history?: string): Promise<CollectionFacts> {
     await readElements(view, existing(view, id, history), new Slices('reading a collection'));
     return this.get(view, id);
+  }
+
+  /** Those of which the dataset is an element. */
+  async holding(view: AccountView, dataset: string): Promise<CollectionFacts[]> {
+    const ids: string[] = [];
+    await new Slices('looking through collections').each(view.list('collection'), ({ id, elements }) => {
+      if (elements.some((element) => element.id === dataset)) ids.push(id);
+    });
+    const found: CollectionFacts[] = [];
+    for (const id of ids) found.push(await this.read(view, id));
+    return found;
   }
 
   /** The collection itself, or one that is in it at any depth. Errors: `datasets/collection-not-found`. */

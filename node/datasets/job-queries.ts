@@ -2,6 +2,7 @@
 import { type AccountView, type JobRecord, lastChange } from '../../protocol/account/records.js';
 import type { JsonObject } from '../../protocol/log/entry.js';
 import { FoldedView } from '../../protocol/log/view.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import type { JobState } from '../jobs/job.js';
 import { type JobRow, jobRow, jobRowsOf, oldestFirst } from './job-rows.js';
 import { ranWith as ranWithIn, wantedInputs } from './same-inputs.js';
@@ -51,6 +52,27 @@ export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobR
 /** To be awaited before `selectJobs`: what that would have to read at once is read in slices. */
 export async function catchUpJobs(view: AccountView, { among }: Pick<JobQuery, 'among'> = {}): Promise<void> {
   if (among === undefined) await jobRowsOf(view)?.backlog.shorten();
+}
+
+/** The jobs of some tools that `isWanted`, the newest first. No other job is read, and these in slices. */
+export async function jobsOfTools(
+  view: AccountView,
+  tools: readonly string[],
+  isWanted: (job: JobRecord) => boolean,
+): Promise<JobRecord[]> {
+  await catchUpJobs(view);
+  const rows = rowsFor(view, { orderBy: 'create_time' }).filter(({ tool }) => tools.includes(tool));
+  const wanted: JobRecord[] = [];
+  await new Slices('looking through jobs').each(rows.reverse(), ({ id }) => {
+    const job = view.get('job', id);
+    if (job !== undefined && isWanted(job)) wanted.push(job);
+  });
+  return wanted;
+}
+
+export async function jobCount(view: AccountView): Promise<number> {
+  await catchUpJobs(view);
+  return rowsFor(view, { orderBy: 'create_time' }).length;
 }
 
 function rowsFor(view: AccountView, { among, orderBy }: JobQuery): readonly JobRow[] {

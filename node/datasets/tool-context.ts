@@ -1,10 +1,12 @@
 /** What a tool's parameters may ask: of a user's things, read from her view, and of what this node has for its tools. */
 
 import { closeSync, openSync, readSync } from 'node:fs';
-import type { AccountView, CollectionRecord, DatasetRecord } from '../../protocol/account/records.js';
+import type { AccountView, CollectionRecord, DatasetRecord, HistoryRecord } from '../../protocol/account/records.js';
 import { contentOf, hidOf, isVisitor } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
+import { Slices } from '../../protocol/runtime/slices.js';
+import { itemsIn } from '../histories/item-walk.js';
 import type { DataTable, DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { ToolCollection, ToolContext, ToolDataset, ToolElement } from '../toolbox/tool.js';
 import type { ContentsPage, ContentsQuery } from './contents.js';
@@ -12,6 +14,7 @@ import { datasetErrors } from './errors.js';
 import { NO_ACTIVITY } from './facts.js';
 import { buildsOf, lengthsPath } from './genome-builds.js';
 import { listItems } from './listing.js';
+import { type LongPage, readElements } from './long-lists.js';
 import { findPlace, NESTING_MAX, type Place, placesIn, populationOf } from './places.js';
 import { compressionOf } from './prefix.js';
 import { asList, isSheetType } from './sample-sheet.js';
@@ -35,6 +38,27 @@ const CHOICES: ContentsQuery = {
 /** Read of a dataset whose lines are choices; Galaxy reads as much. */
 const LINES_BYTES_MAX = 1024 * 1024;
 const LINES_MAX = 50_000;
+
+/** To be awaited before a form is made: the records that it offers are read in slices, so that it finds them in memory. */
+export async function readChoices(
+  view: AccountView,
+  history: HistoryRecord,
+  deps: {
+    histories: { catchUp(view: AccountView, records: HistoryRecord[]): Promise<void> };
+    datasets: { longPage(view: AccountView, history: string, query: ContentsQuery): Promise<LongPage> };
+  },
+): Promise<void> {
+  await deps.histories.catchUp(view, [history]);
+  const slices = new Slices('reading what a form offers');
+  await slices.each((await deps.datasets.longPage(view, history.id, CHOICES)).items, () => {});
+  for (const record of itemsIn(view, history.id, 'collection')) {
+    if (isOffered(record)) await readElements(view, record, slices);
+  }
+}
+
+function isOffered({ deleted, visible }: CollectionRecord): boolean {
+  return !deleted && visible !== false;
+}
 
 export function toolContext(view: AccountView, historyId: string, deps: ToolContextDeps): ToolContext {
   const { blobs, tables } = deps;
@@ -121,7 +145,7 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
     collections() {
       return view
         .items(historyId)
-        .collections.filter((record) => !record.deleted && record.visible !== false)
+        .collections.filter(isOffered)
         .filter((record) => populationOf(view, record).is === 'ok')
         .sort((a, b) => hidOf(b) - hidOf(a))
         .slice(0, CHOICES_MAX)

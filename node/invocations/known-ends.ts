@@ -1,5 +1,7 @@
-/** Jobs of a step that need not run: it was left out, or the same was done before. Pure. */
-import type { AccountView } from '../../protocol/account/records.js';
+/** Jobs of a step that need not run: it was left out, or the same was done before. */
+import type { AccountView, JobRecord } from '../../protocol/account/records.js';
+import { Slices } from '../../protocol/runtime/slices.js';
+import { jobsOfTools } from '../datasets/job-queries.js';
 import { hasItsOutputs, ranAs } from '../datasets/same-inputs.js';
 import type { KnownEnd, Submission } from '../jobs/job.js';
 
@@ -24,22 +26,29 @@ export function leftOut(submission: Submission, blob: string): Submission {
 }
 
 /** The same, with the end of an earlier job that ran with the same inputs, if there is one. */
-export function doneBefore(view: AccountView, submissions: readonly Submission[]): Submission[] {
-  const tools = new Set(submissions.map(({ tool }) => tool));
-  const jobs = [...view.list('job')].filter(
-    (job) => tools.has(job.tool) && job.outcome?.state === 'ok' && !job.outcome.found && hasItsOutputs(view, job),
+export async function doneBefore(view: AccountView, submissions: readonly Submission[]): Promise<Submission[]> {
+  const tools = [...new Set(submissions.map(({ tool }) => tool))];
+  const isReusable = (job: JobRecord) => job.outcome?.state === 'ok' && !job.outcome.found && hasItsOutputs(view, job);
+  const jobs = await jobsOfTools(view, tools, isReusable);
+  const slices = new Slices('looking for jobs that were done before');
+  const reusing = async (submission: Submission): Promise<Submission> => {
+    for (const job of submission.known ? [] : jobs) {
+      if (job.outcome && isSame(view, job, submission))
+        return { ...submission, known: job.outcome, copiedFrom: job.id };
+      if (slices.isDue()) await slices.pause();
+    }
+    return submission;
+  };
+  const all: Submission[] = [];
+  for (const submission of submissions) all.push(await reusing(submission));
+  return all;
+}
+
+function isSame(view: AccountView, job: JobRecord, { tool, toolVersion, state, outputs }: Submission): boolean {
+  return (
+    job.tool === tool &&
+    job.toolVersion === toolVersion &&
+    outputs.every(({ name }) => job.outcome?.outputs[name]?.state === 'ok') &&
+    ranAs(view, job, state)
   );
-  jobs.reverse();
-  return submissions.map((submission) => {
-    const { tool, toolVersion, state, outputs, known } = submission;
-    if (known) return submission;
-    const same = jobs.find(
-      (job) =>
-        job.tool === tool &&
-        job.toolVersion === toolVersion &&
-        outputs.every(({ name }) => job.outcome?.outputs[name]?.state === 'ok') &&
-        ranAs(view, job, state),
-    );
-    return same?.outcome ? { ...submission, known: same.outcome, copiedFrom: same.id } : submission;
-  });
 }

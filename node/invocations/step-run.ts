@@ -98,7 +98,7 @@ export class StepRun {
       return;
     }
     const wanted = await this.wantedOf(invocation, step, tool, named.submissions, connected, signal);
-    const submissions = record.useCached ? doneBefore(view, wanted) : wanted;
+    const submissions = record.useCached ? await doneBefore(view, wanted) : wanted;
     const jobs = submissions.map((_, number) => jobId(record.id, step, number));
     const isPlain = submissions.length === 1 && implicit.length === 0;
     const progress = { jobs: jobs.length, implicit: implicit.map(({ output }) => output) };

@@ -6,7 +6,7 @@
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { hidOf } from '../../protocol/account/records.js';
 import type { Draft, JsonObject } from '../../protocol/log/entry.js';
-import { datasetsIn } from '../datasets/places.js';
+import { collectionsIn } from '../datasets/places.js';
 import { jobErrors } from './errors.js';
 import type { Submission } from './job.js';
 import { type Identity, type PlannedJob, planSubmission } from './submission.js';
@@ -76,9 +76,11 @@ export function replacementOffered(view: AccountView, job: JobRecord): boolean |
     if (Object.values(inputs).some((list) => list.some(({ id }) => made.has(id)))) return true;
   }
   if (Object.keys(job.outputCollections ?? {}).length > 0) return 'job_produced_collection_elements';
-  for (const record of view.list('collection')) {
-    if (!record.implicit) continue;
-    for (const { id } of datasetsIn(view, record)) if (made.has(id)) return 'job_produced_collection_elements';
+  const around = view.changes?.itemsBehind(job.id).flatMap(({ id }) => view.get('collection', id) ?? []);
+  for (const record of around ?? view.list('collection')) {
+    for (const { elements } of record.implicit ? collectionsIn(view, record) : []) {
+      if (elements.some(({ id }) => made.has(id))) return 'job_produced_collection_elements';
+    }
   }
   return false;
 }

@@ -1,6 +1,8 @@
 /** A node in this process whose event loop is watched, one user with a large history, and all that she can ask of it at once. */
 import { once } from 'node:events';
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
+import { join } from 'node:path';
 import { Visitor } from '../../../bin/demo/visitor.js';
 import { createNode } from '../../../node/node.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
@@ -16,6 +18,9 @@ export interface Hold {
 
 export type Operation = readonly [name: string, method: string, path: string, body?: unknown];
 
+const TOOL = `<tool id="cat" name="cat" version="1"><command>cat '$input' > '$out'</command>
+<inputs><param name="input" type="data" format="data"/></inputs><outputs><data name="out" format="txt"/></outputs></tool>`;
+
 const datasetId = (index: number) => hex(0x10_0000 + index);
 
 /**
@@ -26,8 +31,12 @@ export async function largeAccount(
   folder: string,
   size: { items: number; jobs: number; heldMs(makingMs: number): number },
 ) {
+  const tools = `${folder}-tools`;
+  mkdirSync(tools, { recursive: true });
+  writeFileSync(join(tools, 'cat.xml'), TOOL);
   const options = await newNodeOptions(folder, {
     ...{ masterApiKey: TOKEN, passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 } },
+    'tools.folders': [tools],
   });
   const first = await createNode(options, DataFolder.open(folder, 'node'), QUIET);
   await first.start();
@@ -96,6 +105,9 @@ export function* largeOperations(account: string, many: number, collection: () =
   yield ['extraction summary', 'GET', `${history}/extraction_summary`];
   yield ['archive listing', 'GET', `${history}/contents/archive`];
   yield ['citations', 'GET', `${history}/citations`];
+  yield ['conversions', 'GET', `/api/datasets/${ids[0]}/converted`];
+  yield ['equal jobs', 'POST', '/api/jobs/search', { tool_id: 'cat', inputs: {} }];
+  yield ["a tool's form", 'GET', `/api/tools/cat/build?history_id=${HISTORY}`];
   yield bulk('add_tags', { tags: ['group:a'] });
   yield ['hide all', 'PUT', `${history}/contents`, { items, visible: false }];
   yield ['discarded datasets', 'GET', '/api/storage/datasets/discarded/summary'];
@@ -104,6 +116,10 @@ export function* largeOperations(account: string, many: number, collection: () =
   const list = { history_id: HISTORY, collection_type: 'list', element_identifiers: elements, copy_elements: true };
   yield ['make a collection', 'POST', '/api/dataset_collections', list];
   yield ['its elements', 'GET', `/api/dataset_collections/${collection()}/contents/${collection()}`];
+  yield ['its jobs', 'GET', `${history}/contents/dataset_collections/${collection()}/jobs_summary`];
+  yield ['its tags', 'GET', `${history}/contents/${collection()}/tags`];
+  yield ['its converters', 'GET', `/api/dataset_collections/${collection()}/suitable_converters`];
+  yield ['a form that offers it', 'GET', `/api/tools/cat/build?history_id=${HISTORY}`];
   yield ['purge it', 'DELETE', `${history}/contents/dataset_collections/${collection()}?purge=true`];
   yield ['make private', 'POST', '/history/make_private', { history_id: HISTORY }];
   yield ['purge the history', 'DELETE', `${history}?purge=true`];
