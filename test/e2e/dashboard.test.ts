@@ -61,7 +61,8 @@ describe('the operator of a real network', () => {
   async function beginGame(name: string, fault: 'Cut it off' | 'Kill it'): Promise<void> {
     await page.getByLabel('Node').selectOption({ label: name });
     await page.getByLabel('Fault').selectOption({ label: fault });
-    if (fault === 'Cut it off') await page.getByLabel('Seconds').fill('6');
+    // The cut outlasts the time that is promised for moving a user, or a slow move would count as not tested.
+    if (fault === 'Cut it off') await page.getByLabel('Seconds').fill('12');
     await press('Begin');
     await press(fault);
   }

@@ -70,11 +70,11 @@ it('one of three nodes is killed, and its user notices nothing: a sibling serves
   const bytes = await ada.download(id);
   const [home = ''] = await homes();
   expect(SIBLINGS).toContain(home);
-  expect((await network.node(home).status()).copies.atRisk.bytes).toBeGreaterThanOrEqual(TEXT.length);
   await eventually(
     'her changes have left her node',
     async () => (await network.node(home).status()).copies.logEntriesAtRisk === 0,
   );
+  expect((await network.node(home).status()).copies.atRisk.bytes).toBeGreaterThanOrEqual(TEXT.length);
 
   await network.node(home).program.killGroup();
 

@@ -129,7 +129,7 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
     const [history = '', dataset = ''] = ['history', 'dataset'].map(
       (kind) => Object.entries(ada.noted).find(([name, { purged }]) => name.startsWith(kind) && !purged)?.[0],
     );
-    const inputs = { sleep_time: 2, input1: { src: 'hda', id: dataset.split(' ')[1] } };
+    const inputs = { sleep_time: 7, input1: { src: 'hda', id: dataset.split(' ')[1] } };
     const { outputs } = await ada.script.runTool(history.split(' ')[1] ?? '', 'cat_data_and_sleep', inputs);
     await eventually('the job runs', async () => (await statusOf('uppsala')).jobs.running === 1);
     await stop('uppsala');

@@ -311,6 +311,14 @@ async function makeThings(person: Person, served: readonly Endpoint[], isAdmin: 
   }
   const invocation = things.get('invocations');
   if (invocation !== undefined) {
+    // Tests compare what she has before and after a request, so nothing of hers may be under way.
+    await eventually('her jobs have ended', async () => {
+      const { states } = await person.get<{ states: { ok?: number } }>(`/api/invocations/${invocation}/jobs_summary`);
+      const open = await person.get<unknown[]>(
+        `/api/jobs?history_id=${history}&state=new&state=upload&state=queued&state=running`,
+      );
+      return states.ok === 1 && open.length === 0;
+    });
     const { steps } = await person.get<{ steps: Made[] }>(`/api/invocations/${invocation}`);
     things.set('steps', (steps[1] as Made).id);
   }

@@ -1,6 +1,6 @@
 /** Chapter 5: the node that she is on is killed while only it has something. */
 import { ACCOUNT, type Chapter, PATIENCE, PROMISES, type Scene } from '../scene.js';
-import { equal, pause } from '../waits.js';
+import { equal, eventually, pause } from '../waits.js';
 
 const JOB_MS = 30_000;
 export const LATE = 'written while copying was paused\n';
@@ -29,7 +29,7 @@ export const crash: Chapter = {
       const done = await visitor.waitForDataset(late.id, JOB_MS);
       equal(done.state, 'ok', done.misc_info);
       scene.dead = { id, place: home.place, late: late.id };
-      if ((await home.status()).copies.atRisk.objects < 1) throw new Error('nothing is shown as at risk');
+      await eventually('it is shown as at risk', JOB_MS, async () => (await home.status()).copies.atRisk.objects > 0);
       await pause(TOLD_AFTER_MS);
     });
     await scene.check(crash, `it is killed; she works on at ${other.place.name} with all that was safe`, async () => {

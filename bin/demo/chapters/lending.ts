@@ -7,7 +7,7 @@ import { equal, eventually } from '../waits.js';
 const SENDING = ['--set', 'jobs.slots=1', '--set', 'jobs.offload=true'];
 const LENDING = ['--set', 'jobs.lend=true'];
 /** The first keeps her node's only slot until the second was sent away and both nodes were started again. */
-const SECONDS = { here: 12, there: 5 };
+const SECONDS = { here: 18, there: 9 };
 const WAIT_MS = 60_000;
 
 interface Explained {
@@ -33,6 +33,7 @@ export const lending: Chapter = {
     let sha256 = '';
     await scene.check(lending, `her second job would wait, and runs at ${place.name}`, async () => {
       await Promise.all([homeId, otherId].map(upgrade));
+      await scene.serving(2, WAIT_MS);
       const input = await scene.followed(() => visitor.paste(history, 'a helping hand\n', { name: 'to be lent' }));
       await visitor.waitForDataset(input.id, WAIT_MS);
       ({ sha256 } = await visitor.download(input.id));
