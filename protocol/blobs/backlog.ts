@@ -120,9 +120,9 @@ export class Backlog {
       this.cancelTimer = undefined;
       this.settling = this.settleDue().then((isWell) => {
         this.settling = undefined;
-        // After a failure the next blob sets the timer: it shows that the disk takes bytes again.
-        if (isWell) this.plan();
-        else this.pausedUntilMs = clock.monotonic() + SETTLE_MS;
+        // After a failure the next blob sets the timer: it shows that the disk takes bytes again. None comes while it is full.
+        if (!isWell) this.pausedUntilMs = clock.monotonic() + SETTLE_MS;
+        if (isWell || !this.hasRoom) this.plan();
       });
     };
     if (this.isFilledTo(0.5) && clock.monotonic() >= this.pausedUntilMs) begin();

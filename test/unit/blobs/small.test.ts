@@ -323,6 +323,23 @@ describe('the bytes in the store', () => {
     }
   });
 
+  it('go when the disk is well again, also when so many wait that no new one joins them', async () => {
+    const usual = BACKLOG_MAX.blobs;
+    BACKLOG_MAX.blobs = 1;
+    try {
+      at = (step) => (step === 'folder' ? Promise.reject(new Error('EIO')) : undefined);
+      await stored();
+      await vi.waitUntil(() => steps.includes('folder'), 30_000);
+      at = () => {};
+      await vi.waitUntil(() => {
+        clock.advance(SETTLE_MS);
+        return withRows().length === 0;
+      }, 30_000);
+    } finally {
+      BACKLOG_MAX.blobs = usual;
+    }
+  });
+
   it('are not written in a shared folder, where siblings count on the file', async () => {
     await start({ shared: { workFolder: root } });
     const one = await stored();
