@@ -287,8 +287,9 @@ export class Visitors implements Part {
       });
     const purges = (now: AccountView, kind: 'dataset' | 'history') =>
       [...now.list(kind)].filter(({ purged }) => !purged).map(({ id }) => entry(`${kind}.purged`, id));
-    // She may have copied a large history. Her row stays until the end, so after a crash this goes on.
-    let slice: Draft[] = [];
+    const deletion = { type: 'account.updated', payload: { id: account, deleted: true } };
+    // She may have copied a large history. Her cookie ends with the first slice. Her row stays, so after a crash this goes on.
+    let slice: Draft[] = [deletion];
     const slices = new Slices('purging what a visitor made');
     for (const { id, purged } of (await accountLog.view(account)).list('dataset')) {
       if (!purged) slice.push(entry('dataset.purged', id));
@@ -300,7 +301,7 @@ export class Visitors implements Part {
     await write((now) => [
       ...purges(now, 'dataset'),
       ...purges(now, 'history'),
-      { type: 'account.updated', payload: { id: account, deleted: true } },
+      deletion,
       entry('account.purged', account),
     ]);
   }

@@ -105,6 +105,7 @@ async function convert(
       },
     ],
   };
-  const [submitted] = await jobs.submit(view.account, [submission], [], { jobs: [job], request: caller.request });
-  return datasets.get(view, submitted?.outputs[CONVERTER_OUTPUT] ?? '');
+  await jobs.submit(view.account, [submission], [], { jobs: [job], request: caller.request });
+  // Another request may have made the job first.
+  return datasets.get(view, view.get('job', job)?.outputs[CONVERTER_OUTPUT] ?? '');
 }

@@ -37,8 +37,8 @@ import {
 const changeErrors = defineErrors('changes', {
   'cut-short': {
     kind: 'no-space',
-    say: 'The disk is full. A part of the change is saved, and the rest follows by itself when there is room.',
-    mend: 'Free some space, and do not send the change again.',
+    say: 'The disk is full, and only a part of the change is saved.',
+    mend: 'Free some space. The node then finishes what it has begun: look at the result before you send anything again.',
   },
 });
 

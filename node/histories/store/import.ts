@@ -69,7 +69,8 @@ export function itemDrafts(store: ReadStore, into: Into): ItemDrafts {
   const made = own.map(() => nextId());
   const madeLists = lists.map(({ encoded_id: known }) => decided?.collections.get(String(known)) ?? nextId());
   const ids = { datasets: byKey(own, made), collections: byKey(lists, madeLists) };
-  const kept = keptJobs(jobs, { ...into, ids, timeOf: (text) => timeOf(text, now) });
+  // Lists of jobs count on it that none was made later than its account last changed.
+  const kept = keptJobs(jobs, { ...into, ids, timeOf: (text) => Math.min(now, timeOf(text, now)) });
   const drafts = [...kept.drafts];
   const folders = extraFolders(files);
   for (const [index, one] of own.entries()) {

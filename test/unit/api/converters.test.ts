@@ -66,7 +66,8 @@ it('a dataset is had in another datatype, which is made once', async () => {
   const url = `/api/datasets/${id}/converted`;
   expect((await ana.get(url)).body).toEqual({});
   expect((await bob.get(`${url}/tabular`)).status).toBe(403);
-  const asked = await ana.get(`${url}/tabular`);
+  const [asked, atOnce] = await Promise.all([ana.get(`${url}/tabular`), ana.get(`${url}/tabular`)]);
+  expect(atOnce.body.id).toBe(asked.body.id);
   expect(asked).toMatchObject({ status: 200, body: { extension: 'tabular', visible: false, state: 'new' } });
   expect((await ana.get(`${url}/tabular?keys=id`)).body).toEqual({ id: asked.body.id });
   expect((await ana.get(url)).body).toEqual({ tabular: asked.body.id });

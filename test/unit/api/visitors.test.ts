@@ -2,6 +2,8 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { NodeOptions } from '../../../node/options.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
+import { STEPS_PER_TURN } from '../../../protocol/runtime/slices.js';
+import { datasetCreated, hex } from '../log/fixture.js';
 import { closeTestApis, MASTER_KEY, openTestApi, type TestApi } from './data-api.js';
 
 afterEach(closeTestApis);
@@ -150,6 +152,21 @@ describe('after a month', () => {
     await visitors.forgetOld().finally(() => clock.mockRestore());
     const views = await Promise.all(accounts.map((account) => api.core.log.view(account)));
     expect(views.map((view) => [...view.list('dataset')].map(({ purged }) => purged))).toEqual([[false], [true]]);
+  });
+
+  it('a large history of a visitor is purged in slices, and her cookie ends with the first', async () => {
+    const { api, visitor, history } = await withVisitor();
+    const { log, accounts } = api.core;
+    const account = accounts.sessions.open(visitor.cookie())?.account ?? '';
+    const ids = Array.from({ length: 3 * STEPS_PER_TURN }, (_, index) => hex(0x1000 + index));
+    await log.append(account, () => ids.map((id, index) => datasetCreated(id, index + 1, { history: history.id })));
+    const batches: string[][] = [];
+    log.onApplied(({ entries }) => batches.push(entries.map(({ type }) => type)));
+    const clock = vi.spyOn(systemClock, 'now').mockReturnValue(Date.now() + 31 * 24 * 3_600_000);
+    await accounts.visitors.forgetOld().finally(() => clock.mockRestore());
+    expect(batches[0]?.[0]).toBe('account.updated');
+    expect(Math.max(...batches.map(({ length }) => length))).toBe(STEPS_PER_TURN + 1);
+    expect([...(await log.view(account)).list('dataset')].filter(({ purged }) => purged)).toHaveLength(ids.length);
   });
 });
 

@@ -58,7 +58,7 @@ it('no large operation holds the event loop, or reads or writes more than a slic
   const { node, account, holds, ask } = large;
   const view = await node.parts.log.view(account);
   const reads = countReads();
-  let most = 0;
+  let [most, mostRead] = [0, 0];
   node.parts.log.onApplied(({ entries }) => {
     most = Math.max(most, entries.length);
   });
@@ -68,11 +68,13 @@ it('no large operation holds the event loop, or reads or writes more than a slic
     reads.most = 0;
     const { status, bytes, isWhole } = await ask(operation);
     expect.soft(reads.most, name).toBeLessThanOrEqual(READS_MAX);
+    mostRead = Math.max(mostRead, reads.most);
     expect({ name, status, holds }).toEqual({ name, status: 200, holds: [] });
     expect(isWhole ? bytes : 0, name).toBeLessThan(WHOLE_BYTES_MAX);
     // The first slice of something new also has its creation, and marks it as deleted.
     expect(most, name).toBeLessThanOrEqual(SLICE_WEIGHT + 2);
   }
+  expect(mostRead).toBeGreaterThanOrEqual(STEPS_PER_TURN);
   const datasets = [...view.list('dataset')];
   expect([datasets.length, datasets.every(({ purged }) => purged)]).toEqual([3 * ITEMS, true]);
 }, 300_000);
