@@ -40,6 +40,8 @@ export interface Entry extends Address {
   id: string;
   record: JobRecord;
   point: EntryPoint;
+  /** Its run had not begun, so name and address are still the wrapper's templates. */
+  isTemplate?: boolean;
 }
 
 /** A run of this node. There are as many as it has slots, at most. */
@@ -83,8 +85,11 @@ export class InteractiveTools implements Part {
     const declared = this.deps.toolbox.tool(tool, toolVersion);
     // The runs of other tools are not read.
     if (declared !== undefined && declared.entryPoints === undefined && !this.running.has(job)) return [];
-    const points = this.runOf(job)?.points ?? declared?.entryPoints ?? [];
-    return points.map((point, index) => ({ id: derivedId(job, `entry point ${index}`), job, index, record, point }));
+    const run = this.runOf(job);
+    return (run?.points ?? declared?.entryPoints ?? []).map((point, index) => {
+      const id = derivedId(job, `entry point ${index}`);
+      return { id, job, index, record, point, isTemplate: run === undefined };
+    });
   }
 
   /** Errors: `interactive/unknown`, also for another's: the view has only her own jobs. */
@@ -107,8 +112,9 @@ export class InteractiveTools implements Part {
   }
 
   /** It is closed when the run ends. Errors: `interactive/not-ready`, `interactive/busy`. */
-  async connect({ job, point: { port } }: Entry): Promise<Socket> {
-    const run = this.runOf(job);
+  async connect({ job, point: { port }, isTemplate }: Entry): Promise<Socket> {
+    // A handler may have begun the run since the entry was made.
+    const run = isTemplate ? undefined : this.runOf(job);
     if (run === undefined) throw interactiveErrors('not-ready', { reason: 'its job does not run on this node' });
     if (run.sockets.size + run.connecting >= CONNECTIONS_MAX) throw interactiveErrors('busy', { max: CONNECTIONS_MAX });
     run.connecting += 1;

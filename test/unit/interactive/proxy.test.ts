@@ -5,12 +5,17 @@ import { createServer, type IncomingMessage, type OutgoingHttpHeaders, request }
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import type { Address } from '../../../node/interactive/addresses.js';
 import { finishFile } from '../../../node/interactive/interactive-run.js';
-import { CONNECTIONS_MAX, InteractiveTools } from '../../../node/interactive/interactive-tools.js';
+import {
+  CONNECTIONS_MAX,
+  type InteractiveDeps,
+  InteractiveTools,
+} from '../../../node/interactive/interactive-tools.js';
 import { headersForBrowser, pathForTool } from '../../../node/interactive/passed-on.js';
 import { keepRun, stateFolder } from '../../../node/jobs/run-state.js';
+import type { Tool } from '../../../node/toolbox/tool.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { scratchFolder } from '../../support/processes.js';
@@ -56,7 +61,7 @@ class Tools extends InteractiveTools {
     return super.at(view.account === owner ? ({ get: () => record } as unknown as AccountView) : view, address);
   }
 }
-const tools = new Tools({
+const deps: InteractiveDeps = {
   clock,
   toolbox: { tool: () => undefined },
   jobs: {
@@ -73,7 +78,8 @@ const tools = new Tools({
     },
     close() {},
   }),
-});
+};
+const tools = new Tools(deps);
 
 async function signUp(username: string) {
   const { account } = await door.accounts.signUp({
@@ -131,6 +137,21 @@ it('the tool gets path and body as they are, and nothing that signs its user in'
     headers: { cookie: 'own=1', 'x-root': PREFIX, host: new URL(url).host },
   });
   for (const secret of [key, 'galaxysession', 'YTpi']) expect(seen).not.toContain(secret);
+});
+
+it('an entry point that was listed a moment before its run began is not active, because its address is a template', async () => {
+  let runFolder: string | undefined;
+  const early = new InteractiveTools({
+    ...deps,
+    toolbox: { tool: () => ({ entryPoints: [{ ...POINT, url: '$page' }] }) as Tool },
+    jobs: { ...deps.jobs, runFolder: () => runFolder },
+  });
+  await early.start();
+  onTestFinished(() => early.stop());
+  const [listed = entry] = early.of(record);
+  runFolder = folder;
+  await expect(early.target(listed)).rejects.toMatchObject({ code: 'interactive/not-ready' });
+  expect(await early.target(early.of(record)[0] ?? listed)).toBe(`${PREFIX}/lab/`);
 });
 
 it('what the tool answers holds below its own path alone', async () => {
