@@ -197,13 +197,12 @@ describe('a clock that is off by more than 60 s', () => {
         .network;
 
     const wrong = await start(120);
-    // An answer that is late adds its delay to the figure.
-    await eventually('the refusal names the difference', async () => {
-      const error = await present().catch((reason: unknown) => reason);
-      expect(error).toBeInstanceOf(CommandFailed);
-      expect((error as CommandFailed).message).toMatch(/clock.* (119|120|121) s/i);
-      return true;
-    });
+    const error = await present().then(
+      () => undefined,
+      (reason: unknown) => reason,
+    );
+    expect(error).toBeInstanceOf(CommandFailed);
+    expect((error as CommandFailed).message).toMatch(/clock.* (119|120|121) s/i);
     expect(await state()).toBeNull();
     await wrong.stop();
 

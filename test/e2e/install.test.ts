@@ -61,7 +61,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       npm_config_registry: registry?.url,
     },
   });
-  let [archive, client, installing] = ['', '', ''];
+  let installing = '';
 
   function run(program: string, args: string[], options: ExecFileOptions = {}, input = '') {
     return new Promise<{ code: unknown; stdout: string; stderr: string }>((resolve) => {
@@ -105,10 +105,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       return at((await output(run('npm', args, { cwd: at('clone'), env: process.env }))).trim());
     };
     // The client is in npm's cache since `npm ci` fetched it.
-    [archive, client] = await Promise.all([pack(), pack(`${CLIENT_ASSET.name}@${CLIENT_ASSET.version}`)]);
-  });
-  // Packing and installing take most of a minute each, so each has a deadline of its own.
-  beforeAll(async () => {
+    const [archive, client] = await Promise.all([pack(), pack(`${CLIENT_ASSET.name}@${CLIENT_ASSET.version}`)]);
     const native = RUNTIME.filter(([, { inBundle }]) => !inBundle).map(([path]) => join(packageRoot(), path));
     // A native module asks for this one by a range. A release that came after the lock must not be taken.
     mkdirSync(at('later'));

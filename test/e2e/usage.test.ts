@@ -23,16 +23,9 @@ const ALONE = [
 ];
 let ada: { visitor: Visitor; history: string };
 
-/** One refresh gives up after five seconds. */
-const logsAreRead = (folder: string) =>
-  eventually('the logs are read', async () => {
-    const { lacking } = (await callControl(folder, 'usage-refresh', {})) as { lacking: string | null };
-    return lacking === null;
-  });
-
 /** What the command does, without its two processes. */
 async function rowsAt(folder: string, sql: string) {
-  await logsAreRead(folder);
+  expect(await callControl(folder, 'usage-refresh', {})).toEqual({ lacking: null });
   return rowsIn(`${folder}/usage`, sql);
 }
 
@@ -65,11 +58,7 @@ describe('the usage tables', () => {
     const workflow = await visitor.importWorkflow({ a_galaxy_workflow: 'true', name: 'copy', steps });
     await visitor.runWorkflow(workflow.id, history, { text: { src: 'hda', id: pasted.id } });
     await finished(2);
-    const answer = await eventually('it lacks nothing', async () => {
-      const given = await node.command('query', JOBS);
-      return given.lacking === null && given;
-    });
-    expect(answer).toMatchObject({ rows: ALONE, isCut: false });
+    expect(await node.command('query', JOBS)).toMatchObject({ rows: ALONE, isCut: false, lacking: null });
     expect(readFileSync(`/proc/${node.ready.pid}/maps`, 'utf8')).not.toContain('duckdb');
   });
 
