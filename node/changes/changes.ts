@@ -19,7 +19,7 @@ import { defineErrors, describeError, isDomainError } from '../../protocol/runti
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logger.js';
 import { Slices, STEPS_PER_TURN } from '../../protocol/runtime/slices.js';
-import type { Store, StoreOp } from '../../protocol/runtime/store.js';
+import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 import {
   completesTheOneBefore,
@@ -256,13 +256,13 @@ export class Changes implements ChangeWriter, Part {
     for await (const [key] of store.iterate(NS, below(change))) if (key !== head) keys.push(key);
     const begun = await store.get(NS, head);
     if (begun === undefined) return keys.length === 0 ? undefined : store.commit(keys.map(removal));
-    const { epoch, shift } = storedHead.parse(jsonOf(begun));
+    const { epoch, shift } = storedHead.parse(readJson(begun));
     for (const [index, key] of keys.entries()) {
       const bytes = await store.get(NS, key);
       if (bytes === undefined) continue;
       await slices.pause();
       signal.throwIfAborted();
-      const steps = storedSlice.parse(jsonOf(bytes));
+      const steps = storedSlice.parse(readJson(bytes));
       try {
         await this.deps.whenHere(account);
         if (leases.current(account)?.epoch !== epoch) throw logErrors('not-home', { account });
@@ -287,10 +287,6 @@ function keyOf(change: string, index: number): string {
 
 function removal(key: string): StoreOp {
   return { ns: NS, key, delete: true };
-}
-
-function jsonOf(bytes: Uint8Array): unknown {
-  return JSON.parse(Buffer.from(bytes).toString('utf8'));
 }
 
 function nextHid(view: AccountView, { numbersIn }: Plan): number {
