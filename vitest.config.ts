@@ -1,6 +1,9 @@
 import { defineConfig } from 'vitest/config';
 import { ForksFirst } from './test/support/forks-first.js';
 
+const INSTALL = 'test/e2e/install.test.ts';
+const E2E_DEADLINES = { testTimeout: 180_000, hookTimeout: 120_000 };
+
 export default defineConfig({
   test: {
     setupFiles: ['./protocol/runtime/polyfill.ts'],
@@ -29,10 +32,20 @@ export default defineConfig({
         test: {
           name: 'e2e',
           include: ['test/e2e/**/*.test.ts'],
+          exclude: [INSTALL],
           // While one waits for a page or a node, the others work.
           maxWorkers: 3,
-          testTimeout: 180_000,
-          hookTimeout: 120_000,
+          ...E2E_DEADLINES,
+        },
+      },
+      {
+        extends: true,
+        test: {
+          name: 'package',
+          include: [INSTALL],
+          // npm packs and installs on one core. Among two browsers and their nodes it gets a quarter of one, so it runs apart.
+          sequence: { groupOrder: 1 },
+          ...E2E_DEADLINES,
         },
       },
     ],

@@ -65,6 +65,7 @@ export function phasesOf(scratch: string): Phase[] {
           command: [node, 'node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.json', '--noEmit'],
           deadlineMinutes: 2,
         },
+        vitest(scratch, 'package', 4),
       ],
       beside: {
         name: 'BioBlend conformance',
