@@ -29,6 +29,7 @@ import type {
   Reinstated,
 } from './blob.js';
 import { BlobIndex, type IndexDeps, SMALL_BYTES_MAX } from './blob-index.js';
+import { DirectWrites } from './direct-writes.js';
 import { type Disk, errnoOf, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
 import { Intake } from './intake.js';
@@ -47,6 +48,8 @@ const READ_BYTES = 256 * 1024;
 const CACHE_BYTES = 10 * 2 ** 30;
 /** Files of one chunk that are written and synced at the same time. */
 const WRITES_AT_ONCE = 32;
+/** A smaller blob costs the page cache little, and many of them are written faster through it. */
+const DIRECT_BYTES_MIN = 16 * 1024 * 1024;
 
 export interface BlobStoreDeps {
   store: IndexDeps['store'];
@@ -110,6 +113,7 @@ class FileBlobStore implements BlobStore {
   private readonly space: Space;
   private readonly partials = new Map<BlobId, PartialBlob | undefined>();
   private readonly writes = new Limit(WRITES_AT_ONCE);
+  private readonly direct: DirectWrites | undefined;
   private readonly intake: Intake;
   readonly open?: (id: BlobId) => Promise<BlobFile>;
   readonly problem?: () => string | null;
@@ -132,6 +136,8 @@ class FileBlobStore implements BlobStore {
     private readonly options: BlobStoreOptions,
   ) {
     const { disk, index, offsite } = deps;
+    // A bucket is given the file at once, and in a shared folder each direct write would wait for the network.
+    this.direct = offsite === undefined && options.shared === undefined ? new DirectWrites(disk) : undefined;
     if (offsite !== undefined) {
       this.open = (id) => this.openBlob(id);
       this.problem = () => offsite.problem;
@@ -227,8 +233,8 @@ class FileBlobStore implements BlobStore {
     return this.track(this.intake.adopt(file, signal, onNamed));
   }
 
-  partial(id: BlobId, manifestBytes: Uint8Array): Promise<PartialBlob> {
-    return this.track(this.openPartial(id, manifestBytes));
+  partial(id: BlobId, manifestBytes: Uint8Array, { isCold = false } = {}): Promise<PartialBlob> {
+    return this.track(this.openPartial(id, manifestBytes, isCold));
   }
 
   quarantine(id: BlobId, reason: string): Promise<void> {
@@ -280,7 +286,7 @@ class FileBlobStore implements BlobStore {
     await this.deps.backlog.stop();
   }
 
-  private async openPartial(id: BlobId, manifestBytes: Uint8Array): Promise<PartialBlob> {
+  private async openPartial(id: BlobId, manifestBytes: Uint8Array, isCold: boolean): Promise<PartialBlob> {
     if (this.stopped) throw blobErrors('stopped');
     const manifest = verifyManifest(id, manifestBytes);
     this.deps.offsite?.assertThere();
@@ -296,8 +302,10 @@ class FileBlobStore implements BlobStore {
           : { data: join(this.options.folder, 'partial', `${id}.data`), bitmap: this.bitmapPath(id) };
       const progress = await readProgress(paths, manifest);
       reservation = await this.reserveCopy(manifest.size - presentBytes(progress, manifest.size));
+      const { disk, shelf } = this.deps;
+      const direct = isCold && manifest.size >= DIRECT_BYTES_MIN ? this.direct : undefined;
       const partial = new PartialFile(
-        { disk: this.deps.disk, shelf: this.deps.shelf, writes: this.writes, closed: () => this.partials.delete(id) },
+        { disk, shelf, writes: this.writes, direct, closed: () => this.partials.delete(id) },
         id,
         manifest,
         Uint8Array.from(manifestBytes),

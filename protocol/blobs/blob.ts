@@ -104,9 +104,9 @@ export interface BlobStore extends Part {
   read(id: BlobId, range?: { start: number; end: number }): AsyncIterable<Uint8Array>;
   /**
    * Reserves the declared size first. Errors: `blobs/exists` (it is here), `blobs/busy` (it is coming already),
-   * `blobs/no-space`, `blobs/bad-manifest`.
+   * `blobs/no-space`, `blobs/bad-manifest`. `isCold`: nobody here waits to read it.
    */
-  partial(id: BlobId, manifestBytes: Uint8Array): Promise<PartialBlob>;
+  partial(id: BlobId, manifestBytes: Uint8Array, options?: { isCold?: boolean }): Promise<PartialBlob>;
   /** Moves a damaged blob aside so that it is no longer served; it may be fetched again. */
   quarantine(id: BlobId, reason: string): Promise<void>;
   /** Reads the file of a damaged blob once more, and serves it again if it is whole. */

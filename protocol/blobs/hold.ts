@@ -107,7 +107,7 @@ export class Holding {
     }
     const manifest = item.manifest ?? (await this.wire.reader.readExactly(manifestLength(item.size)));
     try {
-      const partial = await blobs.partial(item.id, manifest);
+      const partial = await blobs.partial(item.id, manifest, { isCold: true });
       if (partial.manifest.size !== item.size) {
         await partial.release();
         return refuse(blobErrors('bad-manifest', { blob: item.id, reason: 'its size is not the one offered' }));

@@ -14,6 +14,7 @@ import type { Limit } from '../runtime/waiting/limit.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
 import { Bitmap, bitmapBytes } from './bitmap.js';
 import type { BlobId, Bytes, Manifest, PartialBlob } from './blob.js';
+import type { DirectWrites } from './direct-writes.js';
 import { asSpaceError, type Disk, errnoOf, writeSealed } from './disk.js';
 import { blobErrors } from './errors.js';
 import { chunkLength, chunkMatches, lengthOf } from './manifest.js';
@@ -29,6 +30,8 @@ export interface PartialDeps {
   shelf: Pick<Shelf, 'place'>;
   /** Bounds the small files that are open at the same time. */
   writes: Limit;
+  /** Given when its chunks are to pass the page cache. */
+  direct?: DirectWrites | undefined;
   /** Called once, when it is finished or released. */
   closed(): void;
 }
@@ -64,6 +67,7 @@ export class PartialFile implements PartialBlob {
   private state: 'open' | 'finished' | 'released' = 'open';
   private readonly writing = new Map<number, Promise<void>>();
   private data: FileHandle | undefined;
+  private directFile: FileHandle | undefined;
   private bitmapFile: FileHandle | undefined;
   private opening: Promise<FileHandle> | undefined;
   private unsyncedBytes = 0;
@@ -168,7 +172,10 @@ export class PartialFile implements PartialBlob {
     const length = lengthOf(bytes);
     try {
       const file = await this.open();
-      await this.deps.disk.write(file, bytes, chunk * CHUNK_BYTES);
+      const position = chunk * CHUNK_BYTES;
+      const direct = length === CHUNK_BYTES ? this.directFile : undefined;
+      const isWritten = direct !== undefined && (await this.deps.direct?.write(direct, bytes, position));
+      if (!isWritten) await this.deps.disk.write(file, bytes, position);
     } catch (error) {
       throw asSpaceError(error, length);
     }
@@ -263,6 +270,7 @@ export class PartialFile implements PartialBlob {
         await this.deps.disk.write(bitmap, new Uint8Array(bitmapBytes(this.chunks.length)), 0);
         await this.deps.disk.syncFolder(dirname(this.paths.data));
       }
+      this.directFile = await this.deps.direct?.open(this.paths.data);
       this.data = data;
       return data;
     } catch (error) {
@@ -272,8 +280,9 @@ export class PartialFile implements PartialBlob {
   }
 
   private async close(): Promise<void> {
-    const files = [this.data, this.bitmapFile];
+    const files = [this.data, this.directFile, this.bitmapFile];
     this.data = undefined;
+    this.directFile = undefined;
     this.bitmapFile = undefined;
     for (const file of files) await file?.close();
   }

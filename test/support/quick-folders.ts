@@ -9,7 +9,7 @@ const IN_MEMORY = '/dev/shm';
 const ROOM_BYTES_MIN = 4 * 2 ** 30;
 const QUICK =
   /\/test\/unit\/(accounts|api|api-auth|blobs|coordinator|drain|follow|histories|homes|invocations|log|log-exchange|replication)\//;
-const ON_DISK = /crash|power-cut|full-disk|small/;
+const ON_DISK = /crash|power-cut|full-disk|small|direct-writes/;
 
 function hasRoom(): boolean {
   try {

@@ -1,5 +1,5 @@
 /** A blob store on real files in a folder of its own, reopened at will, with a disk that can be told to fail. */
-import { link, mkdtemp, rm } from 'node:fs/promises';
+import { type FileHandle, link, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
@@ -25,7 +25,7 @@ export class BlobFixture {
   /** Undefined: the real disk's. */
   freeBytes: number | undefined;
   /** Awaited before each write: a slow disk. */
-  beforeWrite: (bytes: number) => Promise<void> = async () => {};
+  beforeWrite: (bytes: number, file?: FileHandle) => Promise<void> = async () => {};
   /** Awaited before a folder is synced: a disk that is slow to make things durable. */
   beforeSync: () => Promise<void> = async () => {};
   /** Awaited before a batch goes to the store. */
@@ -143,14 +143,15 @@ export class BlobFixture {
         await this.beforeSync();
         await systemDisk.syncFolder(folder);
       },
-      write: (file, bytes, position) => this.write(lengthOf(bytes), () => systemDisk.write(file, bytes, position)),
+      write: (file, bytes, position) =>
+        this.write(lengthOf(bytes), () => systemDisk.write(file, bytes, position), file),
       create: (path, bytes) => this.write(bytes.length, () => systemDisk.create(path, bytes)),
     };
   }
 
-  private async write(length: number, work: () => Promise<void>): Promise<void> {
+  private async write(length: number, work: () => Promise<void>, file?: FileHandle): Promise<void> {
     if (this.writeError) throw this.writeError;
-    await this.beforeWrite(length);
+    await this.beforeWrite(length, file);
     await work();
     if (this.freeBytes !== undefined) this.freeBytes -= length;
   }
