@@ -23,7 +23,7 @@ import { chooseKeys, type Wanted } from './serializers/keys.js';
 import { longCollection } from './serializers/long-collection.js';
 import { provenanceOf } from './serializers/provenance.js';
 import { tagTexts } from './tag-texts.js';
-import { entityId, entityIdParam, flag, parse } from './validation.js';
+import { entityId, entityIdParam, flag, parse, parseEach } from './validation.js';
 
 type Uses = 'libraries' | 'histories' | 'datasets' | 'collections' | 'datatypes' | 'jobs' | 'clock';
 type ContentType = 'dataset' | 'dataset_collection';
@@ -76,7 +76,7 @@ const bulkBody = z.object({
     'add_tags',
     'remove_tags',
   ]),
-  items: z.array(itemRef).max(BULK_ITEMS_MAX).nullish(),
+  items: z.array(z.unknown()).max(BULK_ITEMS_MAX).nullish(),
   params: z
     .object({
       datatype: z.string().max(255).optional(),
@@ -172,9 +172,10 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     const caller = requireHistory(request);
     const history = await histories.changeable(caller, entityIdParam(request.params, 'history'));
     const body = parse(bulkBody, request.body);
-    if (!body.items?.length) await histories.catchUp(caller.view, [history]);
-    const items: ItemRef[] = body.items?.length
-      ? body.items.map(({ id, history_content_type: type }) => ({ kind: kindOf(type), id }))
+    const named = await parseEach(itemRef, body.items ?? [], 'items');
+    if (named.length === 0) await histories.catchUp(caller.view, [history]);
+    const items: ItemRef[] = named.length
+      ? named.map(({ id, history_content_type: type }) => ({ kind: kindOf(type), id }))
       : (
           await datasets.longPage(caller.view, history.id, coreQuery(parse(listQuery, request.query), undefined))
         ).refs();

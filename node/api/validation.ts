@@ -1,17 +1,36 @@
 /** What comes in, checked once at the edge. The message names the parameter, as Galaxy's do. */
 import { z } from 'zod';
 import { refuseDeep } from '../../protocol/runtime/json-bounds.js';
-import { check } from '../../protocol/runtime/schema-words.js';
+import { check, type Problem } from '../../protocol/runtime/schema-words.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import { apiErrors } from './errors.js';
 
 /** The value as the schema has it, or `api/bad-parameter` naming what is wrong. */
 export function parse<S extends z.ZodType>(schema: S, value: unknown): z.output<S> {
   const { data, problem } = check(schema, value ?? {});
   if (problem === undefined) return data;
-  const { path, keys, reason } = problem;
+  throw refusal(problem, value, problem.path || 'The request');
+}
+
+/** As `parse`, for the items of a long list that is called `name`. Others have their turn in between. */
+export async function parseEach<S extends z.ZodType>(schema: S, list: readonly unknown[], name: string) {
+  const slices = new Slices('checking a request');
+  const items: z.output<S>[] = [];
+  // Reading the JSON of a long list has used this turn up.
+  if (slices.isDue(list.length)) await slices.pause();
+  await slices.each(list, (item) => {
+    const { data, problem } = check(schema, item);
+    if (problem !== undefined)
+      throw refusal(problem, item, [name, items.length, ...problem.keys].map(String).join('.'));
+    items.push(data);
+  });
+  return items;
+}
+
+function refusal({ keys, reason }: Problem, value: unknown, parameter: string): Error {
   const given = valueAt(value, keys);
-  if (reason === MALFORMED_ID && typeof given === 'string') throw apiErrors('malformed-id', { id: shown(given) });
-  throw apiErrors('bad-parameter', { parameter: path || 'The request', reason });
+  if (reason === MALFORMED_ID && typeof given === 'string') return apiErrors('malformed-id', { id: shown(given) });
+  return apiErrors('bad-parameter', { parameter, reason });
 }
 
 const MALFORMED_ID = 'malformed-id';

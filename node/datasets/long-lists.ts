@@ -50,6 +50,7 @@ export async function longPage(
     size: kept.reduce((sum, row) => sum + row.size, 0),
   });
   const { rows, total, size } = only?.select(wanted) ?? (await sorted(all.flatMap((one) => one.matching(wanted))));
+  if (rows.length > ROWS_PER_TURN) await new Slices(LISTING).pause();
   const items = {
     *[Symbol.iterator]() {
       for (const row of rows) yield factsOf(view, row, activity);
@@ -59,6 +60,8 @@ export async function longPage(
 }
 
 const LISTING = 'listing items';
+/** Choosing more rows than these has used a turn up. */
+const ROWS_PER_TURN = 5000;
 
 async function relatedFields(items: readonly ItemFacts[], hid: string) {
   const related = new Set<string>();
