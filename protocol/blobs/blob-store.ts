@@ -29,7 +29,7 @@ import type {
   Reinstated,
 } from './blob.js';
 import { BlobIndex, type IndexDeps, SMALL_BYTES_MAX } from './blob-index.js';
-import { DirectWrites } from './direct-writes.js';
+import { DirectWrites, suitsDirectWrites } from './direct-writes.js';
 import { type Disk, errnoOf, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
 import { Intake } from './intake.js';
@@ -136,8 +136,8 @@ class FileBlobStore implements BlobStore {
     private readonly options: BlobStoreOptions,
   ) {
     const { disk, index, offsite } = deps;
-    // A bucket is given the file at once, and in a shared folder each direct write would wait for the network.
-    this.direct = offsite === undefined && options.shared === undefined ? new DirectWrites(disk) : undefined;
+    // A bucket is given the file at once, from the cache.
+    this.direct = offsite === undefined && suitsDirectWrites(options.folder) ? new DirectWrites(disk) : undefined;
     if (offsite !== undefined) {
       this.open = (id) => this.openBlob(id);
       this.problem = () => offsite.problem;

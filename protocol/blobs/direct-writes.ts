@@ -2,26 +2,32 @@
  * Writes whole chunks past the system's page cache (`O_DIRECT`), for copies that nobody here is about to read. Filling the
  * cache costs more than decrypting and verifying do, and pushes out what jobs are reading (decision 056).
  */
-import { constants } from 'node:fs';
+import { constants, statfsSync } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { Limit } from '../runtime/waiting/limit.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
 import type { Bytes } from './blob.js';
 import { type Disk, errnoOf } from './disk.js';
 
-/** Each holds one of Node's four threads until the disk has taken it, and the store's commits need the others. */
+/** Each holds one of Node's four threads until the disk has taken it, and syncs and commits need threads too. */
 const AT_ONCE = 2;
 const WASM_PAGE_BYTES = 64 * 1024;
+/** Linux's numbers for ext4, XFS, Btrfs and overlays. On a network's file system each write would wait for a round trip. */
+const LOCAL_FILE_SYSTEMS = [0xef53, 0x58465342, 0x9123683e, 0x794c7630];
 
 /** Node's types have no WebAssembly. */
 declare const WebAssembly: { Memory: new (pages: { initial: number; maximum: number }) => { buffer: ArrayBuffer } };
+
+export function suitsDirectWrites(folder: string): boolean {
+  return process.platform === 'linux' && LOCAL_FILE_SYSTEMS.includes(statfsSync(folder).type);
+}
 
 export class DirectWrites {
   private readonly limit = new Limit(AT_ONCE);
   /** Made for the first file. */
   private free: Uint8Array[] | undefined;
-  /** The system, the file system or the memory of this process does not allow them, which holds for every file of the store. */
-  private isRefused = constants.O_DIRECT === undefined;
+  /** The file system or the memory of this process does not allow them, which holds for every file of the store. */
+  private isRefused = false;
 
   constructor(private readonly disk: Pick<Disk, 'write'>) {}
 

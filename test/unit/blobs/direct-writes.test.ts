@@ -1,6 +1,8 @@
 import { constants, readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { suitsDirectWrites } from '../../../protocol/blobs/direct-writes.js';
 import { enospc, MiB, put, someBytes } from './fixture.js';
 import { TransferFixture, type TransferNode } from './transfer-fixture.js';
 
@@ -49,7 +51,11 @@ beforeEach(async () => {
 
 afterEach(() => net.remove());
 
-describe.skipIf(process.platform !== 'linux')('the page cache', () => {
+it('a folder that is on no local disk is written through the cache', () => {
+  expect(suitsDirectWrites('/dev')).toBe(false);
+});
+
+describe.skipIf(!suitsDirectWrites(tmpdir()))('the page cache', () => {
   it('is passed by the whole chunks of a large copy, which is whole and leaves no file open', async () => {
     const { blob } = await put(home.blobs, LARGE, MiB);
     expect(await home.push('holder', [blob])).toMatchObject([{ held: true }]);

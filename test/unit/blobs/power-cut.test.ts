@@ -2,6 +2,8 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { encodeManifest, manifestId } from '../../../protocol/blobs/manifest.js';
+import { blake3 } from '../../../protocol/runtime/blake3.js';
 import { ForgetfulDb } from '../../support/forgetful-db.js';
 import { ForgetfulDisk } from '../../support/forgetful-disk.js';
 import { BlobFixture, content, MiB, manifestOf, put, someBytes } from './fixture.js';
@@ -52,5 +54,25 @@ describe('a blob that was acknowledged before the power was cut', () => {
     await cutPower();
     expect(Buffer.compare(await content(fixture.blobs.read(blob)), taken)).toBe(0);
     expect(Buffer.compare(await content(fixture.blobs.read(other)), fetched)).toBe(0);
+  });
+
+  it('is there when it was written past the page cache, across a cut in the middle', async () => {
+    const bytes = someBytes(20.5 * MiB, 4);
+    const chunks = Array.from({ length: 21 }, (_, chunk) => bytes.subarray(chunk * MiB, (chunk + 1) * MiB));
+    const manifest = encodeManifest(bytes.length, Buffer.concat(chunks.map(blake3)));
+    const blob = manifestId(manifest);
+    const receive = async (chunksMax: number) => {
+      const partial = await fixture.blobs.partial(blob, manifest, { isCold: true });
+      const missing = partial.missing();
+      for (const chunk of missing.slice(0, chunksMax)) await partial.write(chunk, chunks[chunk] as Uint8Array);
+      return { partial, missing };
+    };
+    await (await receive(18)).partial.release();
+    await cutPower();
+    const { partial, missing } = await receive(3);
+    expect(missing).toEqual([18, 19, 20]);
+    await partial.finish();
+    await cutPower();
+    expect(Buffer.compare(await content(fixture.blobs.read(blob)), bytes)).toBe(0);
   });
 });
