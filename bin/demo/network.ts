@@ -52,7 +52,7 @@ export interface NodeStatus {
   drain: { say: string | null } | null;
   jobs: { running: number };
   addresses: string[];
-  fetched: { dht: number };
+  fetched: { asked: number; dht: number };
 }
 
 /** One line of `galaxy-coordinator peers`. */

@@ -71,13 +71,19 @@ const isWhole = async () => {
   return rebuild === null && repository.bytes > users.length * FILE_BYTES;
 };
 
+const pauseCopying = (isPaused: boolean) =>
+  Promise.all(IDS.map((id) => network.node(id).command('config', 'set', 'replication.paused', String(isPaused))));
+
 it('files that are gone from the repository come back, and nodes know meanwhile that they are not there', async () => {
   expect(await isWhole()).toBe(true);
+  // Otherwise a file could be back before anybody has seen that it was gone.
+  await pauseCopying(true);
   await network.coordinator?.killGroup();
   rmSync(join(folder(), 'blobs'), { recursive: true });
   await network.startCoordinator();
   // Small files of the last minutes come back from the store at once.
   expect((await status()).repository.bytes).toBeLessThan(FILE_BYTES);
+  await pauseCopying(false);
   await eventually('the repository is whole', isWhole);
   await eventually('nodes count on it again', async () => {
     const atRisk = await Promise.all(IDS.map(async (id) => (await network.node(id).status()).copies.atRisk.objects));

@@ -50,6 +50,8 @@ export const alone: Chapter = {
       const before = (await node.status()).fetched.dht;
       const got = await visitor.download(large);
       equal(got.sha256, sha256, 'the bytes');
+      // She gets each chunk when it is verified, so her download can end before the blob is synced and counted.
+      await eventually('the fetch has ended', 10_000, async () => (await node.status()).fetched.dht > before);
       equal((await node.status()).fetched.dht, before + 1, 'blobs found by DHT');
       count(got.bytes);
     });
