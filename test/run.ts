@@ -46,13 +46,13 @@ const total: StageCount = { passed: 0, failed: 0, skipped: [] };
 const summary: string[] = [];
 const failedStages: Stage[] = [];
 let interrupted = false;
-for (const { stages, beside } of phasesOf(scratch)) {
-  const isBeside = beside !== undefined && isWanted(beside) && stages.some(isWanted);
-  const besides = beside && take(beside, { isBeside });
+for (const { stages, beside = [] } of phasesOf(scratch)) {
+  const isBeside = stages.some(isWanted) || beside.filter(isWanted).length > 1;
+  const besides = Promise.all(beside.map((stage) => take(stage, { isBeside })));
   for (const stage of stages) await take(stage, { isBeside: false });
   await besides;
-  if (isBeside && existsSync(logOf(beside)))
-    process.stdout.write(`\n== ${beside.name}\n${readFileSync(logOf(beside))}`);
+  for (const stage of beside.filter((one) => isBeside && isWanted(one) && existsSync(logOf(one))))
+    process.stdout.write(`\n== ${stage.name}\n${readFileSync(logOf(stage))}`);
 }
 rmSync(scratch, { recursive: true, force: true });
 for (const stage of failedStages) {
@@ -122,7 +122,7 @@ function run(stage: Stage, isBeside: boolean): Promise<number> {
       env: { ...process.env, [MARK]: mark, ...(process.stdout.isTTY ? { FORCE_COLOR: '1' } : {}) },
       detached: true,
     });
-    if (isBeside && !stage.mostlyWaits) stepBack(child);
+    if (isBeside && !stage.keepsPriority) stepBack(child);
     const file = createWriteStream(logOf(stage));
     for (const stream of [child.stdout, child.stderr]) {
       stream?.on('data', (chunk: Buffer) => {

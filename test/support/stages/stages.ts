@@ -12,8 +12,8 @@ export interface Stage {
   deadlineMinutes: number;
   /** Runs with CI=true, or when it is asked for by name. */
   ciOnly?: boolean;
-  /** Beside others it keeps its priority, because it asks for little and has deadlines of its own. */
-  mostlyWaits?: boolean;
+  /** Beside others it does not step back, because its tests have deadlines of their own. */
+  keepsPriority?: boolean;
   /** Reads the stage's own count; without it the stage counts as one check. */
   count?: (exitCode: number) => StageCount;
 }
@@ -21,10 +21,10 @@ export interface Stage {
 /** `npm test` ends within this, whatever hangs; with CI=true there is more to run. */
 export const TOTAL_MINUTES = { usual: 30, ci: 38 };
 
-/** Stages that run one after the other. Where they leave a core idle, another one runs beside them on what is left. */
+/** Stages that run one after the other. Where they leave a core idle, others run beside them. */
 export interface Phase {
   stages: Stage[];
-  beside?: Stage;
+  beside?: Stage[];
 }
 
 export function phasesOf(scratch: string): Phase[] {
@@ -49,6 +49,10 @@ export function phasesOf(scratch: string): Phase[] {
           command: [node, 'node_modules/@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.'],
           deadlineMinutes: 1,
         },
+      ],
+    },
+    {
+      stages: [
         {
           name: "types of the operator's page",
           command: [node, 'node_modules/vue-tsc/bin/vue-tsc.js', '-p', 'coordinator/dashboard/app/tsconfig.json'],
@@ -65,15 +69,17 @@ export function phasesOf(scratch: string): Phase[] {
           command: [node, 'node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.json', '--noEmit'],
           deadlineMinutes: 2,
         },
-        vitest(scratch, 'package', 4),
       ],
-      beside: {
-        name: 'BioBlend conformance',
-        command: [node, 'dist/test/conformance/bioblend.js', `--count=${conformance}`],
-        deadlineMinutes: 4,
-        mostlyWaits: true,
-        count: () => countIn(conformance),
-      },
+      beside: [
+        {
+          name: 'BioBlend conformance',
+          command: [node, 'dist/test/conformance/bioblend.js', `--count=${conformance}`],
+          deadlineMinutes: 4,
+          keepsPriority: true,
+          count: () => countIn(conformance),
+        },
+        { ...vitest(scratch, 'package', 4), keepsPriority: true },
+      ],
     },
     { stages: [vitest(scratch, 'unit', 16), vitest(scratch, 'e2e', 22)] },
     {
@@ -81,12 +87,14 @@ export function phasesOf(scratch: string): Phase[] {
         { name: 'the story', command: [node, 'dist/bin/demo.js', '--story'], deadlineMinutes: 5, ciOnly: true },
         ...majors,
       ],
-      beside: {
-        name: 'simulator',
-        command: [node, 'dist/test/sim/sim.js', '--for', '8m'],
-        deadlineMinutes: 10,
-        ciOnly: true,
-      },
+      beside: [
+        {
+          name: 'simulator',
+          command: [node, 'dist/test/sim/sim.js', '--for', '8m'],
+          deadlineMinutes: 10,
+          ciOnly: true,
+        },
+      ],
     },
   ];
 }
