@@ -127,8 +127,9 @@ class FileTables implements DataTables {
 
 function stampOf(file: string): string {
   try {
-    const { mtimeMs, size, ino } = statSync(file);
-    return `${mtimeMs}:${size}:${ino}`;
+    // Every job asks, most of these files are absent, and an error costs several times as much as the look.
+    const found = statSync(file, { throwIfNoEntry: false });
+    return found === undefined ? '' : `${found.mtimeMs}:${found.size}:${found.ino}`;
   } catch {
     return '';
   }
