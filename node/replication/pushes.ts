@@ -12,11 +12,13 @@ import type { Logger } from '../../protocol/runtime/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
 import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
+import { BLOB_OFFER_ITEMS_MAX } from '../../protocol/wire/limits.js';
 import type { BlobLane, Holder, Pacer } from './holders.js';
 import type { Ledger } from './ledger.js';
 import { type PushLimits, PushQueue } from './push-queue.js';
 
-export const BLOBS_PER_PUSH = 256;
+/** One full offer: a push costs its round trips however few blobs it has. */
+export const BLOBS_PER_PUSH = BLOB_OFFER_ITEMS_MAX;
 export const BYTES_PER_PUSH = 64 * 2 ** 20;
 const PUSH: PushLimits = { blobsMax: BLOBS_PER_PUSH, bytesMax: BYTES_PER_PUSH };
 /** Each may be a dial, and under a cap each must get its bytes often enough not to count as stalled. */

@@ -112,9 +112,26 @@ export interface Piece {
   content: Uint8Array | BlobRefusal;
 }
 
+/** The frame that goes before a piece's bytes. */
+export function pieceHeader({ item, chunk, content }: Piece): Uint8Array {
+  return encodeFrame(
+    BlobPiece.encode(content instanceof Uint8Array ? { item, chunk } : { item, chunk, givenUp: content }),
+  );
+}
+
 /** The header of a piece; its bytes follow on the stream. */
 export async function readPiece(reader: FrameReader): Promise<BlobPiece> {
-  const piece = await readHeader(reader, BlobPiece);
+  return pieceIn(reader, await nextFrame(reader));
+}
+
+/** The same without waiting; undefined when it has not come yet. */
+export function heldPiece(reader: FrameReader): BlobPiece | undefined {
+  const frame = reader.heldFrame();
+  return frame && pieceIn(reader, frame);
+}
+
+function pieceIn(reader: FrameReader, frame: Uint8Array): BlobPiece {
+  const piece = headerIn(reader, BlobPiece, frame);
   return piece.givenUp === undefined ? piece : { ...piece, givenUp: shortened(piece.givenUp) };
 }
 
@@ -132,9 +149,10 @@ export async function* untilGivenUp(pieces: AsyncIterable<Piece>): AsyncGenerato
 export async function* toPackets(pieces: AsyncIterable<Piece>): AsyncGenerator<Uint8Array, void, undefined> {
   let parts: Uint8Array[] = [];
   let length = 0;
-  for await (const { item, chunk, content } of pieces) {
+  for await (const piece of pieces) {
+    const { content } = piece;
     const isChunk = content instanceof Uint8Array;
-    const header = encodeFrame(BlobPiece.encode(isChunk ? { item, chunk } : { item, chunk, givenUp: content }));
+    const header = pieceHeader(piece);
     parts.push(header);
     length += header.length;
     if (isChunk && content.length >= PACKET_BYTES) {
@@ -174,7 +192,7 @@ export function encodeGetReply(reply: { refusal?: BlobRefusal; size: number; cou
 }
 
 export async function readGetReply(reader: FrameReader, countMax: number): Promise<BlobGetReply> {
-  const reply = await readHeader(reader, BlobGetReply);
+  const reply = headerIn(reader, BlobGetReply, await nextFrame(reader));
   if (reply.refusal !== undefined) return { ...reply, refusal: shortened(reply.refusal) };
   if (!isSize(reply.size)) throw broken(`a blob of ${reply.size} bytes`);
   if (reply.count > countMax) throw broken('more chunks than were asked for');
@@ -211,8 +229,7 @@ async function readMessage<T>(
 }
 
 /** A message between chunks. It has only numbers and texts, so nothing of it points into its frame. */
-async function readHeader<T>(reader: FrameReader, codec: Decoder<T>): Promise<T> {
-  const frame = await nextFrame(reader);
+function headerIn<T>(reader: FrameReader, codec: Decoder<T>, frame: Uint8Array): T {
   const header = decode(codec, frame, {});
   reader.giveBack([frame]);
   return header;

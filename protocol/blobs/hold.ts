@@ -5,7 +5,6 @@
  * An offered blob is: held | refused | coming → held | failed. After `failed` the rest of it is read and thrown away,
  * until the sender notices and gives it up; the other blobs of the offer go on.
  */
-import { pipe } from 'it-pipe';
 import { isDomainError } from '../runtime/errors.js';
 import type { ByteStream } from '../runtime/host.js';
 import type { Logger } from '../runtime/logger.js';
@@ -26,6 +25,7 @@ import {
   type Confirmation,
   encodeConfirm,
   encodeOfferReply,
+  heldPiece,
   type OfferItem,
   readPiece,
   refusalOf,
@@ -51,13 +51,6 @@ interface Coming {
   failed: boolean;
 }
 
-interface Arrived {
-  coming: Coming;
-  chunk: number;
-  length: number;
-  parts: readonly Uint8Array[];
-}
-
 /** One offer, from its verdicts to its last confirmation. */
 export class Holding {
   private readonly coming = new Map<number, Coming>();
@@ -81,7 +74,7 @@ export class Holding {
       for (const [index, item] of items.entries()) verdicts.push(await this.judge(index, item, held.has(item.id)));
       await writeFrame(this.wire.stream, encodeOfferReply(this.options.storeId, verdicts));
       for (const coming of this.coming.values()) if (coming.unsent === 0) await this.startFinishing(coming);
-      await pipe(this.arriving(), (arrived) => this.keep(arrived));
+      await this.receive();
       await this.drained();
       await this.confirming;
     } finally {
@@ -124,12 +117,12 @@ export class Holding {
     }
   }
 
-  /** The receiving stage: pieces in the order in which they come, without those of blobs that failed. */
-  private async *arriving(): AsyncGenerator<Arrived, void, undefined> {
+  /** Takes pieces in the order in which they come. Several are written at once, so that a disk's latency is hidden. */
+  private async receive(): Promise<void> {
     const { reader } = this.wire;
     let open = [...this.coming.values()].filter(({ unsent }) => unsent > 0).length;
     while (open > 0) {
-      const piece = await readPiece(reader);
+      const piece = heldPiece(reader) ?? (await readPiece(reader));
       const coming = this.coming.get(piece.item);
       if (coming === undefined || coming.unsent === 0) throw broken('a piece of a blob that was not asked for');
       if (piece.givenUp !== undefined) {
@@ -143,17 +136,16 @@ export class Holding {
       coming.unsent -= 1;
       if (coming.unsent === 0) open -= 1;
       const length = chunkLength(coming.partial.manifest.size, piece.chunk);
-      if (coming.failed) await this.skip(length);
-      else yield { coming, chunk: piece.chunk, length, parts: await reader.readParts(length) };
+      if (coming.failed) {
+        await this.skip(length);
+        continue;
+      }
+      const parts = await reader.readParts(length);
+      await this.writing.add(length, () => this.write(coming, piece.chunk, parts));
     }
   }
 
-  /** The verifying and writing stage; several chunks at once, so that a disk's latency is hidden. */
-  private async keep(arrived: AsyncIterable<Arrived>): Promise<void> {
-    for await (const one of arrived) await this.writing.add(one.length, () => this.write(one));
-  }
-
-  private async write({ coming, chunk, parts }: Arrived): Promise<void> {
+  private async write(coming: Coming, chunk: number, parts: readonly Uint8Array[]): Promise<void> {
     if (coming.failed) return;
     try {
       await coming.partial.write(chunk, parts);

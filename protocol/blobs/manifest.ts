@@ -7,8 +7,7 @@
  *
  * Pure. Hash of hashes rather than one hash of the whole file: each chunk is checked before it is written, in any order.
  */
-import { CID } from 'multiformats/cid';
-import { create as createDigest } from 'multiformats/hashes/digest';
+import { base32 } from 'multiformats/bases/base32';
 import { BLAKE3_BYTES, blake3, createBlake3 } from '../runtime/blake3.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobId, BlobRef, Bytes, Manifest } from './blob.js';
@@ -17,6 +16,8 @@ import { blobErrors } from './errors.js';
 /** https://github.com/multiformats/multicodec: raw binary, and BLAKE3 with 32 bytes. */
 const RAW_CODEC = 0x55;
 const BLAKE3_CODE = 0x1e;
+/** What stands before the hash in a CID of version 1. Making a CID object for each id takes four times as long. */
+const CID_HEAD = Uint8Array.of(1, RAW_CODEC, BLAKE3_CODE, BLAKE3_BYTES);
 
 const MAGIC = 0x47424d31;
 export const MANIFEST_HEADER_BYTES = 16;
@@ -66,7 +67,7 @@ export function manifestToBytes(manifest: Manifest): Uint8Array {
 }
 
 export function manifestId(manifestBytes: Uint8Array): BlobId {
-  return CID.createV1(RAW_CODEC, createDigest(BLAKE3_CODE, blake3(manifestBytes))).toString();
+  return base32.encode(Buffer.concat([CID_HEAD, blake3(manifestBytes)]));
 }
 
 /** The blob that these bytes are, which fit into one chunk. */

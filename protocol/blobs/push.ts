@@ -20,7 +20,9 @@ import {
   LIMITS,
   PROTOCOLS,
 } from '../wire/limits.js';
+import type { Bitmap } from './bitmap.js';
 import type { BlobId, BlobRef, BlobStore, Manifest } from './blob.js';
+import { SMALL_BYTES_MAX } from './blob-index.js';
 import { ChunkReader } from './chunk-reader.js';
 import { blobErrors } from './errors.js';
 import type { FastLane } from './fast-lane.js';
@@ -29,22 +31,22 @@ import {
   encodeRequest,
   type OfferItem,
   type Piece,
+  pieceHeader,
   readConfirm,
   readOfferReply,
   refusalOf,
   toPackets,
   untilGivenUp,
-  type Verdict,
 } from './frames.js';
 import { GuardedStream } from './guarded-stream.js';
-import { chunkCount, chunkLength, manifestLength, manifestToBytes } from './manifest.js';
+import { chunkCount, chunkLength, chunkMatches, manifestLength, manifestToBytes } from './manifest.js';
 import { readAhead, type Work } from './read-ahead.js';
 
 export interface PushDeps {
   /** The peer must be connected. */
   host: Pick<Host, 'openStream'>;
   fastLane?: Pick<FastLane, 'open'> | undefined;
-  blobs: Pick<BlobStore, 'size' | 'path' | 'manifest' | 'quarantine'>;
+  blobs: Pick<BlobStore, 'size' | 'path' | 'manifest' | 'readSmall' | 'quarantine'>;
   clock: Clock;
   log: Logger;
   /** Resolves when so many bytes may go. It returns nothing while no cap holds. */
@@ -159,25 +161,53 @@ class Push {
       this.reader,
       offered.map(({ size }) => size),
     );
-    const waiting = new Set<number>();
+    const unsent = new Map<number, Bitmap>();
     for (const [index, verdict] of verdicts.entries()) {
       const { id } = offered[index] as Offered;
-      if (verdict.kind === 'missing') waiting.add(index);
+      if (verdict.kind === 'missing') unsent.set(index, verdict.missing);
       else if (verdict.kind === 'held') this.request.onOutcome({ id, held: true, storeId, sent: false });
       else this.request.onOutcome({ id, held: false, ...verdict.refusal });
     }
     const failed = new Set<number>();
     const sending = pipe(
-      this.missing(offered, verdicts, failed),
+      this.packets(offered, unsent, failed),
+      (packets) => this.paced(packets),
+      send(this.stream, { end: false }),
+    );
+    const confirming = this.confirmations(offered, storeId, new Set(unsent.keys()), failed);
+    await this.both(sending, confirming);
+  }
+
+  /** Small blobs leave first and many at a time, because the stages of the others would cost each more than its bytes do. */
+  private async *packets(
+    offered: readonly Offered[],
+    unsent: Map<number, Bitmap>,
+    failed: ReadonlySet<number>,
+  ): AsyncGenerator<Uint8Array, void, undefined> {
+    const small = [...unsent.keys()].filter(
+      (item) => unsent.get(item)?.has(0) && (offered[item] as Offered).size <= SMALL_BYTES_MAX,
+    );
+    while (small.length > 0) {
+      const items = small.splice(0, BLOB_READ_AHEAD_MAX);
+      const read = await Promise.all(items.map((item) => this.deps.blobs.readSmall?.((offered[item] as Offered).id)));
+      const parts: Uint8Array[] = [];
+      for (const [index, item] of items.entries()) {
+        const { manifest } = offered[item] as Offered;
+        const content = read[index];
+        // It goes the way of the others then, which finds out what is wrong.
+        if (manifest === undefined || content === undefined || !chunkMatches(manifest, 0, content)) continue;
+        unsent.delete(item);
+        parts.push(pieceHeader({ item, chunk: 0, content }), content);
+      }
+      yield Buffer.concat(parts);
+    }
+    yield* pipe(
+      this.missing(offered, unsent, failed),
       readAhead<Piece>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_MAX }),
       untilGivenUp,
       this.chunks.reusing(this.stream),
       toPackets,
-      (packets) => this.paced(packets),
-      send(this.stream, { end: false }),
     );
-    const confirming = this.confirmations(offered, storeId, waiting, failed);
-    await this.both(sending, confirming);
   }
 
   private async *paced(packets: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
@@ -239,15 +269,14 @@ class Push {
   /** Reading and hashing: the chunks that lack, blob by blob. What fails here or there is given up and the rest goes on. */
   private *missing(
     offered: readonly Offered[],
-    verdicts: readonly Verdict[],
+    unsent: ReadonlyMap<number, Bitmap>,
     failed: ReadonlySet<number>,
   ): Generator<Work<Piece>, void, undefined> {
-    for (const [item, verdict] of verdicts.entries()) {
-      if (verdict.kind !== 'missing') continue;
+    for (const [item, chunks] of unsent) {
       const { id, size, manifest: known } = offered[item] as Offered;
       let manifest: Promise<Manifest> | undefined = known && Promise.resolve(known);
       let isGone = false;
-      for (const chunk of verdict.missing.present()) {
+      for (const chunk of chunks.present()) {
         if (isGone) break;
         if (failed.has(item)) {
           const content = { code: 'blobs/given-up', reason: 'the holder could not take it' };

@@ -82,7 +82,7 @@ export class Shelf {
 
   /** All ids share their beginning, so the folders go by the end: 256 of them. */
   path(id: BlobId): string {
-    return join(this.folder, id.slice(-2), id);
+    return `${this.folder}/${id.slice(-2)}/${id}`;
   }
 
   quarantinePath(id: BlobId): string {

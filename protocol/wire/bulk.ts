@@ -115,6 +115,14 @@ export class FrameReader {
     return this.readExactly(length);
   }
 
+  /** The next frame, if it has less than 128 bytes and all of them are here. Who gets many of those saves a wait for each. */
+  heldFrame(): Uint8Array | undefined {
+    const length = this.chunks[0]?.[0];
+    if (length === undefined || length === 0 || length >= 0x80 || length >= this.held) return undefined;
+    this.giveBack([this.take(1)]);
+    return this.take(length);
+  }
+
   /** Errors: `wire/truncated` when the stream ends first. */
   async readExactly(bytes: number): Promise<Uint8Array> {
     while (this.held < bytes) {

@@ -1,4 +1,6 @@
 import fc from 'fast-check';
+import { CID } from 'multiformats/cid';
+import { create as createDigest } from 'multiformats/hashes/digest';
 import { describe, expect, it } from 'vitest';
 import { Bitmap } from '../../../protocol/blobs/bitmap.js';
 import {
@@ -24,6 +26,17 @@ const manifests = fc.array(hashes, { maxLength: 40 }).chain((chunks) =>
     chunks: fc.constant(chunks),
   }),
 );
+
+describe('the id of a blob', () => {
+  it('is the CID that multiformats makes of its manifest', () => {
+    fc.assert(
+      fc.property(manifests.map(manifestToBytes), (bytes) => {
+        expect(manifestId(bytes)).toBe(CID.createV1(0x55, createDigest(0x1e, blake3(bytes))).toString());
+      }),
+      { seed: 13 },
+    );
+  });
+});
 
 describe('BLAKE3', () => {
   it('gives the hash of the published test vector for no bytes', () => {

@@ -1,4 +1,4 @@
-import { chmod, readdir, readFile, writeFile } from 'node:fs/promises';
+import { chmod, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { askHeld } from '../../../protocol/blobs/held.js';
@@ -125,6 +125,21 @@ describe('a push', () => {
     expect(home.blobs.has(rotten)).toBe(false);
     expect(home.blobs.damaged()).toMatchObject([{ id: rotten }]);
     expect(await listed(holder)).toEqual([good]);
+  });
+
+  it.each([
+    ['rotted', (path: string) => chmod(path, 0o644).then(() => writeFile(path, someBytes(2048, 999)))],
+    ['vanished', (path: string) => rm(path)],
+  ])('gives up a small blob that %s among many, and brings those around it', async (_, spoil) => {
+    const ids = await Promise.all(Array.from({ length: 70 }, (_, seed) => idOf(someBytes(2048, seed))));
+    const spoilt = ids[40] as string;
+    await spoil(home.blobs.path(spoilt));
+    const outcomes = await home.push('holder', ids);
+    expect(outcomes.filter(({ held }) => !held)).toMatchObject([{ id: spoilt, code: 'blobs/given-up' }]);
+    expect(outcomes).toHaveLength(70);
+    expect(home.blobs.damaged()).toMatchObject([{ id: spoilt }]);
+    expect(holder.wrong).toEqual([]);
+    expect(await listed(holder)).toEqual(ids.filter((id) => id !== spoilt).sort());
   });
 
   it('of wrong bytes stores nothing of that chunk and is reported', async () => {

@@ -52,11 +52,11 @@ const names = (count: number, prefix = 'blob') =>
 describe('copying blobs', () => {
   it('brings each to two institutions, many small ones to a push', async () => {
     const { clock, lanes, replicator, track, safe } = await world();
-    await track(...names(500));
+    await track(...names(1000));
     await driveUntil(clock, safe);
     expect(lanes.sent.filter(({ peer }) => peer === 'repo')).toHaveLength(2);
-    expect(lanes.sent.every(({ blobs }) => blobs.length <= 256)).toBe(true);
-    expect(lanes.sent.flatMap(({ blobs }) => blobs)).toHaveLength(1000);
+    expect(lanes.sent.every(({ blobs }) => blobs.length <= 512)).toBe(true);
+    expect(lanes.sent.flatMap(({ blobs }) => blobs)).toHaveLength(2000);
     await replicator.stop();
   });
 

@@ -46,6 +46,25 @@ describe('frames', () => {
     );
   });
 
+  it('that are short and have come whole are given without a wait, and any other is left as it is', async () => {
+    let given = 0;
+    await fc.assert(
+      fc.asyncProperty(fc.array(fc.uint8Array({ maxLength: 200, size: 'max' })), sizes, async (frames, cut) => {
+        for (const pieces of [cut, [10_000]]) {
+          const reader = new FrameReader(streamOf(Buffer.concat(frames.map(encodeFrame)), pieces));
+          for (const frame of frames) {
+            const held = reader.heldFrame();
+            if (held !== undefined) given += 1;
+            expect(Buffer.from(held ?? (await reader.readFrame(1000)) ?? 'none')).toEqual(Buffer.from(frame));
+          }
+          expect(reader.heldFrame()).toBeUndefined();
+        }
+      }),
+      { seed: 13 },
+    );
+    expect(given).toBeGreaterThan(100);
+  });
+
   it('may be followed by bytes that are handed out as they came, uncopied', async () => {
     const bytes = fc.uint8Array({ maxLength: 500 });
     await fc.assert(
