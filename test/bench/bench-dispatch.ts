@@ -4,7 +4,7 @@
  *
  * `local` is the product as it is: real store, log, queue and handler process. The polling cases are the same but for
  * one thing: the dispatcher learns of new jobs only when a timer of 0.5 or 1 s has read the queue in the store, as
- * Galaxy's handlers read their database.
+ * Galaxy's handlers read their database. `floor` is the least that this machine needs for a job (floor.ts).
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -29,9 +29,10 @@ import { openStore, type Store } from '../../protocol/runtime/store.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { derivedId } from '../../protocol/wire/ids.js';
+import { bareCommit, type Measured, measureFloor, WARM_UP } from './floor.js';
 import { listenAt, Moments } from './moments.js';
 import { type Probe, probesOf } from './probes.js';
-import { cpuMsOfTrees } from './process-tree.js';
+import { cpuMsWith } from './process-tree.js';
 import { machineMs, Receipts } from './receipts.js';
 import { Figures, percentile, type Row } from './rows.js';
 
@@ -57,17 +58,15 @@ interface Case {
 const BUILT_HANDLER = fileURLToPath(new URL('../../node/jobs/handler-main.js', import.meta.url));
 const ACCOUNT = '00000000000000a1';
 const HISTORY = '00000000000000b1';
-const WARM_UP = 10;
 /** Galaxy's `job_handler_monitor_sleep`. */
 const GALAXY_POLL_MS = 1000;
 const PROBED_JOBS = 5;
-/** About what the entries and the note of one job take. */
-const COMMIT_BYTES = 2048;
 
 export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[]> {
   const { runs = 3, samples = 300, pollingSamples = 29, acceptedJobs = 10_000 } = options;
+  const local: Case = { name: 'local', pollMs: undefined, samples, gapMs: 5 };
   const cases: Case[] = [
-    { name: 'local', pollMs: undefined, samples, gapMs: 5 },
+    local,
     { name: 'polling-500ms', pollMs: 500, samples: pollingSamples, gapMs: 137 },
     { name: 'polling-1s', pollMs: 1000, samples: pollingSamples, gapMs: 137 },
   ];
@@ -83,6 +82,7 @@ export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[
       const acceptedMs = await withJobs(it, options, (bench) => measureAcceptance(bench, acceptedJobs));
       note(it.name, 'rate', '1/s', acceptedJobs / (acceptedMs / 1000));
     }
+    for (const [metric, ms] of await measureFloor(local)) note('floor', metric, 'ms', ms);
   }
   return figures.medians();
 }
@@ -127,8 +127,6 @@ interface Bench {
   cpuMs(): number | undefined;
 }
 
-type Measured = [metric: string, ms: number][];
-
 interface Times {
   job: string;
   /** In `machineMs`. */
@@ -151,9 +149,7 @@ async function measurePushed(bench: Bench, { samples, gapMs }: Case): Promise<Me
   const times: (Times & { commit: number })[] = [];
   for (let count = -WARM_UP; count < samples; count++) {
     await sleep(systemClock, gapMs);
-    const from = systemClock.monotonic();
-    await bench.store.commit([{ ns: 'bench', key: String(count), value: 'x'.repeat(COMMIT_BYTES) }]);
-    const commit = systemClock.monotonic() - from;
+    const commit = await bareCommit(bench.store, String(count));
     await sleep(systemClock, gapMs);
     const job = await runOne(bench);
     if (count >= 0) times.push({ commit, ...job });
@@ -275,11 +271,7 @@ async function withJobs<T>(
     if (state === 'running') started.note(job);
     else if (state === 'ok') ended.note(job);
   });
-  const cpuMs = () => {
-    const { user, system } = process.cpuUsage();
-    const below = cpuMsOfTrees(pool.pids());
-    return below === undefined ? undefined : below + (user + system) / 1000;
-  };
+  const cpuMs = () => cpuMsWith(pool.pids());
   try {
     await pool.start();
     await jobs.start();

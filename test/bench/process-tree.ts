@@ -13,6 +13,13 @@ export function cpuMsOfTrees(roots: readonly number[]): number | undefined {
   return TICK_MS * tree.reduce((sum, { ticks }) => sum + ticks, 0);
 }
 
+/** The same with this process's own time. */
+export function cpuMsWith(roots: readonly number[]): number | undefined {
+  const { user, system } = process.cpuUsage();
+  const below = cpuMsOfTrees(roots);
+  return below === undefined ? undefined : below + (user + system) / 1000;
+}
+
 function statOf(pid: number): { pid: number; parent: number; ticks: number } | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');

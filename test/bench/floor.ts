@@ -1,0 +1,78 @@
+/**
+ * What a job costs on this machine with nothing of ours around it: a synced commit, a message to a handler, a script in a folder
+ * of its own, and a commit of its end. It has no log, no output and no supervisor, and nobody could find it again after a crash.
+ */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { quoted } from '../../node/jobs/runners/enclosed.js';
+import { sleep, systemClock } from '../../protocol/runtime/clock.js';
+import { openStore, type Store } from '../../protocol/runtime/store.js';
+import type { FloorRun } from './floor-handler.js';
+import { listenAt, Moments } from './moments.js';
+import { cpuMsWith } from './process-tree.js';
+import { machineMs } from './receipts.js';
+import { percentile } from './rows.js';
+
+const HANDLER = fileURLToPath(new URL('./floor-handler.js', import.meta.url));
+/** About what the entries and the note of one job take. */
+const COMMIT_BYTES = 2048;
+const WAIT_MS = 60_000;
+
+export const WARM_UP = 10;
+
+export type Measured = [metric: string, ms: number][];
+
+/** How long one synced commit takes. */
+export async function bareCommit(store: Store, key: string): Promise<number> {
+  const from = systemClock.monotonic();
+  await store.commit([{ ns: 'bench', key, value: 'x'.repeat(COMMIT_BYTES) }]);
+  return systemClock.monotonic() - from;
+}
+
+export async function measureFloor({ samples, gapMs }: { samples: number; gapMs: number }): Promise<Measured> {
+  const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-floor-'));
+  const store = await openStore(join(folder, 'store'));
+  const pipe = join(folder, 'words');
+  const spoke = new Moments('spoke');
+  const stopListening = listenAt(pipe, (job) => spoke.note(job));
+  const handler = fork(HANDLER, { execArgv: [] });
+  const runOne = async (job: string) => {
+    await sleep(systemClock, gapMs);
+    const [from, submittedAt] = [systemClock.monotonic(), machineMs()];
+    const commit = await bareCommit(store, job);
+    handler.send({ folder: join(folder, job), script: `echo ${job} >${quoted(pipe)}` } satisfies FloorRun);
+    const [pickedAt] = await once(handler, 'message', { signal: AbortSignal.timeout(WAIT_MS) });
+    await bareCommit(store, `${job}/end`);
+    return { commit, picked: pickedAt - submittedAt, spoke: (await spoke.of(job)) - from };
+  };
+  try {
+    for (let count = 0; count < WARM_UP; count++) await runOne(`warm-${count}`);
+    const cpuMs = () => cpuMsWith([handler.pid as number]);
+    const before = cpuMs();
+    const times: Awaited<ReturnType<typeof runOne>>[] = [];
+    for (let count = 0; count < samples; count++) times.push(await runOne(`job-${count}`));
+    const after = cpuMs();
+    const at = (name: 'commit' | 'picked' | 'spoke', share: number) =>
+      percentile(
+        times.map((one) => one[name]),
+        share,
+      );
+    const measured: Measured = [
+      ['commit_p50', at('commit', 0.5)],
+      ['picked_p50', at('picked', 0.5)],
+      ['p50', at('spoke', 0.5)],
+      ['p99', at('spoke', 0.99)],
+    ];
+    if (before !== undefined && after !== undefined) measured.push(['cpu', (after - before) / samples]);
+    return measured;
+  } finally {
+    if (handler.connected) handler.disconnect();
+    stopListening();
+    await store.close();
+    await rm(folder, { recursive: true, force: true });
+  }
+}
