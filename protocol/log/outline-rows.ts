@@ -3,6 +3,7 @@
  * is; opening an account reads these rows alone, and joins small ones when there are many. Rows are numbered, and what a
  * later one says of a record takes the place of what an earlier one says.
  */
+import { Slices } from '../runtime/slices.js';
 import type { Store, StoreOp } from '../runtime/store.js';
 import { below, LOG_NAMESPACE, numberKey } from './namespaces.js';
 import { addOutlines, type Outline, Outlines } from './outline.js';
@@ -13,8 +14,15 @@ import type { ViewNews } from './view.js';
 const SMALL_ROWS_MAX = 64;
 /** A row of so many outlines is not joined with others any more. */
 const OUTLINES_PER_ROW = 10_000;
+/** So many outlines are placed in the time of one step of a slice. */
+const OUTLINES_PER_STEP = 50;
 
 type OutlinesByKind = ViewNews['outlines'];
+
+interface SmallRow {
+  key: string;
+  found: [kind: string, Outline[]][];
+}
 
 export interface StoredOutlines {
   outlines: Outlines;
@@ -46,7 +54,7 @@ export async function readOutlines(
   const outlines = new Outlines();
   const times = new Map<string, number>();
   let last = 0;
-  let small: { key: string; found: [kind: string, Outline[]][] }[] = [];
+  let small: SmallRow[] = [];
   for await (const [key, bytes] of store.iterate(LOG_NAMESPACE.outline, below(account))) {
     const all = rows.outlines(key, bytes);
     for (const [kind, some] of all) outlines.load(kind, some);
@@ -60,16 +68,33 @@ export async function readOutlines(
     if (!Number.isSafeInteger(applied)) throw rows.corrupt(ns, key, 'it is not a time');
     times.set(key.slice(account.length + 1), applied);
   }
+  if (small.length <= SMALL_ROWS_MAX) return { outlines, times, last, joining: [] };
+  return { outlines, times, ...(await join(account, small, last)) };
+}
+
+/** A long history leaves thousands of small rows, and other users must not wait while they are joined. */
+async function join(
+  account: string,
+  small: readonly SmallRow[],
+  last: number,
+): Promise<Pick<StoredOutlines, 'last' | 'joining'>> {
+  const ns = LOG_NAMESPACE.outline;
+  const slices = new Slices('opening an account');
+  const joined: OutlinesByKind = new Map();
   const joining: StoreOp[] = [];
-  if (small.length > SMALL_ROWS_MAX) {
-    const joined: OutlinesByKind = new Map();
-    for (const { found } of small) for (const [kind, some] of found) addOutlines(joined, kind, some);
-    for (const { key } of small) joining.push({ ns: LOG_NAMESPACE.outline, key, delete: true });
-    const written = newsOps(account, { outlines: joined, times: new Map() }, last);
-    joining.push(...written.ops);
-    last = written.last;
+  for (const { key, found } of small) {
+    joining.push({ ns, key, delete: true });
+    for (const [kind, some] of found) {
+      addOutlines(joined, kind, some);
+      if (slices.isDue(some.length / OUTLINES_PER_STEP)) await slices.pause();
+    }
   }
-  return { outlines, times, last, joining };
+  for (const some of inPieces(joined)) {
+    // As bytes, because the store would encode all the texts of the batch in one turn.
+    joining.push({ ns, key: rowKey(account, ++last), value: Buffer.from(JSON.stringify(some)) });
+    await slices.pause();
+  }
+  return { last, joining };
 }
 
 /** Of an account whose records are folded or looked through anew. */

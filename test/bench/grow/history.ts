@@ -26,6 +26,7 @@ export async function measureHistory(
   try {
     await bystander.page();
     await bystander.poll(systemClock.now());
+    await besideAnother(node, bystander, note, 'first_request', () => firstPage(browser));
     await smallRequests(node, browser, calls, note);
     note('rss', 'MB', memoryMb(node, 'VmRSS'));
     await largeRequests(node, browser, bystander, note);
@@ -36,13 +37,13 @@ export async function measureHistory(
   }
 }
 
+async function firstPage(browser: Browser): Promise<void> {
+  const { stats } = paged.parse(JSON.parse(await browser.page()));
+  expectCount('items in the history', stats.total_matches, browser.owner.datasets.length);
+}
+
 async function smallRequests(node: Measured, browser: Browser, calls: number, note: Note): Promise<void> {
   const { history, datasets } = browser.owner;
-  const first = async () => {
-    const { stats } = paged.parse(JSON.parse(await browser.page()));
-    expectCount('items in the history', stats.total_matches, datasets.length);
-  };
-  note('first_request', 'ms', await tookMs(first));
   // An account that was just loaded has its log verified in the background, which is no cost of the calls below.
   await untilAtRest(node);
   const poll = async (isChanged: boolean) => {
@@ -88,19 +89,28 @@ async function largeRequests(node: Measured, browser: Browser, bystander: Browse
     },
     purge: () => browser.ask(`${path}?purge=true`, { method: 'DELETE' }),
   };
-  for (const [name, request] of Object.entries(requests)) {
-    let isOver = false;
-    const work = async () => {
-      try {
-        note(name, 'ms', await tookMs(request));
-        await sleep(systemClock, AFTERWARDS_MS, node.signal);
-      } finally {
-        isOver = true;
-      }
-    };
-    const [waitMs] = await Promise.all([longestWait(bystander, () => isOver, node.signal), work()]);
-    note(`${name}_wait`, 'ms', waitMs);
-  }
+  for (const [name, request] of Object.entries(requests)) await besideAnother(node, bystander, note, name, request);
+}
+
+/** Notes how long the request takes, and the longest that the other user waits meanwhile. */
+async function besideAnother(
+  node: Measured,
+  bystander: Browser,
+  note: Note,
+  name: string,
+  request: () => Promise<unknown>,
+): Promise<void> {
+  let isOver = false;
+  const work = async () => {
+    try {
+      note(name, 'ms', await tookMs(request));
+      await sleep(systemClock, AFTERWARDS_MS, node.signal);
+    } finally {
+      isOver = true;
+    }
+  };
+  const [waitMs] = await Promise.all([longestWait(bystander, () => isOver, node.signal), work()]);
+  note(`${name}_wait`, 'ms', waitMs);
 }
 
 async function longestWait(bystander: Browser, isOver: () => boolean, signal: AbortSignal): Promise<number> {

@@ -50,7 +50,7 @@ describe('the benchmark of growth', () => {
       expect(metrics).toEqual([
         ...['foreign_id', 'unknown_id', 'rss'],
         ...['p50', 'p99', 'poll', 'rss'],
-        ...['first_request', 'page', 'poll', 'change_and_poll', 'get_history', 'rss'],
+        ...['first_request', 'first_request_wait', 'page', 'poll', 'change_and_poll', 'get_history', 'rss'],
         ...['detailed', 'detailed_wait', 'tags', 'tags_wait', 'purge', 'purge_wait', 'rss_peak'],
       ]);
     },

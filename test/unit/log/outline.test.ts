@@ -1,12 +1,15 @@
 /** A view that reads its records when they are asked for: the same as one that has them all, whatever was written in between. */
 import fc from 'fast-check';
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { SegmentRun } from '../../../protocol/log/account-log.js';
 import type { Draft } from '../../../protocol/log/entry.js';
-import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import { LOG_NAMESPACE, numberKey } from '../../../protocol/log/namespaces.js';
+import { readOutlines } from '../../../protocol/log/outline-rows.js';
 import type { StoredRecord } from '../../../protocol/log/patch.js';
+import { RowReader } from '../../../protocol/log/rows.js';
 import { canonicalView, FoldedView } from '../../../protocol/log/view.js';
+import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { type Logger, silentLogger } from '../../../protocol/runtime/logger.js';
 import {
   ACCOUNT,
@@ -156,6 +159,32 @@ describe('a view opened on outlines', () => {
       expect(await collect(again.store.iterate(LOG_NAMESPACE.outline))).toHaveLength(rows + 1);
       await again.close();
     }
+  });
+
+  it('writes one joined row in a turn, so that a long history holds nobody up when it is opened', async () => {
+    const ids = Array.from({ length: 28_000 }, (_, number) => hex(number + 1));
+    async function* iterate(ns: string): AsyncIterable<[string, Uint8Array]> {
+      for (let row = 0; ns === LOG_NAMESPACE.outline && row < 70; row++) {
+        const dataset = ids.slice(400 * row, 400 * (row + 1)).map((id) => ({ id }));
+        yield [`${ACCOUNT}/${numberKey(row + 1)}`, Buffer.from(`{"dataset":${JSON.stringify(dataset)}}`)];
+      }
+    }
+    const written = vi.spyOn(JSON, 'stringify');
+    onTestFinished(() => written.mockRestore());
+    let isRead = false;
+    const reading = readOutlines({ store: { iterate }, rows: new RowReader({ folder: 'nowhere' }) }, ACCOUNT);
+    void reading.finally(() => (isRead = true));
+    const rowsOfTurns: number[] = [];
+    while (!isRead) {
+      await nextTurn();
+      rowsOfTurns.push(written.mock.calls.filter(([value]) => value?.dataset !== undefined).length);
+      written.mockClear();
+    }
+    expect(rowsOfTurns.filter((rows) => rows > 0)).toEqual([1, 1, 1]);
+    const { joining, last } = await reading;
+    const joined = joining.flatMap((op) => ('value' in op ? JSON.parse(String(op.value)).dataset : []));
+    expect(joined.map(({ id }) => id)).toEqual(ids);
+    expect([joining.filter((op) => 'delete' in op).length, last]).toEqual([70, 73]);
   });
 });
 
