@@ -8,6 +8,7 @@
 import { isDomainError } from '../runtime/errors.js';
 import type { ByteStream } from '../runtime/host.js';
 import type { Logger } from '../runtime/logger.js';
+import { Slices } from '../runtime/slices.js';
 import { type FrameReader, writeFrame } from '../wire/bulk.js';
 import {
   BLOB_OFFER_ITEMS_MAX,
@@ -71,7 +72,11 @@ export class Holding {
       const verdicts: Verdict[] = [];
       // All at once: a promise is written down before it is given.
       const held = await this.deps.blobs.keep(items.map(({ id }) => id));
-      for (const [index, item] of items.entries()) verdicts.push(await this.judge(index, item, held.has(item.id)));
+      const slices = new Slices('judging an offer of blobs');
+      for (const [index, item] of items.entries()) {
+        verdicts.push(await this.judge(index, item, held.has(item.id)));
+        if (slices.isDue()) await slices.pause();
+      }
       await writeFrame(this.wire.stream, encodeOfferReply(this.options.storeId, verdicts));
       for (const coming of this.coming.values()) if (coming.unsent === 0) await this.startFinishing(coming);
       await this.receive();

@@ -178,7 +178,10 @@ class Push {
     await this.both(sending, confirming);
   }
 
-  /** Small blobs leave first and many at a time, because the stages of the others would cost each more than its bytes do. */
+  /**
+   * Small blobs leave first, many to a packet, and are taken out of `unsent`. The rest goes through a pipeline, which would cost a
+   * small blob more than its bytes do.
+   */
   private async *packets(
     offered: readonly Offered[],
     unsent: Map<number, Bitmap>,

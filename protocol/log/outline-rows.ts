@@ -14,7 +14,7 @@ import type { ViewNews } from './view.js';
 const SMALL_ROWS_MAX = 64;
 /** A row of so many outlines is not joined with others any more. */
 const OUTLINES_PER_ROW = 10_000;
-/** So many outlines are placed in the time of one step of a slice. */
+/** Placing this many outlines counts as one step of a slice. */
 const OUTLINES_PER_STEP = 50;
 
 type OutlinesByKind = ViewNews['outlines'];

@@ -115,7 +115,7 @@ export class FrameReader {
     return this.readExactly(length);
   }
 
-  /** The next frame, if it has less than 128 bytes and all of them are here. Who gets many of those saves a wait for each. */
+  /** The next frame without a wait, if it has 1 to 127 bytes and all of them are here. Any other is left for `readFrame`. */
   heldFrame(): Uint8Array | undefined {
     const length = this.chunks[0]?.[0];
     if (length === undefined || length === 0 || length >= 0x80 || length >= this.held) return undefined;

@@ -74,6 +74,7 @@ export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[
   const note = (name: string, metric: string, unit: string, value: number) =>
     figures.add({ case: name, metric, value, unit });
   for (let run = 0; run < runs; run++) {
+    for (const [metric, ms] of await measureFloor(local)) note('floor', metric, 'ms', ms);
     for (const it of cases) {
       const measure = it.pollMs === undefined ? measurePushed : measurePolled;
       for (const [metric, ms] of await withJobs(it, options, (bench) => measure(bench, it))) {
@@ -82,7 +83,6 @@ export async function benchDispatch(options: DispatchOptions = {}): Promise<Row[
       const acceptedMs = await withJobs(it, options, (bench) => measureAcceptance(bench, acceptedJobs));
       note(it.name, 'rate', '1/s', acceptedJobs / (acceptedMs / 1000));
     }
-    for (const [metric, ms] of await measureFloor(local)) note('floor', metric, 'ms', ms);
   }
   return figures.medians();
 }

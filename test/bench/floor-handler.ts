@@ -9,7 +9,8 @@ export interface FloorRun {
   script: string;
 }
 
-const shell = spawn('/bin/sh', ['-c', 'while IFS= read -r file; do /bin/sh "$file"; echo; done'], {
+// As the product's supervisor does, it forks before the job comes.
+const shell = spawn('/bin/sh', ['-c', 'while (IFS= read -r file && exec /bin/sh "$file"); do echo; done'], {
   stdio: ['pipe', 'pipe', 'inherit'],
 });
 

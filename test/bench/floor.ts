@@ -51,10 +51,12 @@ export async function measureFloor({ samples, gapMs }: { samples: number; gapMs:
   };
   try {
     for (let count = 0; count < WARM_UP; count++) await runOne(`warm-${count}`);
-    const cpuMs = () => cpuMsWith([handler.pid as number]);
-    const before = cpuMs();
     const times: Awaited<ReturnType<typeof runOne>>[] = [];
     for (let count = 0; count < samples; count++) times.push(await runOne(`job-${count}`));
+    // A second round, as for the product, so that both are equally warm.
+    const cpuMs = () => cpuMsWith([handler.pid as number]);
+    const before = cpuMs();
+    for (let count = 0; count < samples; count++) await runOne(`again-${count}`);
     const after = cpuMs();
     const at = (name: 'commit' | 'picked' | 'spoke', share: number) =>
       percentile(

@@ -5,6 +5,7 @@ import { askHeld } from '../../../protocol/blobs/held.js';
 import { encodeManifest } from '../../../protocol/blobs/manifest.js';
 import { blake3 } from '../../../protocol/runtime/blake3.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
+import { STEPS_PER_TURN } from '../../../protocol/runtime/slices.js';
 import { encodeFrame, FrameReader, writeFrame } from '../../../protocol/wire/bulk.js';
 import { BLOB_UNWRITTEN_BYTES_MAX, LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
 import { BlobOfferReply, BlobPiece, BlobRequest } from '../../../protocol/wire/messages/blob.pb.js';
@@ -73,6 +74,31 @@ describe('a push', () => {
     expect(net.network.streams).toHaveLength(1);
     await holder.fixture.restart();
     expect(await listed(holder)).toEqual(await listed(home));
+  });
+
+  it('sends small blobs before a large one that was offered first, and many of them in one write', async () => {
+    const large = await idOf(someBytes(2 * MiB));
+    const small = await Promise.all(Array.from({ length: 20 }, (_, seed) => idOf(someBytes(100, seed + 2))));
+    const parts: number[] = [];
+    home.pace = async (bytes) => void parts.push(bytes);
+    const outcomes = await home.push('holder', [large, ...small]);
+    expect(parts[0]).toBeGreaterThan(20 * 100);
+    expect(parts[0]).toBeLessThan(20 * 110);
+    expect(parts.reduce((sum, bytes) => sum + bytes, 0)).toBeLessThan(2 * MiB + 21 * 110);
+    expect(outcomes.filter(({ held }) => held)).toHaveLength(21);
+    expect(await listed(holder)).toEqual(await listed(home));
+  });
+
+  it('lets others have their turn at the holder while it judges a full offer', async () => {
+    const ids = await Promise.all(Array.from({ length: 512 }, (_, seed) => idOf(someBytes(16, seed))));
+    let [inTurn, most] = [0, 0];
+    holder.access.mayHold = () => {
+      if (inTurn === 0) setImmediate(() => (inTurn = 0));
+      most = Math.max(most, ++inTurn);
+      return { allowed: true };
+    };
+    await home.push('holder', ids);
+    expect(most).toBe(STEPS_PER_TURN);
   });
 
   it('sends nothing of what is there already', async () => {

@@ -165,7 +165,8 @@ describe('a view opened on outlines', () => {
     const ids = Array.from({ length: 28_000 }, (_, number) => hex(number + 1));
     async function* iterate(ns: string): AsyncIterable<[string, Uint8Array]> {
       for (let row = 0; ns === LOG_NAMESPACE.outline && row < 70; row++) {
-        const dataset = ids.slice(400 * row, 400 * (row + 1)).map((id) => ({ id }));
+        // Every row also speaks of the very first dataset, and the last word counts.
+        const dataset = [ids[0], ...ids.slice(400 * row, 400 * (row + 1))].map((id) => ({ id, hid: row }));
         yield [`${ACCOUNT}/${numberKey(row + 1)}`, Buffer.from(`{"dataset":${JSON.stringify(dataset)}}`)];
       }
     }
@@ -181,9 +182,11 @@ describe('a view opened on outlines', () => {
       written.mockClear();
     }
     expect(rowsOfTurns.filter((rows) => rows > 0)).toEqual([1, 1, 1]);
+    expect(rowsOfTurns.indexOf(1), 'turns in which the rows were gathered').toBeGreaterThanOrEqual(4);
     const { joining, last } = await reading;
     const joined = joining.flatMap((op) => ('value' in op ? JSON.parse(String(op.value)).dataset : []));
     expect(joined.map(({ id }) => id)).toEqual(ids);
+    expect(joined[0].hid).toBe(69);
     expect([joining.filter((op) => 'delete' in op).length, last]).toEqual([70, 73]);
   });
 });
