@@ -27,7 +27,7 @@ const manifests = fc.array(hashes, { maxLength: 40 }).chain((chunks) =>
   }),
 );
 
-describe('the id of a blob', () => {
+describe('the id as a CID', () => {
   it('is the CID that multiformats makes of its manifest', () => {
     fc.assert(
       fc.property(manifests.map(manifestToBytes), (bytes) => {
