@@ -16,7 +16,7 @@ import { blobErrors } from './errors.js';
 /** https://github.com/multiformats/multicodec: raw binary, and BLAKE3 with 32 bytes. */
 const RAW_CODEC = 0x55;
 const BLAKE3_CODE = 0x1e;
-/** What stands before the hash in a CID of version 1. Making a CID object for each id takes four times as long. */
+/** What stands before the hash in a CID of version 1. A CID object for each id would cost more than its hash. */
 const CID_HEAD = Uint8Array.of(1, RAW_CODEC, BLAKE3_CODE, BLAKE3_BYTES);
 
 const MAGIC = 0x47424d31;
