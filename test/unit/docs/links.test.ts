@@ -1,8 +1,9 @@
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { afterAll, describe, expect, it } from 'vitest';
-import { compileEntry } from '../jobs/compile.js';
+import { describe, expect, it } from 'vitest';
+import { createCoordinatorProgram } from '../../../bin/coordinator-commands/program.js';
+import { type CommandInfo, commandTree } from '../../../bin/help/command-tree.js';
+import { createNodeProgram } from '../../../bin/node-commands/program.js';
 import { catalogue } from './catalogue.js';
 import { filesBelow, ROOT, textOf } from './markdown.js';
 
@@ -78,20 +79,7 @@ describe('what the documents point to', () => {
 });
 
 describe('the commands that are named', () => {
-  const programs = ['galaxy-node', 'galaxy-coordinator'] as const;
-  const compiled = programs.map((name) => compileEntry(`bin/${name}.ts`));
-  afterAll(() => {
-    for (const { remove } of compiled) remove();
-  });
-
-  /** Command → whether it is a group of others, by the programs' own help: a group takes no options. */
-  function commandsOf(program: number, ...path: string[]): Map<string, boolean> {
-    const entry = compiled[program]?.entry as string;
-    const { stdout } = spawnSync(process.execPath, [entry, ...path, '--help'], { encoding: 'utf8', timeout: 30_000 });
-    const list = stdout.split(/^Commands:$/m)[1]?.split(/^\S/m)[0] ?? '';
-    const found = [...list.matchAll(/^ {2}(\w[\w-]*)( \[options\])?/gm)];
-    return new Map(found.map((match) => [match[1] as string, match[2] === undefined]));
-  }
+  const programs = [createNodeProgram(), createCoordinatorProgram()].map((program) => commandTree(program, {}));
 
   /** The words after the program's name, where it is written as a command: on a line of its own or in backquotes. */
   function named(text: string, program: string): string[][] {
@@ -101,13 +89,18 @@ describe('the commands that are named', () => {
     return [...found].map((match) => (match[1] as string).trim().split(/ +/));
   }
 
-  it.each(programs.map((name, index) => [name, index] as const))(
+  it.each(programs.map(({ path, commands }) => [path.join(' '), commands] as const))(
     'every command of %s is one that its help lists',
-    async (program, index) => {
-      const top = commandsOf(index);
-      top.delete('help');
-      expect(top.size).toBeGreaterThan(3);
-      const below = new Map([...top].map(([name, isGroup]) => [name, isGroup ? commandsOf(index, name) : undefined]));
+    (program, top) => {
+      expect(top.length).toBeGreaterThan(3);
+      // The word after a command with arguments of its own, such as `backup TARGET`, need not be a subcommand.
+      const isGroup = (command: CommandInfo) => command.commands.length > 0 && command.arguments.length === 0;
+      const below = new Map(
+        top.map((command) => [
+          command.path[1],
+          isGroup(command) ? new Set(command.commands.map(({ path }) => path[2])) : undefined,
+        ]),
+      );
       const texts = [
         ...documents.map((file) => [file, textOf(file)] as const),
         ...catalogue().map(({ code, say, mend }) => [code, `${say} ${mend}`] as const),

@@ -1,0 +1,63 @@
+/** The command tree of `galaxy-node`. Each group of commands is one file and one line below; the help lists them in that order. */
+import { Command } from 'commander';
+import type { NodeOptions } from '../../node/options.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
+import { addBackupCommands } from '../backup-commands.js';
+import { addDataCommands } from '../data-commands.js';
+import { addDoctorCommand } from '../doctor/command.js';
+import { addInstallCommands } from '../install/commands.js';
+import { addJobCommands } from '../job-commands.js';
+import { NODE_SOURCE } from '../node-source.js';
+import { type CommonFlags, oneLineErrors, readOptions } from '../options.js';
+import { addToolCommands } from '../tool-commands.js';
+import { addUpgradeCommand } from '../upgrade-command.js';
+import { addUsageCommands } from '../usage-commands.js';
+import { addVersionCommand } from '../version-command.js';
+import { addWorkflowCommands } from '../workflow-commands.js';
+import { addConfigCommands } from './config.js';
+import { addJoinCommands } from './join.js';
+import { addLeaveCommands } from './leave.js';
+import { addStartCommands } from './start.js';
+import { addStatusCommand } from './status.js';
+import { addUserCommands } from './user.js';
+
+export function optionsOf(flags: CommonFlags): {
+  options: NodeOptions;
+  folder: string;
+  configFile: string | undefined;
+} {
+  return readOptions(NODE_SOURCE, flags);
+}
+
+export function createNodeProgram(): Command {
+  const program = oneLineErrors(new Command('galaxy-node'))
+    .description('A whole Galaxy on your own machine, alone or in a network of trusted institutions.')
+    .version(packageVersion())
+    .addHelpText(
+      'after',
+      `
+Example:
+  $ galaxy-node init --name "Uppsala University"
+  $ galaxy-node start
+  $ galaxy-node join 'galaxy-invite:…'      # the line that the network's coordinator gave you
+`,
+    );
+
+  addStartCommands(program, optionsOf);
+  addJoinCommands(program, optionsOf);
+  addStatusCommand(program, optionsOf);
+  addDoctorCommand(program, 'node', optionsOf, async () => (await import('../doctor/node.js')).nodeChecks);
+  addLeaveCommands(program, optionsOf);
+  addUpgradeCommand(program, 'node', optionsOf, async () => (await import('../../node/migrations.js')).NODE_MIGRATIONS);
+  addVersionCommand(program, 'node', optionsOf);
+  addBackupCommands(program, { kind: 'node', optionsOf });
+  addUserCommands(program, optionsOf);
+  addConfigCommands(program);
+  addToolCommands(program, optionsOf);
+  addDataCommands(program, optionsOf);
+  addWorkflowCommands(program, optionsOf);
+  addUsageCommands(program, 'node', optionsOf);
+  addJobCommands(program, optionsOf);
+  addInstallCommands(program, 'node', NODE_SOURCE);
+  return program;
+}
