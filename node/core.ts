@@ -114,6 +114,8 @@ export interface NodeCore {
 
 /** Whether this node belongs to a network; changes once, when it joins. */
 export class Membership {
+  private isListed: (peer: string) => boolean = () => false;
+
   constructor(private current: NetworkRecord | undefined) {}
 
   get record(): NetworkRecord | undefined {
@@ -122,6 +124,15 @@ export class Membership {
 
   join(record: NetworkRecord): void {
     this.current = record;
+  }
+
+  /** Whether the network's member list has the peer. */
+  admits(peer: string): boolean {
+    return this.isListed(peer);
+  }
+
+  useMembers(isListed: (peer: string) => boolean): void {
+    this.isListed = isListed;
   }
 }
 
@@ -201,6 +212,7 @@ export async function openNodeCore(
     // They are in no directory, and stay with this node when it joins a network.
     for await (const account of visitorsIn(store)) unclaimed.add(account);
     const neighbours = new CurrentNeighbours({ leases, directory: localDirectory });
+    membership.useMembers((peer) => neighbours.now.admits(peer));
     const coordinator = () => membership.record?.coordinator;
     const origins = new Origins({ leases, coordinator });
     const trust = createSegmentTrust({ signer: key, coordinator, origin: (account) => origins.of(account) });
@@ -239,7 +251,7 @@ export async function openNodeCore(
       return {
         issuers: coordinator ? [coordinator, key.peerId] : [key.peerId],
         coordinator,
-        admits: (peer) => neighbours.now.admits(peer),
+        admits: (peer) => membership.admits(peer),
         takesDetours: neighbours.now.takesDetours,
       };
     };

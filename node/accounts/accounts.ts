@@ -418,6 +418,11 @@ export class Accounts implements Part {
   ): Promise<void> {
     await this.deps.accountLog.append(account, () => [draft(type, payload)]);
   }
+
+  /** @deprecated Kept for programs written against 0.1.0. Use `view.usage()`. */
+  usageOf(view: AccountView): { bytes: number; tags: string[] } {
+    return view.usage();
+  }
 }
 
 type OwnEntry = 'account.created' | 'account.updated' | 'account.purged' | 'key.revoked' | 'session.revoked';

@@ -353,6 +353,12 @@ export class Histories {
     );
     return ids.map((id) => own(view, id));
   }
+
+  /** @deprecated Kept for programs written against 0.1.0. Use `retag`. */
+  async addTags(account: string, id: string, tags: readonly string[]): Promise<HistoryRecord> {
+    await this.retag(account, 'history', id, (before) => [...new Set([...before, ...tags])]);
+    return own(await this.deps.log.view(account), id);
+  }
 }
 
 function currentDraft(account: string, history: string): Draft {

@@ -311,4 +311,19 @@ export class Dispatcher {
       return 'failed';
     }
   }
+
+  /** @deprecated Kept for programs written against 0.1.0. Use `intake.open`. */
+  open(): void {
+    this.intake.open();
+  }
+
+  /** @deprecated Kept for programs written against 0.1.0. Use `intake.stop`. */
+  stopTaking(options?: { keepUploads?: boolean }): void {
+    this.intake.stop(options);
+  }
+
+  /** @deprecated Kept for programs written against 0.1.0. Use `intake.resume`. */
+  resumeTaking(): void {
+    this.intake.resume();
+  }
 }

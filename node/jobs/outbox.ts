@@ -318,6 +318,11 @@ export class Outbox implements Part {
     signal.throwIfAborted();
     await sleep(this.deps.clock, ms, AbortSignal.any([signal, this.wake.signal])).catch(() => signal.throwIfAborted());
   }
+
+  /** @deprecated Kept for programs written against 0.1.0. Whether the job's outcome awaits delivery. */
+  holds(job: string): boolean {
+    return [...this.kept.values()].some(({ outcome }) => outcome.id === job);
+  }
 }
 
 function removal(key: string): StoreOp {

@@ -185,4 +185,9 @@ export class AccountCache {
     this.evicted.set(account, new WeakRef(view));
     this.collected.register(view, account, view);
   }
+
+  /** @deprecated Kept for programs written against 0.1.0. */
+  get currentGeneration(): number {
+    return this.generation;
+  }
 }

@@ -321,6 +321,29 @@ export class FoldedView implements AccountView {
     });
     return Math.max(applied, ...sources);
   }
+
+  /** @deprecated Kept for programs written against 0.1.0. The largest `applied`; reads every record. */
+  get appliedMax(): number {
+    let max = 0;
+    for (const { applied } of this.stored()) max = Math.max(max, applied);
+    for (const kind of Object.keys(KINDS) as RecordKind[])
+      for (const { applied } of this.list(kind)) max = Math.max(max, applied);
+    return max;
+  }
+
+  /** @deprecated Kept for programs written against 0.1.0. Gives a record a new `applied`. */
+  bump(kind: RecordKind, id: string, applied: number): StoredRecord {
+    const record = this.storedOf(kind, id);
+    if (!record) throw new Error(`no ${kind} ${id}`);
+    return this.replace({ ...record, applied });
+  }
+
+  /** @deprecated Kept for programs written against 0.1.0. Sets a record without merging. */
+  replace(record: StoredRecord): StoredRecord {
+    this.put(deepFreeze(record));
+    this.touch(record.kind, record.id, record.applied, new Set());
+    return record;
+  }
 }
 
 /** Canonical JSON of everything shown, without `applied`: equal on every node that has the same entries. */

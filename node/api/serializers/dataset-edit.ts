@@ -108,3 +108,7 @@ function attributeInput({ name, label, kind, optional, usual }: Attribute, facts
   });
   return { type: 'select', name, label, optional, options, value: value === null ? null : String(value) };
 }
+
+/** @deprecated Kept for programs written against 0.1.0. No form shows this text any more. */
+export const NO_PERMISSIONS =
+  'Permissions of single datasets are not offered on this node yet: a dataset is seen by whoever may see its history.';

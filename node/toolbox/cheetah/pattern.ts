@@ -36,6 +36,15 @@ export class Effort {
     this.whole?.step(count);
     if (this.spent > this.stepsMax) throw new PatternExhausted('a regular expression takes too many steps');
   }
+
+  /** @deprecated Kept for programs written against 0.1.0. It had no effect there either. */
+  attribute(): undefined {}
+
+  /** @deprecated Kept for programs written against 0.1.0. It had no effect there either. */
+  size(): void {}
+
+  /** @deprecated Kept for programs written against 0.1.0. It had no effect there either. */
+  fits(): void {}
 }
 
 /** What a search found. `group`: by name or number; empty where there is none. */

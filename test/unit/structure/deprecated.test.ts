@@ -1,0 +1,25 @@
+/** Methods that only programs written against 0.1.0 call. The expected values are what that version's source gives. */
+import { afterAll, expect, it } from 'vitest';
+import type { StoredRecord } from '../../../protocol/log/patch.js';
+import { FoldedView } from '../../../protocol/log/view.js';
+import { closeTestApis, openTestApi } from '../api/data-api.js';
+
+afterAll(closeTestApis);
+
+it('addTags adds each tag once, and usageOf lists the tags', async () => {
+  const api = await openTestApi();
+  const { account } = await api.user('ada');
+  const { id } = await api.histories.create(account, { name: 'Phage' });
+  await api.histories.addTags(account, id, ['a']);
+  expect((await api.histories.addTags(account, id, ['b', 'a'])).tags).toEqual(['a', 'b']);
+  expect(api.core.accounts.usageOf(await api.core.log.view(account))).toEqual({ bytes: 0, tags: ['a', 'b'] });
+});
+
+it('bump changes only the time at which a record was applied', () => {
+  const record: StoredRecord = { kind: 'history', id: 'h', last: {}, keys: {}, once: {}, best: {}, applied: 5 };
+  const view = new FoldedView('account', [record]);
+  expect(view.appliedMax).toBe(5);
+  expect(view.bump('history', 'h', 9)).toEqual({ ...record, applied: 9 });
+  expect(view.appliedMax).toBe(9);
+  expect(() => view.bump('history', 'other', 9)).toThrow('no history other');
+});
