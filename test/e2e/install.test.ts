@@ -27,6 +27,7 @@ import { differencesFromLock, nameOf, RUNTIME } from '../support/install/lock.js
 import { fromFolder, startRegistry } from '../support/install/registry.js';
 import { type Ready, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
+import { DESCRIBERS, missingFrom, RELEASES, readRecord } from '../support/releases/interface.js';
 import { eventually } from '../support/stand-alone.js';
 
 const canRun = process.getuid?.() === 0 && ['systemd-sysusers', 'systemd-analyze', 'setpriv'].every(programPath);
@@ -158,11 +159,10 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     expect([...names].filter((name) => !there.has(name) && !builtinModules.includes(name))).toEqual([]);
   });
 
-  it('gives a program every module that the first release had, with libraries that work', async () => {
-    const lines = readFileSync(join(packageRoot(), 'test/data/exports.txt'), 'utf8').trim().split('\n');
-    const modules = lines.map((line) => line.replace(/\.ts .*/, '.js'));
+  it('gives a program every module and name of each release, with libraries that work', async () => {
+    const modules = await DESCRIBERS.modules(installed());
+    expect(RELEASES.flatMap((release) => missingFrom(modules, readRecord(release, 'modules')))).toEqual([]);
     const program = `const load = (path) => import('distributed-galaxy/dist/' + path);
-      for (const path of ${JSON.stringify(modules)}) await load(path);
       console.log(String((await (await load('protocol/trust/identity.js')).NodeKey.generate()).peerId));`;
     const args = ['--input-type=module', '--eval', program];
     expect(await output(run(process.execPath, args, { cwd: at('prefix/lib') }))).toMatch(/^12D3KooW\w+\n$/);

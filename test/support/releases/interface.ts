@@ -1,0 +1,84 @@
+/**
+ * Describes what a built package offers to other programs, in the format of test/data/releases (see test/data/README.md).
+ * Everything is read from `dist/` by separate Node.js processes, because the test runner's module loader is more lenient.
+ */
+import { execFile } from 'node:child_process';
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+import { runProgram, scratchFolder } from '../processes.js';
+
+/** A subject, such as `node/node.js` or `galaxy-node start`, with the names that it offers. */
+export type Listing = Record<string, string[]>;
+
+export const RECORDS = join(packageRoot(), 'test/data/releases');
+export const RELEASES = readdirSync(RECORDS).sort();
+
+const SEPARATOR = '\t';
+const INSPECT_MS = 300_000;
+
+export const DESCRIBERS = {
+  modules: (folder: string) => inspect('modules', folder),
+  commands: (folder: string) => inspect('commands', folder),
+  options: (folder: string) => inspect('options', folder),
+  routes: describeRoutes,
+};
+export type Aspect = keyof typeof DESCRIBERS;
+
+/** The recorded subjects and names that `current` lacks. */
+export function missingFrom(current: Listing, recorded: Listing): string[] {
+  return Object.entries(recorded).flatMap(([subject, names]) => {
+    const offered = current[subject];
+    if (offered === undefined) return [subject];
+    return names.filter((name) => !offered.includes(name)).map((name) => `${subject}: ${name}`);
+  });
+}
+
+export function readRecord(release: string, aspect: Aspect): Listing {
+  const lines = readFileSync(join(RECORDS, release, `${aspect}.tsv`), 'utf8')
+    .trimEnd()
+    .split('\n');
+  return Object.fromEntries(lines.map((line) => line.split(SEPARATOR)).map(([subject, ...names]) => [subject, names]));
+}
+
+export function formatRecord(listing: Listing): string {
+  const lines = Object.entries(listing).map(([subject, names]) =>
+    [subject, ...new Set(names.toSorted())].join(SEPARATOR),
+  );
+  return `${lines.sort().join('\n')}\n`;
+}
+
+async function inspect(aspect: string, packageFolder: string): Promise<Listing> {
+  const args = [join(packageRoot(), 'dist/test/support/releases/inspect-main.js'), aspect, packageFolder];
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: INSPECT_MS, maxBuffer: 2 ** 26 });
+  return JSON.parse(stdout) as Listing;
+}
+
+/** Starts both programs, and collects the routes that they register. */
+async function describeRoutes(packageFolder: string): Promise<Listing> {
+  const nodeFlags = ['--import', join(packageRoot(), 'dist/test/support/releases/print-routes.js')];
+  const onLoopback = (option: string) => ['--set', `${option}=["/ip4/127.0.0.1/tcp/0"]`];
+  const routes: Listing = {};
+  for (const [name, more] of [
+    ['galaxy-node', []],
+    ['galaxy-coordinator', ['--network', 'test', ...onLoopback('lobby.listen')]],
+  ] as const) {
+    const scratch = scratchFolder();
+    const args = ['start', '--init', '--json', '--data', scratch.path, '--listen', '127.0.0.1:0'];
+    const program = runProgram(name, [...args, ...onLoopback('network.listen'), ...more], { packageFolder, nodeFlags });
+    try {
+      await program.ready;
+    } finally {
+      await program.stop();
+      scratch.remove();
+    }
+    for (const line of program.output.filter((one) => one.startsWith('route '))) {
+      const [, path = '', ...methods] = line.split(' ');
+      // A client never sees the name of a path parameter.
+      const subject = `${name} ${path.replaceAll(/:\w+/g, ':id')}`;
+      routes[subject] = [...(routes[subject] ?? []), ...methods];
+    }
+  }
+  return routes;
+}

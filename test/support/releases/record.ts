@@ -1,0 +1,39 @@
+/** `node dist/test/support/releases/record.js [CHECKOUT]`: records the interface of a built release in test/data/releases. */
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import ts from 'typescript';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+import { DESCRIBERS, formatRecord, type Listing, RECORDS } from './interface.js';
+
+const checkout = resolve(process.argv[2] ?? packageRoot());
+const { version } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')) as { version: string };
+
+mkdirSync(join(RECORDS, version), { recursive: true });
+for (const [aspect, describe] of Object.entries(DESCRIBERS)) {
+  const listing = await describe(checkout);
+  const record = formatRecord(aspect === 'modules' ? withoutPrivateMembers(listing) : listing);
+  // A release's record is a promise, so an existing file is never replaced.
+  writeFileSync(join(RECORDS, version, `${aspect}.tsv`), record, { flag: 'wx' });
+}
+
+/** Compiled code does not say which members are private, so the source decides. */
+function withoutPrivateMembers(modules: Listing): Listing {
+  return Object.fromEntries(
+    Object.entries(modules).map(([path, names]) => {
+      const members = publicMembers(join(checkout, path.replace(/\.js$/, '.ts')));
+      return [path, names.filter((name) => !/[.#]/.test(name) || members.includes(name))];
+    }),
+  );
+}
+
+function publicMembers(file: string): string[] {
+  if (!existsSync(file)) return [];
+  const source = ts.createSourceFile(file, readFileSync(file, 'utf8'), ts.ScriptTarget.Latest, true);
+  return source.statements.filter(ts.isClassDeclaration).flatMap(({ name, members }) =>
+    members.flatMap((member) => {
+      const flags = ts.getCombinedModifierFlags(member);
+      if (member.name === undefined || flags & ts.ModifierFlags.Private) return [];
+      return `${name?.text}${flags & ts.ModifierFlags.Static ? '.' : '#'}${member.name.getText()}`;
+    }),
+  );
+}

@@ -1,0 +1,36 @@
+/**
+ * A program written against a release keeps working: the built package offers everything that test/data/releases records.
+ * A module or name that moves needs a row in bin/build/moved.txt.
+ */
+import { beforeAll, describe, expect, it } from 'vitest';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+import {
+  type Aspect,
+  DESCRIBERS,
+  type Listing,
+  missingFrom,
+  RELEASES,
+  readRecord,
+} from '../../support/releases/interface.js';
+
+describe.each(Object.keys(DESCRIBERS) as Aspect[])('the built package has the %s', (aspect) => {
+  let current: Listing;
+  beforeAll(async () => {
+    current = await DESCRIBERS[aspect](packageRoot());
+  });
+
+  it.each(RELEASES)('of version %s', (release) => {
+    const recorded = readRecord(release, aspect);
+    expect(Object.keys(recorded).length).toBeGreaterThan(20);
+    expect(missingFrom(current, recorded)).toEqual([]);
+  });
+});
+
+it('both earlier releases are recorded', () => {
+  expect(RELEASES).toEqual(expect.arrayContaining(['0.1.0', '0.2.0']));
+});
+
+it('the comparison reports lost subjects and names, and allows new ones', () => {
+  const recorded = { 'a.js': ['kept', 'lost'], 'b.js': [] };
+  expect(missingFrom({ 'a.js': ['kept', 'added'], 'c.js': [] }, recorded)).toEqual(['a.js: lost', 'b.js']);
+});
