@@ -1,6 +1,6 @@
 // Puts the two programs, and the processes and threads that they start, into a few files each: a node loads some thousand
 // modules, which is half of the CPU time of its start. code-cache.mjs loads the bundles. The compiled modules stay beside them, for whoever imports them.
-import { copyFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, copyFileSync, rmSync, writeFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
 import { basename, dirname, join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
@@ -29,9 +29,6 @@ function forCodeCache(code) {
 const root = new URL('../../', import.meta.url).pathname;
 const folder = join(root, 'dist/bundled/program');
 
-rmSync(folder, { recursive: true, force: true });
-// An interrupted `npm pack` leaves the libraries of its day, and they would come before the installed ones.
-rmSync(join(root, 'dist/node_modules'), { recursive: true, force: true });
 const bundle = await rolldown({
   cwd: root,
   input: Object.fromEntries(
@@ -62,5 +59,9 @@ for (const { name, fileName, isEntry, code } of output) {
   if (isEntry)
     writeFileSync(join(folder, `${name}.js`), `import { load } from './code-cache.mjs';\nload('${fileName}');\n`);
 }
-for (const name of PROGRAMS)
-  writeFileSync(join(root, `dist/bin/${name}.js`), `#!/usr/bin/env node\nimport '../bundled/program/${name}.js';\n`);
+for (const name of PROGRAMS) {
+  const file = join(root, `dist/bin/${name}.js`);
+  writeFileSync(file, `#!/usr/bin/env node\nimport '../bundled/program/${name}.js';\n`);
+  // `npm link` sets the mode only once, and each build creates the file again.
+  chmodSync(file, 0o755);
+}

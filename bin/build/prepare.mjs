@@ -29,15 +29,10 @@ const run = (...args) => {
   const result = spawnSync(process.execPath, args, { cwd: root, stdio: 'inherit' });
   if (result.status !== 0) process.exit(result.status ?? 1);
 };
-run('bin/build/protons.mjs');
-run(tools[0], '-p', 'tsconfig.build.json');
-run('bin/build/bundle.mjs');
-run('bin/build/dashboard.mjs');
+run('bin/build/build.mjs');
 // The script `postpack` removes them again.
 if (isNpmClone(root) || ['pack', 'publish'].includes(process.env.npm_command)) run('bin/build/libraries.mjs');
 // The client is not packed, and npm's clone is deleted.
 if (isNpmClone(root)) process.exit(0);
-// It only saves time, so its failure is none of the installation.
-spawnSync(process.execPath, ['dist/bundled/program/read-tools.js'], { cwd: root, stdio: 'inherit' });
 // Never fails an installation: `start` tries again and the API works without it.
 spawnSync(process.execPath, ['dist/bin/build/fetch-client.js'], { cwd: root, stdio: 'inherit' });

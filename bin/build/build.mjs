@@ -1,0 +1,61 @@
+// Builds dist/ from the sources. Every build starts from an empty dist/, or the output of a moved file would hide its forwarder.
+//   --if-stale  does nothing if dist/ is up to date, and leaves type checking to the tests
+//   --watch     rebuilds after each change, while the compiler reports type errors
+import { spawn, spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { setTimeout } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import { fingerprintOutputs, fingerprintSources } from './fingerprint.mjs';
+
+const COMPILER = 'node_modules/typescript-native/bin/tsc';
+const POLL_MS = 1000;
+
+const root = fileURLToPath(new URL('../../', import.meta.url));
+const stampFile = join(root, '.cache/build-stamp');
+const inRoot = { cwd: root, stdio: 'inherit' };
+const { values: flags } = parseArgs({ options: { 'if-stale': { type: 'boolean' }, watch: { type: 'boolean' } } });
+
+const run = (...args) => spawnSync(process.execPath, args, inRoot).status === 0;
+const stampOf = (sources) => `${process.version} ${sources} ${fingerprintOutputs(root)}`;
+
+function build(...compilerFlags) {
+  // Taken first, so that a file saved during the build makes the result stale.
+  const sources = fingerprintSources(root);
+  rmSync(join(root, 'dist'), { recursive: true, force: true });
+  const isBuilt =
+    run('bin/build/protons.mjs') &&
+    run(COMPILER, '-p', 'tsconfig.build.json', ...compilerFlags) &&
+    run('bin/build/bundle.mjs') &&
+    run('bin/build/forward.mjs') &&
+    run('bin/build/dashboard.mjs');
+  if (!isBuilt) return false;
+  // The cache of the bundled wrappers only saves time, so its failure does not fail the build.
+  run('dist/bundled/program/read-tools.js');
+  mkdirSync(dirname(stampFile), { recursive: true });
+  writeFileSync(stampFile, stampOf(sources));
+  return true;
+}
+
+function buildIfStale() {
+  if (existsSync(stampFile) && readFileSync(stampFile, 'utf8') === stampOf(fingerprintSources(root))) return true;
+  process.stderr.write('dist/ is out of date; building.\n');
+  return build('--noCheck');
+}
+
+/** Polls, because the recursive `fs.watch` of Node.js 20 loses files that an editor saves by renaming. */
+async function watch() {
+  const args = [COMPILER, '-p', 'tsconfig.json', '--noEmit', '--watch', '--preserveWatchOutput'];
+  const checker = spawn(process.execPath, args, inRoot);
+  process.once('SIGTERM', () => checker.kill());
+  for (let built; checker.exitCode === null && checker.signalCode === null; await setTimeout(POLL_MS)) {
+    const sources = fingerprintSources(root);
+    if (sources === built) continue;
+    built = sources;
+    process.stderr.write(`${buildIfStale() ? 'dist/ is up to date' : 'The build failed'}; waiting for changes.\n`);
+  }
+}
+
+if (flags.watch) await watch();
+else if (!(flags['if-stale'] ? buildIfStale() : build())) process.exitCode = 1;

@@ -1,0 +1,29 @@
+// Hashes of file names, sizes and modification times, by which build.mjs decides whether dist/ is up to date.
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+
+const SETTINGS = ['package.json', 'package-lock.json', 'tsconfig.json', 'tsconfig.build.json'];
+/** Codecs that the build generates, and the swap files of editors. */
+const IGNORED = /\.pb\.ts$|^\.|~$/;
+
+export function fingerprintSources(root) {
+  const { include } = JSON.parse(readFileSync(join(root, 'tsconfig.build.json'), 'utf8'));
+  return fingerprint(root, [...SETTINGS, ...include]);
+}
+
+export function fingerprintOutputs(root) {
+  return fingerprint(root, ['dist']);
+}
+
+function fingerprint(root, paths) {
+  const hash = createHash('sha256');
+  const add = (path) => {
+    const stats = statSync(join(root, path), { throwIfNoEntry: false });
+    if (stats?.isFile()) hash.update(`${path} ${stats.size} ${stats.mtimeMs}\n`);
+    if (!stats?.isDirectory()) return;
+    for (const name of readdirSync(join(root, path)).sort()) if (!IGNORED.test(name)) add(join(path, name));
+  };
+  paths.forEach(add);
+  return hash.digest('hex');
+}
