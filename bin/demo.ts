@@ -8,6 +8,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
+import { oneLineErrors } from './cli/options.js';
+import { runCommand } from './cli/run.js';
 import { comeBack } from './demo/chapters/return.js';
 import { lastScreen } from './demo/last-screen.js';
 import { Checker, Guide, type Narrator, wrap } from './demo/narrator.js';
@@ -17,8 +19,6 @@ import { endAllPrograms } from './demo/processes.js';
 import { Report } from './demo/report.js';
 import { type Chapter, Scene } from './demo/scene.js';
 import { CHAPTERS, tell } from './demo/story.js';
-import { oneLineErrors } from './options.js';
-import { runCommand } from './run.js';
 
 interface Flags {
   story?: boolean;

@@ -6,7 +6,7 @@
 import '../protocol/runtime/polyfill.js';
 import { createCoordinatorProgram } from './coordinator-commands/program.js';
 import { optionsOf } from './coordinator-commands/source.js';
-import { answerVersionOnTerminal } from './version-command.js';
+import { answerVersionOnTerminal } from './shared-commands/version-command.js';
 
 const program = createCoordinatorProgram();
 

@@ -5,7 +5,7 @@
  */
 import '../protocol/runtime/polyfill.js';
 import { createNodeProgram, optionsOf } from './node-commands/program.js';
-import { answerVersionOnTerminal } from './version-command.js';
+import { answerVersionOnTerminal } from './shared-commands/version-command.js';
 
 const program = createNodeProgram();
 

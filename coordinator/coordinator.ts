@@ -3,38 +3,38 @@
  * Read this first. Core parts know neither libp2p nor HTTP; the doors (peers/, http/, dashboard/) bring the world in.
  */
 
-import { backupCommands } from '../protocol/backup/service.js';
 import { openBlobStore } from '../protocol/blobs/blob-store.js';
-import { declareBackups } from '../protocol/monitor/backups.js';
-import { Monitor } from '../protocol/monitor/monitor.js';
+import { backupCommands } from '../protocol/ops/backup/service.js';
+import { declareBackups } from '../protocol/ops/monitor/backups.js';
+import { Monitor } from '../protocol/ops/monitor/monitor.js';
+import type { Usage } from '../protocol/ops/usage/usage.js';
 import { type Clock, systemClock } from '../protocol/runtime/clock.js';
-import type { ConfigSources } from '../protocol/runtime/config.js';
+import type { ConfigSources } from '../protocol/runtime/config/config.js';
+import { LiveOptions } from '../protocol/runtime/config/live-options.js';
 import type { ControlHandler } from '../protocol/runtime/control.js';
-import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/create-host.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import type { OpenEventLoop } from '../protocol/runtime/event-loop.js';
-import { upgradeFolder } from '../protocol/runtime/formats/upgrade.js';
 import { Lifecycle } from '../protocol/runtime/lifecycle.js';
-import { LiveOptions } from '../protocol/runtime/live-options.js';
-import type { Logger } from '../protocol/runtime/logger.js';
+import type { Logger } from '../protocol/runtime/logging/logger.js';
+import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/p2p/create-host.js';
 import { type Random, systemRandom } from '../protocol/runtime/random.js';
-import { levelStores, type Stores } from '../protocol/runtime/store.js';
+import { upgradeFolder } from '../protocol/runtime/store/migrations/upgrade.js';
+import { levelStores, type Stores } from '../protocol/runtime/store/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
-import type { Usage } from '../protocol/usage/usage.js';
-import { createCore } from './core.js';
+import { type CreateDoor, createDoors } from './app/adapters.js';
+import { createCore } from './app/core.js';
+import { declareCoordinator } from './app/metrics.js';
+import { coordinatorMigrations } from './app/migrations.js';
+import { invite, rehome, revoke } from './app/operator.js';
+import type { OperatorAccess } from './app/operator-page.js';
+import { type CoordinatorStatus, peerListing, statusOf } from './app/status.js';
 import type { PeerListing } from './dashboard/pages.js';
-import type { Directory } from './directory.js';
-import { type CreateDoor, createDoors } from './doors.js';
-import type { Homes } from './homes.js';
-import type { OpenInvitation } from './invitations.js';
-import { declareCoordinator } from './metrics.js';
-import { coordinatorMigrations } from './migrations.js';
-import { invite, rehome, revoke } from './operator.js';
-import type { OperatorAccess } from './operator-page.js';
+import type { Directory } from './directory/directory.js';
+import type { OpenInvitation } from './directory/invitations.js';
+import type { Homes } from './homes/homes.js';
+import type { Registry } from './members/registry.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions, type LiveCoordinatorOptions } from './options.js';
-import type { Registry } from './registry.js';
-import type { Repository } from './repository.js';
-import { type CoordinatorStatus, peerListing, statusOf } from './status.js';
+import type { Repository } from './repository/repository.js';
 
 export type { CoordinatorStatus };
 

@@ -3,10 +3,10 @@
 import { z } from 'zod';
 import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
 import { MEMORY_BYTES, MEMORY_BYTES_MIN } from '../protocol/log/memory-bound.js';
-import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/monitor/options.js';
+import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.js';
 import { addressRange } from '../protocol/runtime/addresses.js';
-import { liveOption, type OptionValues, option } from '../protocol/runtime/config.js';
-import type { LiveOptions } from '../protocol/runtime/live-options.js';
+import { liveOption, type OptionValues, option } from '../protocol/runtime/config/config.js';
+import type { LiveOptions } from '../protocol/runtime/config/live-options.js';
 
 const bytes = z.number().int().nonnegative();
 const hostPort = z

@@ -9,50 +9,50 @@
 
 import type { BlobStore } from '../protocol/blobs/blob.js';
 import type { AccountLog } from '../protocol/log/account-log.js';
-import { Monitor } from '../protocol/monitor/monitor.js';
+import { Monitor } from '../protocol/ops/monitor/monitor.js';
 import { type Clock, nextTurn } from '../protocol/runtime/clock.js';
+import type { Reloaded } from '../protocol/runtime/config/live-options.js';
 import { type ControlHandler, ControlServer } from '../protocol/runtime/control.js';
 import type { DataFolder } from '../protocol/runtime/data-folder.js';
 import type { Part } from '../protocol/runtime/lifecycle.js';
-import type { Reloaded } from '../protocol/runtime/live-options.js';
 import { packageVersion } from '../protocol/runtime/package.js';
 import { waitAtMost } from '../protocol/runtime/waiting/deadline.js';
 import { acceptTunnel } from '../protocol/wire/http-tunnel.js';
 import type { Accounts } from './accounts/accounts.js';
-import type { HomeGate } from './accounts/home-gate.js';
-import { PasswordLinks } from './accounts/password-links.js';
+import { PasswordLinks } from './accounts/auth/password-links.js';
+import { Mail } from './accounts/mail/mail.js';
 import type { ApiServer } from './api/server.js';
-import { leftHere } from './away/absence.js';
-import { canStopCommand, leftText } from './away/command.js';
-import { controlCommands } from './control.js';
-import { type NodeCore, type NodeRuntime, openNodeCore, systemRuntime } from './core.js';
-import type { Collections } from './datasets/collections.js';
-import type { Datasets } from './datasets/datasets.js';
-import type { Uploads } from './datasets/uploads.js';
-import { createDomain } from './domain.js';
-import { createDoors, type DoorsDeps } from './doors.js';
-import { drainErrors } from './drain/errors.js';
-import { DrainGate } from './drain/gate.js';
-import { untilQuiet } from './drain/quiet.js';
-import { ReceiptFile } from './drain/receipt-file.js';
-import { Drain } from './drain.js';
-import type { Histories } from './histories/histories.js';
+import { controlCommands } from './app/control.js';
+import { type NodeCore, type NodeRuntime, openNodeCore, systemRuntime } from './app/core.js';
+import { createDoors, type DoorsDeps } from './app/http.js';
+import { join } from './app/join-command.js';
+import { watchNode } from './app/metrics.js';
+import { createDomain } from './app/services.js';
+import { type UserAdminCommands, userAdminCommands } from './commands/user-admin.js';
+import { type LinkCommands, linkCommands, type UserCommands, userCommands } from './commands/users.js';
+import type { Collections } from './data/collections/collections.js';
+import type { Datasets } from './data/datasets/datasets.js';
+import { refuseOwnData } from './data/file-sources/source-folder.js';
+import type { Histories } from './data/histories/histories.js';
+import type { Uploads } from './data/uploads/uploads.js';
 import type { JobManager } from './jobs/manager.js';
-import { join } from './join-command.js';
-import { Mail } from './mail/mail.js';
-import { watchNode } from './monitor/watch-node.js';
-import type { NetworkRecord } from './network-record.js';
-import { NodeStatus } from './node-status.js';
+import { leftHere } from './network/away/absence.js';
+import { canStopCommand, leftText } from './network/away/command.js';
+import { Drain } from './network/drain/drain.js';
+import { drainErrors } from './network/drain/errors.js';
+import { DrainGate } from './network/drain/gate.js';
+import { untilQuiet } from './network/drain/quiet.js';
+import { ReceiptFile } from './network/drain/receipt-file.js';
+import type { HomeGate } from './network/homes/home-gate.js';
+import type { NetworkRecord } from './network/network-record.js';
+import { Ledger } from './network/replication/ledger.js';
+import { Replication } from './network/replication/replication.js';
 import type { NodeOptions } from './options.js';
-import { Overview } from './overview/overview.js';
 import type { JoinResult } from './peers/join.js';
-import { refuseOwnData } from './remote/source-folder.js';
-import { Ledger } from './replication/ledger.js';
-import { Replication } from './replication/replication.js';
+import { NodeStatus } from './status/node-status.js';
+import { Overview } from './status/overview.js';
 import type { DataTables } from './toolbox/data-tables/data-tables.js';
 import type { Toolbox } from './toolbox/tool.js';
-import { type UserAdminCommands, userAdminCommands } from './user-admin.js';
-import { type LinkCommands, linkCommands, type UserCommands, userCommands } from './user-commands.js';
 
 export { systemRuntime };
 
@@ -296,7 +296,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
     ids.setNodeNumber(record.nodeNumber);
     identity.name = record.name;
     // Loaded by members only: a node that stands alone starts sooner and smaller without libp2p.
-    const { Joined } = await import('./joined.js');
+    const { Joined } = await import('./app/member.js');
     const joined = await Joined.create({
       ...{ core, domain, record, ledger, replication, gate },
       digest: () => {

@@ -2,20 +2,20 @@
 
 import { isAbsolute } from 'node:path';
 import { z } from 'zod';
+import { publicUrl } from '../protocol/calls/shapes.js';
 import { GRACE_DAYS_MIN } from '../protocol/deletion/verdict.js';
 import { MEMORY_BYTES, MEMORY_BYTES_MIN } from '../protocol/log/memory-bound.js';
-import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/monitor/options.js';
+import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.js';
 import { addressRange } from '../protocol/runtime/addresses.js';
-import { liveOption, type OptionValues, option } from '../protocol/runtime/config.js';
-import type { LiveOptions } from '../protocol/runtime/live-options.js';
-import { publicUrl } from '../protocol/wire/calls/shapes.js';
+import { liveOption, type OptionValues, option } from '../protocol/runtime/config/config.js';
+import type { LiveOptions } from '../protocol/runtime/config/live-options.js';
+import { openIdProviders } from './accounts/openid/options.js';
+import { fileSources } from './data/file-sources/file-sources.js';
 import { BOUNDS } from './jobs/runners/bounds.js';
-import { openIdProviders } from './openid/options.js';
-import { fileSources } from './remote/file-sources.js';
+import { HOURS } from './network/replication/hours.js';
 import { privateHost } from './remote/reach.js';
-import { HOURS } from './replication/hours.js';
-import { shedAddress } from './shed/names.js';
 import { ENGINES, PULLING } from './toolbox/requirements/requirement-engine.js';
+import { shedAddress } from './toolbox/shed/names.js';
 import { REGISTRIES, registries } from './workflows/registries.js';
 
 const bytes = z.number().int().nonnegative();

@@ -19,7 +19,7 @@ import {
 } from 'node:fs';
 import { setPriority, tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { inTime } from '../protocol/runtime/amounts.js';
+import { inTime } from '../protocol/runtime/text/amounts.js';
 import { NOT_ALLOWED, type StageCount } from './support/stages/stage-count.js';
 import { phasesOf, type Stage, TOTAL_MINUTES } from './support/stages/stages.js';
 

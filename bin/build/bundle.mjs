@@ -11,10 +11,10 @@ import { withoutLeadingSpreads } from './spreads.mjs';
 const PROGRAMS = ['galaxy-node', 'galaxy-coordinator'];
 /** Found beside whoever starts them; see `import.meta.url` in the sources. */
 const STARTED = [
-  'node/jobs/handler-main',
+  'node/jobs/handler/handler-main',
   'node/toolbox/user-tool/isolate-main',
-  'node/datasets/look-main',
-  'protocol/usage/engine-main',
+  'node/formats/datatypes/look-main',
+  'protocol/ops/usage/engine-main',
   'bin/build/read-tools',
 ];
 

@@ -20,17 +20,19 @@ import { dirname, join, relative, resolve } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Command } from 'commander';
 import { z } from 'zod';
-import { clientFolder, fetchClient } from '../../protocol/runtime/client-asset.js';
-import { writeDurably } from '../../protocol/runtime/data-folder.js';
-import { defineErrors } from '../../protocol/runtime/errors.js';
-import { packageRoot } from '../../protocol/runtime/package.js';
+import { clientFolder, fetchClient } from '../../node/remote/assets/client-asset.js';
 import {
   fetchVisualizations,
   folderOfVisualization,
   VISUALIZATION_ASSETS,
   visualizationsFolder,
-} from '../../protocol/runtime/visualization-assets.js';
-import { SHELLS } from '../help/completion.js';
+} from '../../node/remote/assets/visualization-assets.js';
+import { writeDurably } from '../../protocol/runtime/data-folder.js';
+import { defineErrors } from '../../protocol/runtime/errors.js';
+import { packageRoot } from '../../protocol/runtime/package.js';
+import { SHELLS } from '../cli/help/completion.js';
+import { oneLineErrors, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
 import { writeFile } from '../install/service.js';
 import {
   environmentText,
@@ -42,8 +44,6 @@ import {
   usualService,
 } from '../install/service-files.js';
 import { run } from '../install/system.js';
-import { oneLineErrors, printResult } from '../options.js';
-import { runCommand } from '../run.js';
 import { HOME, JOB_GROUPS_FILE, KINDS, MAINTAINER_SCRIPTS } from './deb-scripts.js';
 
 const debErrors = defineErrors('deb', {

@@ -1,8 +1,8 @@
 /** Fetches the Galaxy web client and its visualisations at installation. Always exits 0: the node tries again at its start. */
-import { clientFolder, fetchClient } from '../../protocol/runtime/client-asset.js';
+import { clientFolder, fetchClient } from '../../node/remote/assets/client-asset.js';
+import { fetchVisualizations, visualizationsFolder } from '../../node/remote/assets/visualization-assets.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { fetchVisualizations, visualizationsFolder } from '../../protocol/runtime/visualization-assets.js';
-import { progressBar } from '../progress.js';
+import { progressBar } from '../cli/progress.js';
 
 const WORDS = {
   fetch: 'asking npm for the Galaxy web client (13 MB)',

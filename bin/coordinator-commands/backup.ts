@@ -1,7 +1,7 @@
 /** `galaxy-coordinator backup` and `restore`: what both programs have, and the repository's bucket. */
 import type { Command } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { addBackupCommands } from '../backup-commands.js';
+import { addBackupCommands } from '../shared-commands/backup-commands.js';
 import { optionsOf } from './source.js';
 
 export function addCoordinatorBackupCommands(program: Command): void {
@@ -9,7 +9,7 @@ export function addCoordinatorBackupCommands(program: Command): void {
     kind: 'coordinator',
     optionsOf,
     openBucket: async (options) => {
-      const { openBucket } = await import('../../coordinator/bucket.js');
+      const { openBucket } = await import('../../coordinator/repository/bucket.js');
       return openBucket(options, { clock: systemClock, environment: process.env });
     },
   });

@@ -1,8 +1,8 @@
 /** `galaxy-coordinator config …`: showing, setting, reloading and checking the coordinator's options. */
 import type { Command } from 'commander';
-import { addCommonConfigCommands } from '../config-commands.js';
-import { type CommonFlags, dataFlags, printResult, readValidOptions } from '../options.js';
-import { runCommand } from '../run.js';
+import { type CommonFlags, dataFlags, printResult, readValidOptions } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
+import { addCommonConfigCommands } from '../shared-commands/config-commands.js';
 import { COORDINATOR_SOURCE } from './source.js';
 
 export function addConfigCommands(program: Command): void {
@@ -14,7 +14,7 @@ export function addConfigCommands(program: Command): void {
     .action((flags: CommonFlags) =>
       runCommand(async () => {
         const { options } = readValidOptions(COORDINATOR_SOURCE, flags);
-        const { openLocator } = await import('../../coordinator/location.js');
+        const { openLocator } = await import('../../coordinator/members/location.js');
         await openLocator(options);
         printResult(flags, { valid: true, problems: [] }, () => ['The options are valid.']);
         return 0;

@@ -1,8 +1,8 @@
 /** `galaxy-coordinator dashboard`: signing in to the operator's page, and signing everybody out. */
 import type { Command } from 'commander';
-import { counted } from '../../protocol/runtime/amounts.js';
-import { type CommonFlags, dataFlags, printResult } from '../options.js';
-import { runCommand } from '../run.js';
+import { counted } from '../../protocol/runtime/text/amounts.js';
+import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
 import { ask } from './source.js';
 
 export function addDashboardCommands(program: Command): void {

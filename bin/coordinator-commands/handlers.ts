@@ -2,9 +2,9 @@
 
 import { z } from 'zod';
 import type { Coordinator } from '../../coordinator/coordinator.js';
+import { optionCommands } from '../../protocol/runtime/config/live-options.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
-import { optionCommands } from '../../protocol/runtime/live-options.js';
-import { check, sentenceOf } from '../../protocol/runtime/schema-words.js';
+import { check, sentenceOf } from '../../protocol/runtime/text/schema-words.js';
 import { commandErrors } from './errors.js';
 
 const inviteArgs = z.object({

@@ -1,11 +1,11 @@
 /** `galaxy-coordinator invite`, `invitations` and `withdraw`: who may join. */
 import type { Command } from 'commander';
-import type { OpenInvitation } from '../../coordinator/invitations.js';
+import type { OpenInvitation } from '../../coordinator/directory/invitations.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
-import { invitationTable } from '../invitation-table.js';
-import { type CommonFlags, dataFlags, printResult } from '../options.js';
-import { runCommand } from '../run.js';
+import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
 import { commandErrors } from './errors.js';
+import { invitationTable } from './invitation-table.js';
 import { ask } from './source.js';
 
 export function addInviteCommands(program: Command): void {

@@ -1,12 +1,12 @@
 /** The command tree of `galaxy-coordinator`. Each group of commands is one file and one line below; the help lists them in that order. */
 import { Command } from 'commander';
 import { packageVersion } from '../../protocol/runtime/package.js';
+import { oneLineErrors } from '../cli/options.js';
 import { addDoctorCommand } from '../doctor/command.js';
 import { addInstallCommands } from '../install/commands.js';
-import { oneLineErrors } from '../options.js';
-import { addUpgradeCommand } from '../upgrade-command.js';
-import { addUsageCommands } from '../usage-commands.js';
-import { addVersionCommand } from '../version-command.js';
+import { addUpgradeCommand } from '../shared-commands/upgrade-command.js';
+import { addUsageCommands } from '../shared-commands/usage-commands.js';
+import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addCoordinatorBackupCommands } from './backup.js';
 import { addConfigCommands } from './config.js';
 import { addDashboardCommands } from './dashboard.js';
@@ -45,7 +45,7 @@ Example:
   addDashboardCommands(program);
   addMemberCommands(program);
   addUpgradeCommand(program, 'coordinator', optionsOf, async (options) =>
-    (await import('../../coordinator/migrations.js')).coordinatorMigrations(options),
+    (await import('../../coordinator/app/migrations.js')).coordinatorMigrations(options),
   );
   addVersionCommand(program, 'coordinator', optionsOf);
   addReceiptCommands(program);

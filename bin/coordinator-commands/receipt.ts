@@ -1,10 +1,10 @@
 /** `galaxy-coordinator receipt verify`: checking what a drained node was given. */
 import { readFile } from 'node:fs/promises';
 import type { Command } from 'commander';
-import { verifyReceipt } from '../../coordinator/receipts.js';
-import { counted, inBytes } from '../../protocol/runtime/amounts.js';
-import { printResult } from '../options.js';
-import { runCommand } from '../run.js';
+import { verifyReceipt } from '../../coordinator/drains/receipts.js';
+import { counted, inBytes } from '../../protocol/runtime/text/amounts.js';
+import { printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
 
 import { commandErrors } from './errors.js';
 

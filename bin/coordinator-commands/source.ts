@@ -5,7 +5,7 @@ import {
   type CoordinatorOptions,
 } from '../../coordinator/options.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { type CommonFlags, readOptions } from '../options.js';
+import { type CommonFlags, readOptions } from '../cli/options.js';
 
 export const COORDINATOR_SOURCE = {
   specs: COORDINATOR_OPTIONS,

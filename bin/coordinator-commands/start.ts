@@ -2,17 +2,24 @@
 
 import { type Command, Option } from 'commander';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
-import type { ConfigSources } from '../../protocol/runtime/config.js';
+import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { ControlServer } from '../../protocol/runtime/control.js';
 import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
 import { openEventLoop } from '../../protocol/runtime/event-loop.js';
-import { finishPuttingBack } from '../../protocol/runtime/formats/kept-copy.js';
-import { createLogger } from '../../protocol/runtime/logger.js';
-import { refuseDamaged } from '../../protocol/runtime/store.js';
+import { createLogger } from '../../protocol/runtime/logging/logger.js';
+import { finishPuttingBack } from '../../protocol/runtime/store/migrations/kept-copy.js';
+import { refuseDamaged } from '../../protocol/runtime/store/store.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { initFolder, KEY_FILES } from '../../protocol/trust/init-folder.js';
-import { type CommonFlags, commandName, dataFlags, printResult, readValidOptions, renderOptions } from '../options.js';
-import { type Running, runCommand, runUntilStopped } from '../run.js';
+import {
+  type CommonFlags,
+  commandName,
+  dataFlags,
+  printResult,
+  readValidOptions,
+  renderOptions,
+} from '../cli/options.js';
+import { type Running, runCommand, runUntilStopped } from '../cli/run.js';
 import { handlers } from './handlers.js';
 import { COORDINATOR_SOURCE, optionsOf } from './source.js';
 

@@ -1,16 +1,15 @@
 /** `galaxy-coordinator peers`, `status` and `stop`: how the network is, and ending its coordinator. */
 import type { Command } from 'commander';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
-import { backupText } from '../../protocol/backup/record.js';
 import { deletionText } from '../../protocol/deletion/deletion-text.js';
-import { counted } from '../../protocol/runtime/amounts.js';
+import { backupText } from '../../protocol/ops/backup/record.js';
 import { printable } from '../../protocol/runtime/errors.js';
-import { type CommonFlags, dataFlags, printResult } from '../options.js';
-import { peerTable } from '../peer-table.js';
-import { damageText, rebuildText, repositoryText } from '../repository-text.js';
-import { runCommand } from '../run.js';
-
-import { watch } from '../watch.js';
+import { counted } from '../../protocol/runtime/text/amounts.js';
+import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
+import { watch } from '../cli/watch.js';
+import { peerTable } from './peer-table.js';
+import { damageText, rebuildText, repositoryText } from './repository-text.js';
 import { ask } from './source.js';
 
 export function addStatusCommands(program: Command): void {

@@ -2,13 +2,13 @@
  * What a process has on disk, file by file, so that "nothing was stored" can be looked at: each file by its hash (a large
  * one by inode, size and times), the store's included. Left out is what changes by itself: the log that LevelDB keeps for its own authors (`store/LOG`), and in a
  * store the rows that a process writes for itself, such as the horizon of its ids (protocol/wire/ids.ts) and its marks
- * (protocol/runtime/lineage.ts). The store's write-ahead log only grows, so what came to it since can be read.
+ * (protocol/runtime/store/lineage.ts). The store's write-ahead log only grows, so what came to it since can be read.
  */
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { BYTES_NAMESPACE } from '../../protocol/blobs/blob-index.js';
-import { batchKeys, recordsOf } from '../../protocol/runtime/leveldb-log.js';
-import { MARK_EVERY_MS } from '../../protocol/runtime/lineage.js';
+import { batchKeys, recordsOf } from '../../protocol/runtime/store/leveldb-log.js';
+import { MARK_EVERY_MS } from '../../protocol/runtime/store/lineage.js';
 import { sha256OfFile } from './hashes.js';
 import { pause } from './waits.js';
 

@@ -4,16 +4,16 @@
  */
 import { createReadStream, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { readNetworkRecord } from '../../node/network-record.js';
+import { readNetworkRecord } from '../../node/network/network-record.js';
 import { joinNetwork } from '../../node/peers/join.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { serveBlobs } from '../../protocol/blobs/serve.js';
 import { systemClock as clock, deadline } from '../../protocol/runtime/clock.js';
-import type { ByteStream, Host } from '../../protocol/runtime/host.js';
-import { createLibp2pHost } from '../../protocol/runtime/libp2p-host.js';
-import { silentLogger as log } from '../../protocol/runtime/logger.js';
+import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
+import type { ByteStream, Host } from '../../protocol/runtime/p2p/host.js';
+import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
 import { systemRandom as random } from '../../protocol/runtime/random.js';
-import { openStore } from '../../protocol/runtime/store.js';
+import { openStore } from '../../protocol/runtime/store/store.js';
 import { openGate } from '../../protocol/trust/gater.js';
 import { openNodeKey } from '../../protocol/trust/identity.js';
 import { pause } from './waits.js';

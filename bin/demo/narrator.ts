@@ -3,7 +3,7 @@
  * guide for a person, who says beforehand what will happen and where to look, and lets her set the pace.
  */
 import { createInterface } from 'node:readline';
-import { type ProgressBar, progressBar } from '../progress.js';
+import { type ProgressBar, progressBar } from '../cli/progress.js';
 import type { Line } from './report.js';
 import type { Chapter, Scene } from './scene.js';
 import { pause } from './waits.js';

@@ -1,7 +1,7 @@
 /** The story's table: step, what was checked, seconds, bytes, passed or not. How it is told meanwhile is the narrator's. */
 
-import { inBytes } from '../../protocol/runtime/amounts.js';
 import { reasonText } from '../../protocol/runtime/errors.js';
+import { inBytes } from '../../protocol/runtime/text/amounts.js';
 import type { Narrator } from './narrator.js';
 
 export interface Line {

@@ -1,11 +1,12 @@
 /** A libp2p peer that belongs to no network: it knocks at doors. For the story only. */
+
+import { joinCall } from '../../protocol/calls/join.js';
 import { systemClock as clock, deadline } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import { createLibp2pHost } from '../../protocol/runtime/libp2p-host.js';
-import { silentLogger as log } from '../../protocol/runtime/logger.js';
+import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { createLibp2pHost } from '../../protocol/runtime/p2p/libp2p-host.js';
 import { openGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
-import { joinCall } from '../../protocol/wire/calls/join.js';
 import { call } from '../../protocol/wire/rpc.js';
 
 const WAIT_MS = 20_000;

@@ -3,7 +3,7 @@
  * and the end-to-end tests'.
  */
 import { createHash } from 'node:crypto';
-import { type Answer, ApiClient, type DatasetSummary, RequestFailed } from '../api-client.js';
+import { type Answer, ApiClient, type DatasetSummary, RequestFailed } from '../node-commands/api-client.js';
 
 export { type Answer, type DatasetSummary, RequestFailed };
 

@@ -1,8 +1,8 @@
 /** The command `doctor` of both programs. */
 import type { Command } from 'commander';
 import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../options.js';
-import { runCommand } from '../run.js';
+import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
 import type { Checks } from './machine.js';
 
 export function addDoctorCommand<T>(

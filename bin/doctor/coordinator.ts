@@ -1,9 +1,9 @@
 /** The checks of `galaxy-coordinator doctor`. What concerns the nodes is asked of the running coordinator. */
 import type { Coordinator, CoordinatorStatus } from '../../coordinator/coordinator.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
-import { publicUrlMend } from '../../node/public-url.js';
-import { counted } from '../../protocol/runtime/amounts.js';
+import { publicUrlMend } from '../../node/network/public-url.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { counted } from '../../protocol/runtime/text/amounts.js';
 import { failed, ok, unknown, type Verdict, warning } from './findings.js';
 import {
   type Checks,

@@ -1,11 +1,11 @@
 /** What `doctor` makes of what it has seen: a finding for each check, with its mend. Pure. */
 
-import type { Diagnosis, NodeReport } from '../../node/node-status.js';
-import { publicUrlMend } from '../../node/public-url.js';
-import { counted, inBytes, inDate, inTime } from '../../protocol/runtime/amounts.js';
+import { publicUrlMend } from '../../node/network/public-url.js';
+import type { Diagnosis, NodeReport } from '../../node/status/node-status.js';
 import { isDomainError, printable } from '../../protocol/runtime/errors.js';
-import type { LaneCounts } from '../../protocol/runtime/host.js';
-import { withoutControlCharacters } from '../../protocol/runtime/text.js';
+import type { LaneCounts } from '../../protocol/runtime/p2p/host.js';
+import { counted, inBytes, inDate, inTime } from '../../protocol/runtime/text/amounts.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { CREDENTIAL_GRACE_MS } from '../../protocol/trust/credential.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 

@@ -3,12 +3,12 @@ import { execFile } from 'node:child_process';
 import { accessSync, constants, lstatSync, readdirSync, statfsSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
-import { publicUrlMend } from '../../node/public-url.js';
+import { publicUrlMend } from '../../node/network/public-url.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import { askControl } from '../../protocol/runtime/control.js';
 import { DataFolder, folderErrors } from '../../protocol/runtime/data-folder.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import { splitHostPort } from '../../protocol/runtime/listen.js';
+import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { loadNodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
@@ -97,7 +97,7 @@ export async function checkFolder(folder: DataFolder, isRunning: boolean): Promi
     );
   }
   if (isRunning) return ok(`${folder.path} is in use.`);
-  const { refuseDamaged } = await import('../../protocol/runtime/store.js');
+  const { refuseDamaged } = await import('../../protocol/runtime/store/store.js');
   refuseDamaged(store, { mustExist: folder.info.boot > 0, tables: false });
   return ok(`${folder.path} can be opened.`);
 }

@@ -1,15 +1,15 @@
 /** The checks of `galaxy-node doctor`. What concerns the network is asked of the running node. */
 import { readFileSync } from 'node:fs';
-import { jobPath } from '../../node/jobs/job-path.js';
-import type { Diagnosis, NodeReport } from '../../node/node-status.js';
+import { listTools } from '../../node/commands/tool-admin/tool-list.js';
+import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
 import type { NodeOptions } from '../../node/options.js';
-import { listTools } from '../../node/tool-admin/tool-list.js';
-import { openToolbox } from '../../node/tool-admin/toolbox-offline.js';
+import { hasClient, requireClient } from '../../node/remote/assets/client-asset.js';
+import type { Diagnosis, NodeReport } from '../../node/status/node-status.js';
+import { jobPath } from '../../node/toolbox/requirements/job-path.js';
 import { ownClientFolders } from '../../node/web/client-keeper.js';
-import { hasClient, requireClient } from '../../protocol/runtime/client-asset.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { silentLogger } from '../../protocol/runtime/logger.js';
+import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import {
   judgeCoordinator,
   judgeCredential,

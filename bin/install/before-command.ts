@@ -2,10 +2,10 @@
 import { chownSync, existsSync, readdirSync, statSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import { environmentName, type OptionSpecs } from '../../protocol/runtime/config.js';
+import { environmentName, type OptionSpecs } from '../../protocol/runtime/config/config.js';
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
-import { type CommonFlags, type OptionSource, readOptions } from '../options.js';
-import { runCommand } from '../run.js';
+import { type CommonFlags, type OptionSource, readOptions } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
 import { findService, ROOT_VARIABLE } from './find-service.js';
 import { becomeOwner, ownerOf } from './folder-owner.js';
 import { type Account, findAccount } from './system.js';

@@ -1,14 +1,14 @@
 /** `service`, `completion` and `manual` of both programs, and what comes before each of their commands. */
 import { join, resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { OptionSpecs } from '../../protocol/runtime/config.js';
+import type { OptionSpecs } from '../../protocol/runtime/config/config.js';
 import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { commandTree } from '../help/command-tree.js';
-import { completionScript, SHELLS, type Shell } from '../help/completion.js';
-import { manPage } from '../help/man-page.js';
-import { type OptionSource, printResult } from '../options.js';
-import { runCommand } from '../run.js';
+import { commandTree } from '../cli/help/command-tree.js';
+import { completionScript, SHELLS, type Shell } from '../cli/help/completion.js';
+import { manPage } from '../cli/help/man-page.js';
+import { type OptionSource, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
 import { beforeCommand } from './before-command.js';
 import { findService, ROOT_VARIABLE } from './find-service.js';
 import type { Plan } from './service.js';

@@ -1,6 +1,6 @@
 /** The files that make a program a service of systemd, and where they go: the same for `service install` and the Debian package. Pure. */
 import type { FolderKind } from '../../protocol/runtime/data-folder.js';
-import type { Shell } from '../help/completion.js';
+import type { Shell } from '../cli/help/completion.js';
 import { serviceErrors } from './errors.js';
 
 export interface Service {

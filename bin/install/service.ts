@@ -7,7 +7,7 @@ import { dirname, join, resolve } from 'node:path';
 import { DataFolder, type FolderKind, folderErrors, refuseForeign } from '../../protocol/runtime/data-folder.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
-import { SHELLS, type Shell } from '../help/completion.js';
+import { SHELLS, type Shell } from '../cli/help/completion.js';
 import { serviceErrors } from './errors.js';
 import { findService, textOf } from './find-service.js';
 import {

@@ -1,9 +1,9 @@
 /** `galaxy-node config …`: showing, setting, reloading and checking a node's options. */
 import type { Command } from 'commander';
-import { addCommonConfigCommands } from '../config-commands.js';
-import { addValidateCommand } from '../config-validate.js';
-import { NODE_SOURCE } from '../node-source.js';
-import { readValidOptions } from '../options.js';
+import { readValidOptions } from '../cli/options.js';
+import { addCommonConfigCommands } from '../shared-commands/config-commands.js';
+import { addValidateCommand } from './config-validate.js';
+import { NODE_SOURCE } from './node-source.js';
 
 export function addConfigCommands(program: Command): void {
   const example = 'replication.paused true';

@@ -4,9 +4,9 @@ import { systemClock } from '../../protocol/runtime/clock.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { randomHex, systemRandom } from '../../protocol/runtime/random.js';
-import { type CommonFlags, commandName, dataFlags, type OptionsOf, printResult } from '../options.js';
-import { progressBar } from '../progress.js';
-import { runCommand } from '../run.js';
+import { type CommonFlags, commandName, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { progressBar } from '../cli/progress.js';
+import { runCommand } from '../cli/run.js';
 import { loadNode } from './load-node.js';
 
 interface Joined {

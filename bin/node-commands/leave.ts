@@ -1,12 +1,12 @@
 /** `galaxy-node drain`, `away`, `can-stop` and `stop`: the ways in which a running node ends. */
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
-import { inBytes } from '../../protocol/runtime/amounts.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { lengthOfTime, wholeNumber } from '../arguments.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../options.js';
-import { progressBar } from '../progress.js';
-import { runCommand } from '../run.js';
+import { inBytes } from '../../protocol/runtime/text/amounts.js';
+import { lengthOfTime, wholeNumber } from '../cli/arguments.js';
+import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { progressBar } from '../cli/progress.js';
+import { runCommand } from '../cli/run.js';
 
 interface DrainFlags extends CommonFlags {
   dryRun?: boolean;

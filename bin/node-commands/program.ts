@@ -2,24 +2,24 @@
 import { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import { addBackupCommands } from '../backup-commands.js';
-import { addDataCommands } from '../data-commands.js';
+import { type CommonFlags, oneLineErrors, readOptions } from '../cli/options.js';
 import { addDoctorCommand } from '../doctor/command.js';
 import { addInstallCommands } from '../install/commands.js';
-import { addJobCommands } from '../job-commands.js';
-import { NODE_SOURCE } from '../node-source.js';
-import { type CommonFlags, oneLineErrors, readOptions } from '../options.js';
-import { addToolCommands } from '../tool-commands.js';
-import { addUpgradeCommand } from '../upgrade-command.js';
-import { addUsageCommands } from '../usage-commands.js';
-import { addVersionCommand } from '../version-command.js';
-import { addWorkflowCommands } from '../workflow-commands.js';
+import { addBackupCommands } from '../shared-commands/backup-commands.js';
+import { addUpgradeCommand } from '../shared-commands/upgrade-command.js';
+import { addUsageCommands } from '../shared-commands/usage-commands.js';
+import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addConfigCommands } from './config.js';
+import { addDataCommands } from './data-commands.js';
+import { addJobCommands } from './job-commands.js';
 import { addJoinCommands } from './join.js';
 import { addLeaveCommands } from './leave.js';
+import { NODE_SOURCE } from './node-source.js';
 import { addStartCommands } from './start.js';
 import { addStatusCommand } from './status.js';
+import { addToolCommands } from './tool-commands.js';
 import { addUserCommands } from './user.js';
+import { addWorkflowCommands } from './workflow-commands.js';
 
 export function optionsOf(flags: CommonFlags): {
   options: NodeOptions;
@@ -48,7 +48,12 @@ Example:
   addStatusCommand(program, optionsOf);
   addDoctorCommand(program, 'node', optionsOf, async () => (await import('../doctor/node.js')).nodeChecks);
   addLeaveCommands(program, optionsOf);
-  addUpgradeCommand(program, 'node', optionsOf, async () => (await import('../../node/migrations.js')).NODE_MIGRATIONS);
+  addUpgradeCommand(
+    program,
+    'node',
+    optionsOf,
+    async () => (await import('../../node/app/migrations.js')).NODE_MIGRATIONS,
+  );
   addVersionCommand(program, 'node', optionsOf);
   addBackupCommands(program, { kind: 'node', optionsOf });
   addUserCommands(program, optionsOf);

@@ -1,10 +1,9 @@
 /** `galaxy-node init` and `start`: making a node, and running it. */
 import { type Command, Option } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
-import { counted } from '../../protocol/runtime/amounts.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { counted } from '../../protocol/runtime/text/amounts.js';
 import { initFolder } from '../../protocol/trust/init-folder.js';
-import { NODE_SOURCE } from '../node-source.js';
 import {
   type CommonFlags,
   commandName,
@@ -13,9 +12,10 @@ import {
   printResult,
   readValidOptions,
   renderOptions,
-} from '../options.js';
-import { runCommand, runUntilStopped } from '../run.js';
+} from '../cli/options.js';
+import { runCommand, runUntilStopped } from '../cli/run.js';
 import { loadNode } from './load-node.js';
+import { NODE_SOURCE } from './node-source.js';
 
 export function addStartCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
   dataFlags(program.command('init'))

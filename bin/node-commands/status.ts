@@ -1,12 +1,12 @@
 /** `galaxy-node status`: what the running node says of itself. */
 import type { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
-import type { OverviewReport } from '../../node/overview/overview.js';
+import type { OverviewReport } from '../../node/status/overview.js';
 import { askControl, callControl } from '../../protocol/runtime/control.js';
-import { withoutControlCharacters } from '../../protocol/runtime/text.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../options.js';
-import { runCommand } from '../run.js';
-import { watch } from '../watch.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
+import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
+import { watch } from '../cli/watch.js';
 
 interface NodeStatusText {
   text: string[];

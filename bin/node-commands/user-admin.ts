@@ -1,12 +1,12 @@
 /** `galaxy-node user list`, `show`, `disable`, `enable`, `delete` and `quota`: who uses what, and what they may. */
 import type { Command } from 'commander';
 import type { UserSummary } from '../../node/accounts/user-summary.js';
-import type { UserAdminCommands, UserDetails } from '../../node/user-admin.js';
-import { counted, inDate, niceSize } from '../../protocol/runtime/amounts.js';
+import type { UserAdminCommands, UserDetails } from '../../node/commands/user-admin.js';
 import { printable } from '../../protocol/runtime/errors.js';
-import { columns } from '../columns.js';
-import { type CommonFlags, dataFlags, printResult } from '../options.js';
-import { runCommand } from '../run.js';
+import { counted, inDate, niceSize } from '../../protocol/runtime/text/amounts.js';
+import { columns } from '../cli/columns.js';
+import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
 
 type Answer<K extends keyof UserAdminCommands> = Awaited<ReturnType<UserAdminCommands[K]>>;
 type Ask = (flags: CommonFlags, command: keyof UserAdminCommands, args: Record<string, unknown>) => Promise<unknown>;

@@ -4,9 +4,9 @@ import type { OpenCore } from '../../node/node.js';
 import type { NodeOptions } from '../../node/options.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
-import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../options.js';
-import { askPassword } from '../prompt.js';
-import { runCommand } from '../run.js';
+import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { askPassword } from '../cli/prompt.js';
+import { runCommand } from '../cli/run.js';
 import { loadNode } from './load-node.js';
 import { addUserAdminCommands } from './user-admin.js';
 

@@ -1,12 +1,12 @@
 /** The calls of the operator's page, below `/operator/api`. All but the sign-in need a session. */
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
+import { faultSchema } from '../../protocol/calls/fault.js';
+import type { Reports } from '../../protocol/ops/usage/report.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { refuseDeepText } from '../../protocol/runtime/json-bounds.js';
-import type { Reports } from '../../protocol/usage/report.js';
-import { faultSchema } from '../../protocol/wire/calls/fault.js';
-import type { Invitations } from '../invitations.js';
-import type { Registry } from '../registry.js';
+import type { Invitations } from '../directory/invitations.js';
+import type { Registry } from '../members/registry.js';
 import type { DrainWatch } from '../watch/drain-watch.js';
 import { dashboardErrors } from '../watch/errors.js';
 import type { EventLog } from '../watch/event-log.js';

@@ -2,8 +2,8 @@
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { z } from 'zod';
 import { type ErrorKind, isDomainError } from '../../protocol/runtime/errors.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { check, sentenceOf } from '../../protocol/runtime/schema-words.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { check, sentenceOf } from '../../protocol/runtime/text/schema-words.js';
 import { dashboardErrors } from '../watch/errors.js';
 import type { OperatorSessions } from '../watch/operator-sessions.js';
 

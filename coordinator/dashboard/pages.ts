@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import type { DeletionStatus } from '../../protocol/deletion/deletion.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import type { PeerRow } from '../peer.js';
-import type { RebuildStatus } from '../rebuild.js';
+import type { PeerRow } from '../members/peer.js';
+import type { RebuildStatus } from '../repository/rebuild.js';
 
 export interface PeerListing {
   network: string;

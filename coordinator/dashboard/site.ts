@@ -2,13 +2,13 @@
 import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
-import { refuseUnreadable } from '../../protocol/runtime/door-refusals.js';
 import { type DomainError, describeError } from '../../protocol/runtime/errors.js';
+import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
+import { keepRoom } from '../../protocol/runtime/http/web-connections.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { KEEP_ALIVE_MS, splitHostPort } from '../../protocol/runtime/listen.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { KEEP_ALIVE_MS, splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
-import { keepRoom } from '../../protocol/runtime/web-connections.js';
 import { dashboardErrors } from '../watch/errors.js';
 import { type ApiDeps, addApi } from './api.js';
 import { PAGE_HEADERS, PAGE_PATH, sendError } from './guard.js';

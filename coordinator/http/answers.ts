@@ -6,9 +6,9 @@
 import type { ServerResponse } from 'node:http';
 import type { FastifyReply } from 'fastify';
 import { type DomainError, type ErrorKind, isDomainError, printable } from '../../protocol/runtime/errors.js';
-import { escapeHtml } from '../../protocol/runtime/text.js';
+import { escapeHtml } from '../../protocol/runtime/text/text.js';
 
-export { escapeHtml } from '../../protocol/runtime/text.js';
+export { escapeHtml } from '../../protocol/runtime/text/text.js';
 
 const STATUS: Partial<Record<ErrorKind, { status: number; code: number }>> = {
   'bad-request': { status: 400, code: 400008 },

@@ -2,9 +2,9 @@
 import type { Server, ServerOptions } from 'node:http';
 import { type Cidr, isAmong } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { RoomLimits } from '../../protocol/runtime/connection-room.js';
-import { KEEP_ALIVE_MS } from '../../protocol/runtime/listen.js';
-import { keepRoom, ROOM_LIMITS } from '../../protocol/runtime/web-connections.js';
+import type { RoomLimits } from '../../protocol/runtime/http/connection-room.js';
+import { keepRoom, ROOM_LIMITS } from '../../protocol/runtime/http/web-connections.js';
+import { KEEP_ALIVE_MS } from '../../protocol/runtime/p2p/listen.js';
 
 export { clientOf } from '../../protocol/runtime/addresses.js';
 

@@ -7,12 +7,12 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { REQUEST_ID_HEADER } from '../../protocol/runtime/request-id.js';
+import { REQUEST_ID_HEADER } from '../../protocol/runtime/http/request-id.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type ForwardedFor, isSafe, type ProxyDeps, type ProxyOutcome, proxy } from '../../protocol/wire/http-proxy.js';
 import { KeptShare, SentBody } from '../../protocol/wire/sent-body.js';
 import { gatewayErrors } from '../errors.js';
-import type { Peer } from '../peer.js';
+import type { Peer } from '../members/peer.js';
 
 /** How long a request waits for its home to be decided or to come back. */
 export const HOME_WAIT_MS = 10_000;

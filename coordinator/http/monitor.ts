@@ -1,7 +1,7 @@
 /** /healthz, /readyz and /metrics at the network's address, and the counting and watching of all other requests. */
 import type { FastifyInstance } from 'fastify';
-import { loopHooks } from '../../protocol/monitor/loop-hooks.js';
-import { MONITOR_PATHS, type MonitorDoor } from '../../protocol/monitor/monitor.js';
+import { loopHooks } from '../../protocol/ops/monitor/loop-hooks.js';
+import { MONITOR_PATHS, type MonitorDoor } from '../../protocol/ops/monitor/monitor.js';
 
 /** Call it before any other hook is added, or requests that such a hook refuses would not be counted. */
 export function installMonitor(app: FastifyInstance, monitor: MonitorDoor): void {

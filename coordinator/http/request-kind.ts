@@ -4,7 +4,7 @@
  */
 
 import { hash } from 'node:crypto';
-import { hasControlCharacters } from '../../protocol/runtime/text.js';
+import { hasControlCharacters } from '../../protocol/runtime/text/text.js';
 import { isSafe } from '../../protocol/wire/http-proxy.js';
 
 export { cookiesForNode, isSafe } from '../../protocol/wire/http-proxy.js';

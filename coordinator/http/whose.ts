@@ -2,9 +2,9 @@
  * Whose a request at the network's address is. A key says so before a cookie does; a name that is to be checked by its
  * home routes as well.
  */
-import type { Account, Directory } from '../directory.js';
+import type { Account, Directory } from '../directory/directory.js';
+import type { Sessions } from '../directory/sessions.js';
 import { gatewayErrors } from '../errors.js';
-import type { Sessions } from '../sessions.js';
 import { accountOfKey, apiKeyOf, basicLoginOf, keyHash, type RequestFacts } from './request-kind.js';
 
 export interface Whose {

@@ -5,10 +5,11 @@
  *
  *   given → done · failed → given again … → failed for good
  */
+
+import type { Command } from '../../protocol/calls/register.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
-import type { Command } from '../../protocol/wire/calls/register.js';
 
 export interface FailedCommand {
   what: Command['what'];

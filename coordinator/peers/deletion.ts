@@ -1,11 +1,12 @@
 /** `/galaxy/deletion/1` at the coordinator: which blobs of a holder nothing refers to any more. */
+
+import { mayDeleteCall } from '../../protocol/calls/deletion.js';
 import type { Verdict } from '../../protocol/deletion/verdict.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { mayDeleteCall } from '../../protocol/wire/calls/deletion.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { answer, serveCalls } from '../../protocol/wire/rpc.js';
-import type { DeletionJudges } from '../deletion-judges.js';
+import type { DeletionJudges } from '../repository/deletion-judges.js';
 
 export async function serveDeletion(deps: {
   host: Pick<Host, 'handle'>;

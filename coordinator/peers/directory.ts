@@ -2,25 +2,25 @@
 
 import { EVERYBODY } from '../../protocol/account/kind.js';
 import { type RecordKind, SHOWN_KINDS } from '../../protocol/account/records.js';
-import type { AccountLog } from '../../protocol/log/account-log.js';
-import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
 import {
   type DirectoryAccountMessage,
   directoryCalls,
   LEASES_PAGE_MAX,
   OWNERS_MAX,
-} from '../../protocol/wire/calls/directory.js';
-import { directoryErrors } from '../../protocol/wire/calls/directory-errors.js';
+} from '../../protocol/calls/directory.js';
+import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { answer, serveCalls } from '../../protocol/wire/rpc.js';
-import { type Account, type Directory, preferredElsewhere, preferredHome } from '../directory.js';
-import type { Missing } from '../heads.js';
-import type { Homes } from '../homes.js';
-import type { Registry } from '../registry.js';
-import type { Reminders } from '../reminders.js';
-import type { Sessions } from '../sessions.js';
-import { isAcceptableHash, type SignIn } from '../sign-in.js';
+import { type Account, type Directory, preferredElsewhere, preferredHome } from '../directory/directory.js';
+import type { Sessions } from '../directory/sessions.js';
+import { isAcceptableHash, type SignIn } from '../directory/sign-in.js';
+import type { Homes } from '../homes/homes.js';
+import type { Registry } from '../members/registry.js';
+import type { Missing } from '../repository/heads.js';
+import type { Reminders } from '../repository/reminders.js';
 
 /** Things that one answer about who shows something looks at, whoever owns them. */
 const LOOKED_AT_MAX = 10_000;

@@ -6,7 +6,7 @@
 import { changesTopic, decodeChange, openAnnouncement } from '../../protocol/membership/announcement.js';
 import { type Digest, heartbeatTopic, judgeDigest } from '../../protocol/membership/heartbeat.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 
 export function relayChanges(

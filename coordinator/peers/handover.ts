@@ -1,14 +1,15 @@
 /** `/galaxy/handover/1`: a node leaves, step by step; every call may be repeated. See drains.ts. */
+
+import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { handoverCalls } from '../../protocol/calls/handover.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { directoryErrors } from '../../protocol/wire/calls/directory-errors.js';
-import { handoverCalls } from '../../protocol/wire/calls/handover.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { answer, serveCalls } from '../../protocol/wire/rpc.js';
-import type { Account, Directory } from '../directory.js';
-import type { Drains } from '../drains.js';
-import type { Homes } from '../homes.js';
-import type { Registry } from '../registry.js';
+import type { Account, Directory } from '../directory/directory.js';
+import type { Drains } from '../drains/drains.js';
+import type { Homes } from '../homes/homes.js';
+import type { Registry } from '../members/registry.js';
 
 /** Asked again after a lost answer: where it went the first time. */
 const WENT_BEFORE = ['it was handed over before'];

@@ -9,12 +9,12 @@ import type { AccountLog, Vector } from '../../protocol/log/account-log.js';
 import { logCalls } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/host.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { abortOn, FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
 import { LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
 import { call } from '../../protocol/wire/rpc.js';
-import type { HolderQueries } from '../holder-questions.js';
+import type { HolderQueries } from '../drains/holder-questions.js';
 
 export const holderErrors = defineErrors('holder', {
   refused: { kind: 'unavailable', say: 'The holder {peer} did not give {blob}: {reason}.', mend: 'See its log.' },

@@ -2,19 +2,20 @@
  * The lobby: where strangers are met. A libp2p host of its own, without gossip and without DHT, that serves
  * `/galaxy/join/1` and nothing else: to join, and to learn why nobody lets one in; everybody else's door is closed to them before the muxer.
  */
+
+import { joinCall, standingCall } from '../../protocol/calls/join.js';
+import { joinErrors } from '../../protocol/calls/join-errors.js';
+import { registerErrors } from '../../protocol/calls/register-errors.js';
+import { ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { joinCall, standingCall } from '../../protocol/wire/calls/join.js';
-import { joinErrors } from '../../protocol/wire/calls/join-errors.js';
-import { registerErrors } from '../../protocol/wire/calls/register-errors.js';
-import { ADDRESSES_MAX } from '../../protocol/wire/calls/shapes.js';
 import { answer, serveCalls } from '../../protocol/wire/rpc.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
-import type { Invitations } from '../invitations.js';
-import { versionRefusal } from '../versions.js';
+import type { Invitations } from '../directory/invitations.js';
+import { versionRefusal } from '../members/versions.js';
 import type { ReachabilityCheck } from './reachability.js';
 
 /** Characters of the member list that fit beside the rest of an answer. */

@@ -1,9 +1,10 @@
 /** `/galaxy/members/1` at the coordinator: hands out the list. It takes nothing in: here is where it is signed. */
+
+import { MEMBERS_PAGE_CHARS, membersCall } from '../../protocol/calls/members.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { MEMBERS_PAGE_CHARS, membersCall } from '../../protocol/wire/calls/members.js';
 import { answer, serveCalls } from '../../protocol/wire/rpc.js';
 
 export async function serveMembers(deps: {

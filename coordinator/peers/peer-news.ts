@@ -1,8 +1,9 @@
 /** What nodes are told of each other. Changes only: everybody's load to everybody would grow with the square of the network. */
+
+import type { PeerStatus } from '../../protocol/calls/register.js';
 import { isOtherSpace } from '../../protocol/membership/announcement.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { PeerStatus } from '../../protocol/wire/calls/register.js';
-import type { Peer } from '../peer.js';
+import type { Peer } from '../members/peer.js';
 
 /** Beyond so many nodes, changes that come close together go in one message: after a restart all of them come at once. */
 const LINES_AT_ONCE = 50;

@@ -3,20 +3,21 @@
  * only the holder of the node's key can sign. A URL is never a redirect target before that: a typing error, or somebody
  * else's server, would get the users.
  */
-import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
-import type { Clock } from '../../protocol/runtime/clock.js';
-import { describeError } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { openToken } from '../../protocol/trust/signed.js';
+
 import {
   REACHABILITY_KIND,
   REACHABILITY_PATH,
   type Reachability,
   reachabilitySchema,
-} from '../../protocol/wire/calls/join.js';
-import type { UrlCheck } from '../peer.js';
+} from '../../protocol/calls/join.js';
+import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { type Random, randomHex } from '../../protocol/runtime/random.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { openToken } from '../../protocol/trust/signed.js';
+import type { UrlCheck } from '../members/peer.js';
 
 const FETCH_MS = 5000;
 const DIAL_MS = 5000;

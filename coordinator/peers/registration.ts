@@ -4,11 +4,21 @@
  * A stream that ends is followed by one redial: when it is refused the process is gone, and the node gets no more users
  * within a second. When it is answered, only the stream broke, and the node comes back by itself.
  */
+
+import { bringMembers } from '../../protocol/calls/bring-members.js';
+import {
+  type Command,
+  type HelloMessage,
+  type PeerStatus,
+  type RegisterDown,
+  registerChannel,
+} from '../../protocol/calls/register.js';
+import { registerErrors } from '../../protocol/calls/register-errors.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { asError, isDomainError } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/host.js';
 import { Background } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
@@ -16,25 +26,16 @@ import { Turns } from '../../protocol/runtime/waiting/turns.js';
 import { CREDENTIAL_GRACE_MS, issueCredential } from '../../protocol/trust/credential.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import { bringMembers } from '../../protocol/wire/calls/bring-members.js';
-import {
-  type Command,
-  type HelloMessage,
-  type PeerStatus,
-  type RegisterDown,
-  registerChannel,
-} from '../../protocol/wire/calls/register.js';
-import { registerErrors } from '../../protocol/wire/calls/register-errors.js';
 import { type MessageChannel, serveChannel } from '../../protocol/wire/channel.js';
 import { LIMITS } from '../../protocol/wire/limits.js';
-import { type Admission, admit } from '../admission.js';
-import { type Directory, preferredElsewhere } from '../directory.js';
-import type { Heads } from '../heads.js';
-import type { Peer } from '../peer.js';
-import type { Registry } from '../registry.js';
-import type { Reports } from '../reports.js';
-import type { Terms } from '../terms.js';
-import { othersThere } from '../versions.js';
+import { type Directory, preferredElsewhere } from '../directory/directory.js';
+import type { Terms } from '../directory/terms.js';
+import { type Admission, admit } from '../members/admission.js';
+import type { Peer } from '../members/peer.js';
+import type { Registry } from '../members/registry.js';
+import { othersThere } from '../members/versions.js';
+import type { Heads } from '../repository/heads.js';
+import type { Reports } from '../repository/reports.js';
 import { type Audience, Commands, commandProblem } from './commands.js';
 import { PeerNews, statusOf } from './peer-news.js';
 import type { ReachabilityCheck } from './reachability.js';

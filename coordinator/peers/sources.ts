@@ -5,12 +5,12 @@ import { askHeld } from '../../protocol/blobs/held.js';
 import { LogExchange } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/host.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import type { Sources } from '../rebuild.js';
-import type { Repository } from '../repository.js';
+import type { Sources } from '../repository/rebuild.js';
+import type { Repository } from '../repository/repository.js';
 
 /** One account may have a long past, and one file be large. */
 const PULL_MS = 10 * 60_000;

@@ -1,8 +1,9 @@
 /** When the public URLs of registered nodes are fetched, and who learns the result. */
+
+import type { Reachability } from '../../protocol/calls/join.js';
 import type { Background } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import type { Reachability } from '../../protocol/wire/calls/join.js';
-import type { Registry } from '../registry.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Registry } from '../members/registry.js';
 import type { ReachabilityCheck } from './reachability.js';
 
 /** Public URLs are fetched again this often; a failed one sooner. */

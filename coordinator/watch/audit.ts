@@ -4,10 +4,10 @@
  */
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
-import type { Directory } from '../directory.js';
-import type { HolderQueries } from '../holder-questions.js';
-import { covers } from '../receipts.js';
-import type { Registry } from '../registry.js';
+import type { Directory } from '../directory/directory.js';
+import type { HolderQueries } from '../drains/holder-questions.js';
+import { covers } from '../drains/receipts.js';
+import type { Registry } from '../members/registry.js';
 
 const ACCOUNTS_MAX = 100;
 const FILES_MAX = 2000;

@@ -1,13 +1,14 @@
 /** Turns changes of nodes, homes and invitations into events with their reasons. No event names a user. */
-import { counted, inDate, inTime } from '../../protocol/runtime/amounts.js';
+
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
+import { counted, inDate, inTime } from '../../protocol/runtime/text/amounts.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import type { Directory } from '../directory.js';
-import type { Invitations } from '../invitations.js';
-import type { Peer } from '../peer.js';
-import type { Registry } from '../registry.js';
+import type { Directory } from '../directory/directory.js';
+import type { Invitations } from '../directory/invitations.js';
+import type { Peer } from '../members/peer.js';
+import type { Registry } from '../members/registry.js';
 import type { EventLog, Happening } from './event-log.js';
 
 /** Moves between the same two nodes within this time are one event. */

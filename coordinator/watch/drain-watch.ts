@@ -2,14 +2,15 @@
  * How far each drain is and how long it will take, from what the coordinator sees itself: accounts that are still at home there,
  * the node's digests, and its own comparison. The estimate is what is left, divided by the pace of the last minute.
  */
-import { inTime } from '../../protocol/runtime/amounts.js';
+
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import type { Directory } from '../directory.js';
-import type { Drains } from '../drains.js';
-import type { Registry } from '../registry.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { inTime } from '../../protocol/runtime/text/amounts.js';
+import type { Directory } from '../directory/directory.js';
+import type { Drains } from '../drains/drains.js';
+import type { Registry } from '../members/registry.js';
 import type { DrainStep, DrainView } from './views.js';
 
 const LOOK_MS = 2000;

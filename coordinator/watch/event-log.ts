@@ -5,8 +5,8 @@
 import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { NAMESPACES } from '../namespaces.js';
 import { EVENT_KINDS, type EventPage, type NetworkEvent } from './views.js';
 

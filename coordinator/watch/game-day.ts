@@ -4,16 +4,17 @@
  *
  *   none → beginning (holders are asked) → running → over (all is graded, the operator ends it, or its time is up)
  */
+
+import { FAULT_DELAY_MS, type Fault } from '../../protocol/calls/fault.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
-import { FAULT_DELAY_MS, type Fault } from '../../protocol/wire/calls/fault.js';
-import type { Directory } from '../directory.js';
-import type { Homes } from '../homes.js';
-import type { Peer } from '../peer.js';
-import type { Registry } from '../registry.js';
+import type { Directory } from '../directory/directory.js';
+import type { Homes } from '../homes/homes.js';
+import type { Peer } from '../members/peer.js';
+import type { Registry } from '../members/registry.js';
 import { Audit, type AuditDeps } from './audit.js';
 import { dashboardErrors } from './errors.js';
 import type { EventLog, Happening } from './event-log.js';

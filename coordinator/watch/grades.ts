@@ -1,5 +1,5 @@
 /** The promises of docs/PROMISES.md that a game day tests, graded from what was seen. Pure; times count from the fault. */
-import { counted, inTime } from '../../protocol/runtime/amounts.js';
+import { counted, inTime } from '../../protocol/runtime/text/amounts.js';
 import type { Grade } from './views.js';
 
 export interface Limits {

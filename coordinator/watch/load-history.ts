@@ -2,7 +2,7 @@
  * The load of each node over the last hour and the last day, from its digests. It is kept in memory, 8 kB for a node; whoever
  * wants months has Prometheus.
  */
-import type { PeerLoad } from '../peer.js';
+import type { PeerLoad } from '../members/peer.js';
 import type { LoadSeries } from './views.js';
 
 const SPANS = { hour: { stepMs: 10_000, steps: 360 }, day: { stepMs: 300_000, steps: 288 } } as const;

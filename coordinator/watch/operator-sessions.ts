@@ -8,7 +8,7 @@ import { z } from 'zod';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { type Random, randomHex } from '../../protocol/runtime/random.js';
-import { readJson, type Store } from '../../protocol/runtime/store.js';
+import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { NAMESPACES } from '../namespaces.js';
 import { dashboardErrors } from './errors.js';
 

@@ -1,7 +1,7 @@
 /** The receipts that this coordinator has issued (drains.ts writes them), as the operator looks at them. */
-import type { Store } from '../../protocol/runtime/store.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
+import { verifyReceipt } from '../drains/receipts.js';
 import { NAMESPACES } from '../namespaces.js';
-import { verifyReceipt } from '../receipts.js';
 import { dashboardErrors } from './errors.js';
 import type { ReceiptView } from './views.js';
 

@@ -1,7 +1,7 @@
 /** Where a visitor would be sent now, by the functions that the gateway uses. Asking changes nothing. */
 import { parseAddress } from '../../protocol/runtime/addresses.js';
-import type { Homes } from '../homes.js';
-import { type Located, parseLocation } from '../location.js';
+import type { Homes } from '../homes/homes.js';
+import { type Located, parseLocation } from '../members/location.js';
 import { dashboardErrors } from './errors.js';
 import type { RoutingView } from './views.js';
 

@@ -7,30 +7,30 @@
  * its first sign-in.
  */
 import type { EntryPayload } from '../../protocol/account/entries.js';
+import type { Draft, JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { type AccountRecord, type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
-import type { Draft, JsonObject, JsonValue } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type DomainError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { type Logger, silentLogger } from '../../protocol/runtime/logger.js';
+import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../protocol/runtime/random.js';
-import type { Store } from '../../protocol/runtime/store.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
-import { AccountKeys, activeKeys, isGranted, type WhenHere } from './account-keys.js';
 import { checkEmail, checkPassword, checkUsername } from './account-rules.js';
 import { Admins } from './admins.js';
-import type { Sealer } from './api-keys.js';
+import { AccountKeys, activeKeys, isGranted, type WhenHere } from './auth/account-keys.js';
+import type { Sealer } from './auth/api-keys.js';
+import { Identities } from './auth/identities.js';
+import { Logins } from './auth/logins.js';
+import type { Hasher, PasswordOptions } from './auth/passwords.js';
+import { isRevoked, LIFE_MS_MAX, type Session, type SessionIssuers, Sessions } from './auth/session.js';
 import type { Directory, DirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
 import { HomedAccounts, type Sought } from './homed-accounts.js';
-import { Identities } from './identities.js';
-import { Logins } from './logins.js';
-import type { Hasher, PasswordOptions } from './passwords.js';
 import { Quotas } from './quotas.js';
 import { Roles } from './roles.js';
-import { isRevoked, LIFE_MS_MAX, type Session, type SessionIssuers, Sessions } from './session.js';
 import { Usage } from './usage.js';
 import { Visitors, type VisitorsDeps } from './visitors.js';
 

@@ -3,7 +3,7 @@
  * Namespace `admin`: account → JSON {grantedAt}.
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Store } from '../../protocol/runtime/store.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
 
 const NS = 'admin';
 

@@ -12,7 +12,7 @@
 import { z } from 'zod';
 import type { LeaseSource, WriteLease } from '../../protocol/log/account-log.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { readJson, type Store } from '../../protocol/runtime/store.js';
+import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 
 const NS_HELD = 'lease.held';

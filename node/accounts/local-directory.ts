@@ -9,9 +9,10 @@
  * | directory.username | lower-case name       | account                                      |
  * | directory.key      | SHA-256 of the key    | JSON: account, revoked (kept for ever)       |
  */
-import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store.js';
+
+import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
-import { directoryErrors } from '../../protocol/wire/calls/directory-errors.js';
 import type { Directory, DirectoryAccount, PasswordCheck, VerifiedSignIn } from './directory.js';
 
 const NS = {

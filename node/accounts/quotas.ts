@@ -6,7 +6,7 @@
  * to that come all of `+` and `-`. Namespace `quota`: id → JSON.
  */
 import { z } from 'zod';
-import type { Store } from '../../protocol/runtime/store.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
 import { type Roles, refuseTaken } from './roles.js';
 

@@ -9,7 +9,7 @@
  * | group     | id  | JSON: Group                                                            |
  */
 import { z } from 'zod';
-import type { Store } from '../../protocol/runtime/store.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
 
 const entityId = z.string().regex(/^[0-9a-f]{16}$/);

@@ -4,11 +4,12 @@
  * again after a crash finds what is there. Jobs that have not ended start again; the bytes of an upload are with its job
  * alone, so these are waited for.
  */
+
+import type { Draft, Entry, JsonObject } from '../../protocol/account/entry.js';
+import { stampOf } from '../../protocol/account/entry.js';
 import { KINDS, type RecordKind } from '../../protocol/account/kinds.js';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import type { Draft, Entry, JsonObject } from '../../protocol/log/entry.js';
-import { stampOf } from '../../protocol/log/entry.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { derivedId } from '../../protocol/wire/ids.js';
 import { isUpload } from '../jobs/job.js';

@@ -1,7 +1,7 @@
 /** What an account uses, and how much it may keep. Derived from its log, never counted up. */
 import { type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { niceSize } from '../../protocol/runtime/amounts.js';
+import { niceSize } from '../../protocol/runtime/text/amounts.js';
 import { accountErrors } from './errors.js';
 import type { Quotas } from './quotas.js';
 

@@ -10,22 +10,22 @@
  * Namespace `visitor`: account → JSON. The rows bound how many there are, and say since when one has not been back.
  */
 import { z } from 'zod';
+import type { Draft } from '../../protocol/account/entry.js';
 import { type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
-import type { Draft } from '../../protocol/log/entry.js';
 import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import { splitHostPort } from '../../protocol/runtime/listen.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
 import { Slices } from '../../protocol/runtime/slices.js';
-import { readJson, type Store } from '../../protocol/runtime/store.js';
+import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { NodeOptions } from '../options.js';
+import { isRevoked, type Session, VISITOR_LIFE_MS } from './auth/session.js';
 import { accountErrors } from './errors.js';
-import { isRevoked, type Session, VISITOR_LIFE_MS } from './session.js';
 import { hasUploadUnderWay, takingAlong } from './taking-along.js';
 
 const NS = 'visitor';

@@ -1,5 +1,5 @@
 /** A log in which every line about a job names the request that made the job. */
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
 
 export function withRequests(log: Logger, requestOf: (job: string) => string | undefined): Logger {
   const at = (level: 'debug' | 'info' | 'warn' | 'error') => (data: object, message: string) => {

@@ -6,8 +6,8 @@
  *                                  ↘ paused (an input failed)
  */
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
+import type { Draft, JsonObject } from '../../protocol/account/entry.js';
 import type { JobRecord } from '../../protocol/account/records.js';
-import type { Draft, JsonObject } from '../../protocol/log/entry.js';
 import type { Remote } from '../remote/download.js';
 
 export type JobState =

@@ -1,7 +1,7 @@
 /** The options of the job manager, and what its parts get of them. */
-import type { FileSource } from '../remote/file-sources.js';
-import { LinkedFiles } from '../remote/linked-files.js';
-import type { KeeperOptions } from './keeper.js';
+import type { FileSource } from '../data/file-sources/file-sources.js';
+import { LinkedFiles } from '../data/file-sources/linked-files.js';
+import type { KeeperOptions } from './dispatch/tracker.js';
 
 export interface JobManagerOptions {
   dataFolder: string;

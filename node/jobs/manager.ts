@@ -6,21 +6,27 @@
 import { rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { draftOf } from '../../protocol/account/entries.js';
+import type { Draft } from '../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
-import type { Draft } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import type { Store } from '../../protocol/runtime/store.js';
-import type { DataManagers } from '../data-managers/data-managers.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
-import { AcrossHomes } from './across-homes.js';
+import type { DataManagers } from './data-managers/data-managers.js';
+import { Recovery } from './dispatch/recovery.js';
+import type { RouterDeps } from './dispatch/router.js';
+import type { Programs } from './dispatch/run-place.js';
+import { type JobChange, Keeper, type KeeperDeps, type KeeperOptions } from './dispatch/tracker.js';
 import { jobErrors } from './errors.js';
-import { GiveUps } from './give-ups.js';
-import { outcomeEpoch } from './guest-jobs.js';
+import { partOfLog } from './handler/run-log.js';
+import { AcrossHomes } from './handover/across-homes.js';
+import { GiveUps } from './handover/give-ups.js';
+import { outcomeEpoch } from './handover/guest-jobs.js';
+import { type HomeLine, Outbox } from './handover/outbox.js';
 import type {
   FetchSubmission,
   ImplicitCollection,
@@ -33,20 +39,14 @@ import type {
   TextRange,
 } from './job.js';
 import { withRequests } from './job-log.js';
-import { type JobChange, Keeper, type KeeperDeps, type KeeperOptions } from './keeper.js';
 import { giveBackWaiting, type JobSide } from './lending/job-side.js';
 import { type JobManagerOptions, keeperOptionsOf, linksOf } from './manager-options.js';
-import { type HomeLine, Outbox } from './outbox.js';
-import { withoutRun } from './outcome.js';
-import { JobQueue } from './queue.js';
-import { Recovery } from './recovery.js';
-import type { RouterDeps } from './router.js';
+import { withoutRun } from './outputs/outcome.js';
+import { JobQueue } from './queue/queue.js';
 import type { Route } from './routing/routing.js';
-import { partOfLog } from './run-log.js';
-import type { Programs } from './run-place.js';
 import { type Bounds, type Executor, runPaths } from './run-spec.js';
-import { Spool, uploadedPaths } from './spool.js';
-import { Submitter } from './submitter.js';
+import { Spool, uploadedPaths } from './submit/spool.js';
+import { Submitter } from './submit/submitter.js';
 import type { Phase, TrackedJob } from './tracked.js';
 
 export interface JobManagerDeps extends Omit<RouterDeps, 'executor'> {

@@ -3,16 +3,17 @@
  * log, so it goes where the account goes; whichever node is its home when the last outcome arrives sends the letter. Beside
  * it is a note on this node's disk, so that after a crash between outcome and letter nobody searches every account.
  */
+
+import type { Draft } from '../../protocol/account/entry.js';
 import { NOTICE_JOBS_MAX } from '../../protocol/account/kinds/job-notice.js';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
-import type { Draft } from '../../protocol/log/entry.js';
-import { counted } from '../../protocol/runtime/amounts.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import type { Store } from '../../protocol/runtime/store.js';
-import type { Mail } from '../mail/mail.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
+import { counted } from '../../protocol/runtime/text/amounts.js';
+import type { Mail } from '../accounts/mail/mail.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 
 export interface JobNoticesDeps {

@@ -8,10 +8,10 @@
  */
 import { z } from 'zod';
 import { deferral, type LinkedFile, linkedFile, origin } from '../../protocol/account/entries.js';
-import type { JsonObject } from '../../protocol/log/entry.js';
+import type { JsonObject } from '../../protocol/account/entry.js';
+import type { FileSource } from '../data/file-sources/file-sources.js';
+import type { Stamp } from '../data/file-sources/linked-files.js';
 import type { Remote } from '../remote/download.js';
-import type { FileSource } from '../remote/file-sources.js';
-import type { Stamp } from '../remote/linked-files.js';
 import type { Engine } from '../toolbox/requirements/requirement-engine.js';
 import type { DiscoverRule, PreparedCommand } from '../toolbox/tool.js';
 import type { Destination } from './destination.js';

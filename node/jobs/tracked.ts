@@ -7,7 +7,7 @@
  */
 import type { Destination } from './destination.js';
 import type { LocalJobState } from './job.js';
-import { describePosition, type JobNote, type JobQueue, type Queued } from './queue.js';
+import { describePosition, type JobNote, type JobQueue, type Queued } from './queue/queue.js';
 
 export type Phase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' | 'ending' | 'elsewhere';
 

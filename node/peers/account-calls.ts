@@ -1,18 +1,18 @@
 /** Between nodes, over `/galaxy/account/1`: what an account's home does for its owner while she is at another node. */
 
 import type { LandingContent } from '../../protocol/account/kinds/landing.js';
+import { accountCalls } from '../../protocol/calls/account.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { accountCalls } from '../../protocol/wire/calls/account.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
 import type { SignedIn } from '../accounts/accounts.js';
+import type { PasswordLinks, PasswordsElsewhere } from '../accounts/auth/password-links.js';
 import { accountErrors } from '../accounts/errors.js';
-import type { LogCourier } from '../accounts/gathering.js';
-import type { PasswordLinks, PasswordsElsewhere } from '../accounts/password-links.js';
+import type { Entrance, EntranceElsewhere } from '../accounts/openid/entrance.js';
 import type { Visitors, VisitorsElsewhere } from '../accounts/visitors.js';
-import type { LandingQuestion, Landings, LandingsElsewhere } from '../landings/landings.js';
-import type { Entrance, EntranceElsewhere } from '../openid/entrance.js';
+import type { LandingQuestion, Landings, LandingsElsewhere } from '../data/landings/landings.js';
+import type { LogCourier } from '../network/homes/gathering.js';
 
 export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, VisitorsElsewhere, LandingsElsewhere {
   constructor(

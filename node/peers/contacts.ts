@@ -5,9 +5,9 @@
 import { type Candidate, chooseContacts } from '../../protocol/membership/contacts.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import { describeError } from '../../protocol/runtime/errors.js';
-import type { ByteStream, Host } from '../../protocol/runtime/host.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { ByteStream, Host } from '../../protocol/runtime/p2p/host.js';
 import type { Random } from '../../protocol/runtime/random.js';
 import { backoffMs, pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
 import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';

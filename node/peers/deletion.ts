@@ -1,8 +1,8 @@
 /** Asks the coordinator, over `/galaxy/deletion/1`, which blobs nothing refers to any more. */
 import type { KeptBlob } from '../../protocol/blobs/blob.js';
+import { mayDeleteCall } from '../../protocol/calls/deletion.js';
 import type { Circumstances, Verdict } from '../../protocol/deletion/verdict.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import { mayDeleteCall } from '../../protocol/wire/calls/deletion.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { call } from '../../protocol/wire/rpc.js';
 
 export async function askMayDelete(

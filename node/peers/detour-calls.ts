@@ -1,9 +1,10 @@
 /** Between nodes while the coordinator is away: the question where an account is, and the tunnel for its requests. */
+
+import { type Whereabouts, type Whom, whereaboutsCall } from '../../protocol/calls/detour.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { type Whereabouts, type Whom, whereaboutsCall } from '../../protocol/wire/calls/detour.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { ProxyDeps } from '../../protocol/wire/http-proxy.js';
 import { Places, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
 import { nodeNumberOf } from '../../protocol/wire/ids.js';

@@ -3,11 +3,12 @@
  * coordinator. A cut ends every connection to members and admits nobody until a timer here ends it, so no message is needed to
  * undo it.
  */
+
+import { FAULT_DELAY_MS, type Fault, faultCall } from '../../protocol/calls/fault.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { Gate, Host } from '../../protocol/runtime/host.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { FAULT_DELAY_MS, type Fault, faultCall } from '../../protocol/wire/calls/fault.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Gate, Host } from '../../protocol/runtime/p2p/host.js';
 import { type AnsweredCall, answer } from '../../protocol/wire/rpc.js';
 
 type Lines = Pick<Host, 'connectedPeers' | 'disconnect' | 'onPeer'>;

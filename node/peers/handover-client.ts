@@ -1,15 +1,15 @@
 /** A drain's questions to the coordinator, over `/galaxy/handover/1`. The coordinator being away is one clear error. */
 import type { z } from 'zod';
+import { type CompareAnswer, handoverCalls, type InventoryItem } from '../../protocol/calls/handover.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import { type CompareAnswer, handoverCalls, type InventoryItem } from '../../protocol/wire/calls/handover.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { CallDef } from '../../protocol/wire/rpc.js';
 import { call } from '../../protocol/wire/rpc.js';
-import type { NewHome } from '../accounts/hand-over.js';
-import { drainErrors } from '../drain/errors.js';
-import type { Handover } from '../drain/handover.js';
+import { drainErrors } from '../network/drain/errors.js';
+import type { Handover } from '../network/drain/handover.js';
+import type { NewHome } from '../network/homes/hand-over.js';
 // Its refusals come back by code.
-import '../../protocol/wire/calls/directory-errors.js';
+import '../../protocol/calls/directory-errors.js';
 
 export class HandoverClient implements Handover {
   constructor(

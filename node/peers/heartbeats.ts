@@ -12,9 +12,9 @@ import {
 } from '../../protocol/membership/heartbeat.js';
 import { PeerTable } from '../../protocol/membership/peer-table.js';
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 
 export interface HeartbeatsDeps {

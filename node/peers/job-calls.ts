@@ -3,16 +3,16 @@
  * given up, and the home's question about what it has not heard of.
  */
 import type { JobOutcome } from '../../protocol/account/entries.js';
+import { gaveUpCall, jobWordsCall } from '../../protocol/calls/job-words.js';
+import { outcomeCall } from '../../protocol/calls/outcome.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { withoutControlCharacters } from '../../protocol/runtime/text.js';
-import { gaveUpCall, jobWordsCall } from '../../protocol/wire/calls/job-words.js';
-import { outcomeCall } from '../../protocol/wire/calls/outcome.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
-import type { AcrossHomes } from '../jobs/across-homes.js';
-import type { ElsewhereJob, JobWord } from '../jobs/elsewhere.js';
-import type { HomeLine } from '../jobs/outbox.js';
+import type { AcrossHomes } from '../jobs/handover/across-homes.js';
+import type { HomeLine } from '../jobs/handover/outbox.js';
+import type { ElsewhereJob, JobWord } from '../jobs/handover/remote-runs.js';
 
 export class JobCalls implements HomeLine {
   constructor(

@@ -4,25 +4,25 @@
  * answer may have been lost on the way.
  */
 
+import { joinCall, type Reachability, standingCall } from '../../protocol/calls/join.js';
+import { ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { type CreateHost, hostOnLibp2p } from '../../protocol/runtime/create-host.js';
 import { defineErrors, reasonText } from '../../protocol/runtime/errors.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { type CreateHost, hostOnLibp2p } from '../../protocol/runtime/p2p/create-host.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
-import type { Store } from '../../protocol/runtime/store.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { checkCredential } from '../../protocol/trust/credential.js';
 import { onlyGate } from '../../protocol/trust/gater.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import { assertInvitationInTime, parseInvitation } from '../../protocol/trust/invitation.js';
 import { MemberList } from '../../protocol/trust/members.js';
-import { joinCall, type Reachability, standingCall } from '../../protocol/wire/calls/join.js';
-import { ADDRESSES_MAX } from '../../protocol/wire/calls/shapes.js';
 import { CLOCK_SKEW_MAX_MS, LIMITS } from '../../protocol/wire/limits.js';
 import { call } from '../../protocol/wire/rpc.js';
 import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
-import { type NetworkRecord, readNetworkRecord, writeNetworkRecord } from '../network-record.js';
+import { type NetworkRecord, readNetworkRecord, writeNetworkRecord } from '../network/network-record.js';
 
 export const joinErrors = defineErrors('join', {
   'other-network': {

@@ -8,12 +8,12 @@ import type { AccountLog, Vector } from '../../protocol/log/account-log.js';
 import { LogExchange, type Offered } from '../../protocol/log/exchange.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/host.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { startDeadline, waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
-import type { LogCourier } from '../accounts/gathering.js';
-import type { BlobLane, BlobPushResult, LogLane, LogPush, Pacer, SegmentLane } from '../replication/holders.js';
+import type { LogCourier } from '../network/homes/gathering.js';
+import type { BlobLane, BlobPushResult, LogLane, LogPush, Pacer, SegmentLane } from '../network/replication/holders.js';
 
 type LanesHost = Pick<Host, 'openStream' | 'connect' | 'isConnected' | 'findProviders'>;
 

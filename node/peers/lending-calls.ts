@@ -1,8 +1,5 @@
 /** Between a job's home and a node that lends it a slot, over `/galaxy/lending/1`. */
-import type { Clock } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { withoutControlCharacters } from '../../protocol/runtime/text.js';
+
 import {
   type LentAttempt,
   type Offer,
@@ -13,7 +10,11 @@ import {
   type SlotAnswer,
   type SlotQuestion,
   slotCall,
-} from '../../protocol/wire/calls/lending.js';
+} from '../../protocol/calls/lending.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Lender } from '../jobs/lending/lender.js';
 import type { LenderLine } from '../jobs/lending/offloader.js';

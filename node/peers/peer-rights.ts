@@ -3,7 +3,7 @@ import type { BlobAccess } from '../../protocol/blobs/access.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
 import type { MemberList } from '../../protocol/trust/members.js';
-import type { DrainGate } from '../drain/gate.js';
+import type { DrainGate } from '../network/drain/gate.js';
 import type { PeerBook } from './peer-book.js';
 
 export interface PeerRightsDeps {

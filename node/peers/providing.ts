@@ -9,9 +9,9 @@
  */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
-import type { Host } from '../../protocol/runtime/host.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
 

@@ -6,24 +6,7 @@
  * (clock off, newer version needed) end by what an operator does elsewhere.
  */
 import type { z } from 'zod';
-import { type Cancel, type Clock, sleep } from '../../protocol/runtime/clock.js';
-import {
-  asError,
-  type DomainError,
-  defineErrors,
-  describeError,
-  errorFromCode,
-  isDomainError,
-} from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import type { Random } from '../../protocol/runtime/random.js';
-import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
-import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
-import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import type { MemberList } from '../../protocol/trust/members.js';
-import type { Reachability } from '../../protocol/wire/calls/join.js';
+import type { Reachability } from '../../protocol/calls/join.js';
 import {
   type Command,
   type digest,
@@ -33,7 +16,24 @@ import {
   registerChannel,
   type registerUp,
   type welcome,
-} from '../../protocol/wire/calls/register.js';
+} from '../../protocol/calls/register.js';
+import { type Cancel, type Clock, sleep } from '../../protocol/runtime/clock.js';
+import {
+  asError,
+  type DomainError,
+  defineErrors,
+  describeError,
+  errorFromCode,
+  isDomainError,
+} from '../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { Random } from '../../protocol/runtime/random.js';
+import { backoffMs } from '../../protocol/runtime/waiting/backoff.js';
+import { startDeadline } from '../../protocol/runtime/waiting/deadline.js';
+import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import type { MemberList } from '../../protocol/trust/members.js';
 import { type MessageChannel, openChannel } from '../../protocol/wire/channel.js';
 import { LIMITS } from '../../protocol/wire/limits.js';
 import { compareVersions, FIRST_VERSION } from '../../protocol/wire/versions.js';

@@ -1,14 +1,14 @@
 /** The network's directory, asked over `/galaxy/directory/1`. The coordinator being away is one clear error, never a hang. */
 
 import type { z } from 'zod';
+import { directoryCalls } from '../../protocol/calls/directory.js';
+import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import { DomainError } from '../../protocol/runtime/errors.js';
-import type { Host } from '../../protocol/runtime/host.js';
-import { directoryCalls } from '../../protocol/wire/calls/directory.js';
-import { directoryErrors } from '../../protocol/wire/calls/directory-errors.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { CallDef } from '../../protocol/wire/rpc.js';
 import { call } from '../../protocol/wire/rpc.js';
 import type { Directory, DirectoryAccount } from '../accounts/directory.js';
-import type { WaitingChanges } from '../accounts/waiting.js';
+import type { WaitingChanges } from '../network/homes/waiting.js';
 
 export interface Located {
   home: string;

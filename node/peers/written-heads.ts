@@ -1,9 +1,10 @@
-/** How far this node wrote each account since the coordinator was last told, and what; see coordinator/heads.ts. */
+/** How far this node wrote each account since the coordinator was last told, and what; see coordinator/repository/heads.ts. */
+
+import { segmentKeyText } from '../../protocol/account/entry.js';
 import { type Thing, thingsOf } from '../../protocol/account/things.js';
+import { type AccountHead, DIGEST_THINGS_MAX, HEAD_THINGS_MAX } from '../../protocol/calls/register.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import { segmentKeyText } from '../../protocol/log/entry.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
-import { type AccountHead, DIGEST_THINGS_MAX, HEAD_THINGS_MAX } from '../../protocol/wire/calls/register.js';
 
 /** Told oldest first; past this many segments the oldest news is dropped, and told again with the account's next change. */
 const SEGMENTS_MAX = 50_000;

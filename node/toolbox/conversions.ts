@@ -1,10 +1,10 @@
 /**
  * Datasets that a tool cannot read as they are, and what makes them readable. A table says which converter, a tool as any
  * other, makes which datatype of which; a job is then planned and rendered as if it had been given what that makes. Pure:
- * who runs the converter, and where its result is, is the jobs' side to know (node/jobs/conversions.ts).
+ * who runs the converter, and where its result is, is the jobs' side to know (node/jobs/submit/conversions.ts).
  */
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
-import type { Datatypes } from '../datasets/datatypes.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { extensionOf, genomeBuildOf } from './dataset-facts.js';
 import type { LoadedParameter } from './loaded.js';
 import { isObject } from './parameters/data-reference.js';

@@ -2,7 +2,7 @@
  * Tools whose data is chosen at another site: UCSC's table browser and its like. The user is sent there with the address of
  * this node, and comes back with words that say where the data is and what it is. Pure.
  */
-import type { JsonObject } from '../../protocol/log/entry.js';
+import type { JsonObject } from '../../protocol/account/entry.js';
 import type { LoadedParameter, LoadedTool } from './loaded.js';
 import { noSanitize } from './parameters/sanitizer.js';
 import type { DataSource, SiteWord } from './tool.js';

@@ -1,5 +1,5 @@
 /** GET /api/tools/{id}: a tool in Galaxy's words. */
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { LoadedOutput, LoadedTool } from './loaded.js';
 import { type ModelDeps, ParameterModels } from './parameters/parameter-model.js';
 import { givenOf } from './parameters/parameters.js';

@@ -2,10 +2,11 @@
  * Tools that came from a Tool Shed. As in Galaxy, the id of such a tool is its whole address with its version, so two
  * owners may each have a tool `fastqc` beside the bundled one. Pure.
  */
-import type { InstalledRepository, SectionWish } from '../shed/installed.js';
-import { keyOf, shedHost } from '../shed/names.js';
+
 import { malformed } from './errors.js';
 import type { LoadedTool } from './loaded.js';
+import type { InstalledRepository, SectionWish } from './shed/installed.js';
+import { keyOf, shedHost } from './shed/names.js';
 import type { Tool } from './tool.js';
 import { lineageOf, shortToolId, toolAddress } from './tool-address.js';
 import type { Section } from './wrapper/tool-folder.js';

@@ -5,8 +5,8 @@
  */
 
 import type { Content } from '../../protocol/account/entries.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../protocol/account/records.js';
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
 import type { DataTables } from './data-tables/data-tables.js';
 import type { ParameterDefinition } from './parameters/parameter-definitions.js';
 import type { ChosenImage } from './requirements/image-choice.js';

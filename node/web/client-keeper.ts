@@ -6,7 +6,13 @@
  *                      → waiting (it failed; tried again later, less and less often) → fetching
  */
 import { join } from 'node:path';
-import { inBytes, inTime } from '../../protocol/runtime/amounts.js';
+import { type Clock, sleep } from '../../protocol/runtime/clock.js';
+import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { Pace } from '../../protocol/runtime/pace.js';
+import { inBytes, inTime } from '../../protocol/runtime/text/amounts.js';
+import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
 import {
   CLIENT_ASSET,
   type ClientProgress,
@@ -15,13 +21,7 @@ import {
   fetchClient,
   hasClient,
   requireClient,
-} from '../../protocol/runtime/client-asset.js';
-import { type Clock, sleep } from '../../protocol/runtime/clock.js';
-import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { Pace } from '../../protocol/runtime/pace.js';
-import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
+} from '../remote/assets/client-asset.js';
 
 export type ClientState =
   | { is: 'looking' }

@@ -3,10 +3,10 @@
  * or say why it is not there yet.
  */
 
-import { CLIENT_ASSET } from '../../protocol/runtime/client-asset.js';
-import { escapeHtml } from '../../protocol/runtime/text.js';
+import { escapeHtml } from '../../protocol/runtime/text/text.js';
+import { CLIENT_ASSET } from '../remote/assets/client-asset.js';
 
-export { escapeHtml } from '../../protocol/runtime/text.js';
+export { escapeHtml } from '../../protocol/runtime/text/text.js';
 
 export interface ClientPage {
   /** Shown in the tab until the client sets its own. */

@@ -2,7 +2,7 @@
  * A workflow as this node works with it: every format is read into it, and written from it. What we do not use ourselves
  * is kept in `rest`, so that a workflow leaves as it came.
  */
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 
 export interface WorkflowDefinition {
   name: string;

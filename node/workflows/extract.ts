@@ -1,7 +1,8 @@
 /** A workflow out of what was done: jobs become steps, and data that was there before them its inputs. */
+
+import type { JsonValue } from '../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, JobRecord } from '../../protocol/account/records.js';
-import type { JsonValue } from '../../protocol/log/entry.js';
-import { collectionsIn, datasetsIn } from '../datasets/places.js';
+import { collectionsIn, datasetsIn } from '../data/collections/places.js';
 import { isUpload } from '../jobs/job.js';
 
 export interface Extraction {

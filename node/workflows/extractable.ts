@@ -1,8 +1,8 @@
 /** What of a history can be part of a workflow: jobs with what they made, and data that was there before them. */
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { Slices } from '../../protocol/runtime/slices.js';
-import type { ItemFacts } from '../datasets/facts.js';
-import { datasetsIn, jobsMaking } from '../datasets/places.js';
+import { datasetsIn, jobsMaking } from '../data/collections/places.js';
+import type { ItemFacts } from '../data/datasets/facts.js';
 import { isUpload } from '../jobs/job.js';
 
 export interface Origin {

@@ -1,5 +1,5 @@
 /** What format 2 says of a step's outputs in short, and the post-job action that each is. */
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 
 export interface OutputAction {
   name: string;

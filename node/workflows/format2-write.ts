@@ -1,6 +1,6 @@
 /** A definition as format 2: what format2.ts reads, with names in the place of numbers. */
 import { stringify } from 'yaml';
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { isInput } from './check.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { OUTPUT_ACTIONS } from './format2-actions.js';

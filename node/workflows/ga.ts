@@ -4,8 +4,8 @@
  * written the way Galaxy writes them today.
  */
 import { z } from 'zod';
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
-import { uuidFrom } from '../datasets/uuid.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import { uuidFrom } from '../formats/uuid.js';
 import { isObject, parseJson } from '../toolbox/parameters/data-reference.js';
 import { badStep, checkSteps, innerInputs, isInput, nameOfStep, STEPS_MAX } from './check.js';
 import type {

@@ -1,5 +1,5 @@
 /** The forms in which Galaxy's editor asks what an input of a workflow accepts. Their fields are read by input-state.ts. */
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { StepType } from './definition.js';
 import { choicesText, PARAMETER_TYPES, type ParameterType } from './input-state.js';
 

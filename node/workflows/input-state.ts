@@ -2,7 +2,7 @@
  * The state of a workflow's inputs: what they accept. It is kept as Galaxy keeps it, short and typed; forms send the same
  * as fields within fields, because there one choice shows others.
  */
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { StepType } from './definition.js';
 
 export const PARAMETER_TYPES = ['text', 'integer', 'float', 'boolean', 'color', 'directory_uri'] as const;

@@ -2,7 +2,7 @@
  * Steps stand so that each comes after those that it takes something from. Files that Galaxy wrote are so already, and
  * keep their order; an editor's or a person's may not be.
  */
-import type { JsonValue } from '../../protocol/log/entry.js';
+import type { JsonValue } from '../../protocol/account/entry.js';
 import { badStep } from './check.js';
 import type { WorkflowStep } from './definition.js';
 

@@ -2,7 +2,7 @@
  * A workflow as an SVG picture, for reports, pages and slides: a box for each step where its author put it, and a line for
  * each connection. Pure.
  */
-import { escapeXml } from '../../protocol/runtime/text.js';
+import { escapeXml } from '../../protocol/runtime/text/text.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 
 const BOX = { width: 200, height: 48 };

@@ -1,6 +1,6 @@
 /** Single changes to a workflow by what they mean, as Galaxy's editor asks for upgrades and scripts for everything else. */
 import { z } from 'zod';
-import type { JsonObject } from '../../protocol/log/entry.js';
+import type { JsonObject } from '../../protocol/account/entry.js';
 import { badStep, nameOfStep } from './check.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { workflowErrors } from './errors.js';

@@ -1,6 +1,6 @@
 /** What the client's form for starting a workflow shows of each step: choices of a history, and what is asked for. */
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
-import type { Datatypes } from '../datasets/datatypes.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import type { LoadedParameter } from '../toolbox/loaded.js';
 import { ParameterModels } from '../toolbox/parameters/parameter-model.js';
 import { givenOf } from '../toolbox/parameters/parameters.js';

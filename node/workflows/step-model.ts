@@ -2,8 +2,8 @@
  * A step as Galaxy's editor shows it: what it is called here, its form, and what can be connected. What the toolbox knows
  * stands above what the file said, and where the toolbox has nothing the step is kept as it came, with an error.
  */
-import type { JsonObject } from '../../protocol/log/entry.js';
-import type { Datatypes } from '../datasets/datatypes.js';
+import type { JsonObject } from '../../protocol/account/entry.js';
+import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';
 import { shortToolId, toolAddress } from '../toolbox/tool-address.js';
 import { isInput } from './check.js';

@@ -2,7 +2,7 @@
  * A tool's form in a workflow: nothing of a history is chosen, and a value may come from another step, or be asked for when
  * the workflow is started. Such values stand as `{__class__: 'ConnectedValue'}` and `{__class__: 'RuntimeValue'}`.
  */
-import type { JsonObject, JsonValue } from '../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { isObject } from '../toolbox/parameters/data-reference.js';
 import { nestedState } from '../toolbox/parameters/parameter-model.js';
 import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';

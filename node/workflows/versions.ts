@@ -3,9 +3,9 @@
  * never changed, so what was read of one is kept as long as its record is.
  */
 import { gunzipSync, gzipSync } from 'node:zlib';
+import type { Draft } from '../../protocol/account/entry.js';
 import { WORKFLOW_UUIDS_MAX } from '../../protocol/account/kinds/workflow.js';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
-import type { Draft } from '../../protocol/log/entry.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { readGa, writeGa } from './ga.js';

@@ -4,13 +4,13 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { EntryPayload } from '../../protocol/account/entries.js';
+import type { Draft, JsonObject } from '../../protocol/account/entry.js';
 import type { AccountView, WorkflowRecord, WorkflowVersionRecord } from '../../protocol/account/records.js';
-import type { Draft, JsonObject } from '../../protocol/log/entry.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { tagText } from '../datasets/tag-text.js';
-import { uuidFrom } from '../datasets/uuid.js';
-import type { Owned } from '../histories/owners.js';
-import { ShownThings, type ShownThingsDeps } from '../histories/shown-things.js';
+import { tagText } from '../data/datasets/tag-text.js';
+import type { Owned } from '../data/sharing/owners.js';
+import { ShownThings, type ShownThingsDeps } from '../data/sharing/shareables.js';
+import { uuidFrom } from '../formats/uuid.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { writeGa } from './ga.js';

@@ -7,10 +7,10 @@
  * Not here: anything derived (sizes, counts, dataset states), anything local to a node (queue state, admins).
  */
 import { z } from 'zod';
-import type { Draft, Entry, JsonObject } from '../log/entry.js';
-import type { Patch } from '../log/patch.js';
+import type { Draft, Entry, JsonObject } from './entry.js';
 import type { EntryDefinition, NamedBlob } from './kind.js';
 import { KINDS, type RecordKind } from './kinds.js';
+import type { Patch } from './patch.js';
 
 export type { Content, ContentFile, FileHash, Inspected, LinkedFile, MainFile } from './content.js';
 export {

@@ -1,5 +1,5 @@
 /** Entries that no guest segment may have: whatever lets somebody into the account, and numbers that are settled. */
-import type { Draft } from '../log/entry.js';
+import type { Draft } from './entry.js';
 
 const TYPES = new Set(['account.created', 'account.purged', 'key.created', 'identity.linked', 'item.hid']);
 const ACCOUNT_FIELDS = ['email', 'username', 'passwordHash', 'deleted'];

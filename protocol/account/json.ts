@@ -1,5 +1,5 @@
 /** Fields of entries that take any JSON value. */
-import type { JsonObject, JsonValue } from '../log/entry.js';
+import type { JsonObject, JsonValue } from './entry.js';
 
 /** The one name that an assignment would not store but obey. */
 export const UNNAMEABLE = '__proto__';

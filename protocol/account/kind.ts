@@ -4,9 +4,9 @@
  * The compiler names what a new one lacks.
  */
 import { z } from 'zod';
-import type { JsonObject, JsonValue } from '../log/entry.js';
-import type { Patch } from '../log/patch.js';
+import type { JsonObject, JsonValue } from './entry.js';
 import { copyOfJson, isJson } from './json.js';
+import type { Patch } from './patch.js';
 
 /** 16 lower-case hex digits; see protocol/wire/ids.ts. */
 export const entityId = z.string().regex(/^[0-9a-f]{16}$/);

@@ -1,6 +1,6 @@
 /** Every kind of record that an account's log makes. A new kind is a file under `kinds/` and a line here. */
 
-import type { JsonObject } from '../log/entry.js';
+import type { JsonObject } from './entry.js';
 import { copyOfJson } from './json.js';
 import type { Folded, KindDefinition } from './kind.js';
 import { account, key, session } from './kinds/account.js';

@@ -1,7 +1,8 @@
 /** The user's things as the API reads them: what folding the entries gives. Only records whose creation has arrived. */
-import type { JsonObject } from '../log/entry.js';
+
 import type { ViewChanges } from './changes.js';
 import { type Content, mainFile } from './content.js';
+import type { JsonObject } from './entry.js';
 import type { Folded, NamedBlob } from './kind.js';
 import type { CollectionRecord } from './kinds/collection.js';
 import type { DatasetRecord } from './kinds/dataset.js';

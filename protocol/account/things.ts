@@ -2,8 +2,9 @@
  * What a person would say an entry changed: a dataset, a collection, a history, a job, her settings. An upload is one
  * dataset and not the four entries that make it; that a job started, or an item got another number, is nothing of its own.
  */
-import type { Entry } from '../log/entry.js';
+
 import { definitionOf } from './entries.js';
+import type { Entry } from './entry.js';
 import { THING_KINDS, type Thing, type ThingKind } from './kind.js';
 
 export { THING_KINDS, type Thing, type ThingKind } from './kind.js';

@@ -13,7 +13,7 @@ import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import type { Cancel, Clock } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import type { BlobId, BlobRef } from './blob.js';
 import type { BlobIndex } from './blob-index.js';

@@ -4,7 +4,7 @@
  * manifest of a very large blob is cut into pieces. A small blob has a row with its bytes until its file is synced (backlog.ts).
  */
 import { z } from 'zod';
-import type { Store, StoreOp } from '../runtime/store.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
 import type { BlobId, BlobRef, DamagedBlob, KeptBlob } from './blob.js';
 import { blobErrors } from './errors.js';
 import { describeSmall, manifestLength } from './manifest.js';

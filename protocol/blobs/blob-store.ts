@@ -11,7 +11,7 @@ import { open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import { Backlog } from './backlog.js';

@@ -4,7 +4,7 @@
  * in order.
  */
 import { open } from 'node:fs/promises';
-import type { ByteStream } from '../runtime/host.js';
+import type { ByteStream } from '../runtime/p2p/host.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobFile, BlobId, BlobStore, Manifest } from './blob.js';
 import { errnoOf } from './disk.js';

@@ -6,8 +6,8 @@
  */
 import type { Clock } from '../runtime/clock.js';
 import { asError, isDomainError, printable, reasonText } from '../runtime/errors.js';
-import type { ByteStream, ExpectedLane, Host, Lane, Lanes } from '../runtime/host.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { ByteStream, ExpectedLane, Host, Lane, Lanes } from '../runtime/p2p/host.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import { Recent } from '../runtime/recent.js';
 import { orAborted, waitAtMost, within } from '../runtime/waiting/deadline.js';

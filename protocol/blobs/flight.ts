@@ -7,8 +7,8 @@
  */
 import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
 import { isDomainError, printable, reasonText } from '../runtime/errors.js';
-import type { Host } from '../runtime/host.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { Host } from '../runtime/p2p/host.js';
 import { orAborted, within } from '../runtime/waiting/deadline.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { type FrameReader, writeFrame } from '../wire/bulk.js';

@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { makeFolders, syncPath } from '../runtime/folders.js';
-import type { Step } from '../runtime/formats/migration.js';
+import type { Step } from '../runtime/store/migrations/migration.js';
 import { remake, syncIfWhole } from './backlog.js';
 import { BYTES_NAMESPACE } from './blob-index.js';
 import { systemDisk } from './disk.js';

@@ -3,7 +3,7 @@
  * one direction counts for both: whoever waits for a confirmation while a terabyte goes out is not stalled.
  */
 import type { Cancel, Clock } from '../runtime/clock.js';
-import type { ByteStream } from '../runtime/host.js';
+import type { ByteStream } from '../runtime/p2p/host.js';
 import { blobErrors } from './errors.js';
 
 /** Larger writes are cut, so that a slow link shows progress. */

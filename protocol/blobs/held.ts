@@ -2,7 +2,7 @@
 
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import type { Host } from '../runtime/host.js';
+import type { Host } from '../runtime/p2p/host.js';
 import { within } from '../runtime/waiting/deadline.js';
 import { abortOn, FrameReader, writeFrame } from '../wire/bulk.js';
 import { BLOB_HAVE_IDS_MAX, LIMITS, PROTOCOLS } from '../wire/limits.js';

@@ -6,8 +6,8 @@
  * until the sender notices and gives it up; the other blobs of the offer go on.
  */
 import { isDomainError } from '../runtime/errors.js';
-import type { ByteStream } from '../runtime/host.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { ByteStream } from '../runtime/p2p/host.js';
 import { Slices } from '../runtime/slices.js';
 import { type FrameReader, writeFrame } from '../wire/bulk.js';
 import {

@@ -6,7 +6,7 @@ import type { Stats } from 'node:fs';
 import { type FileHandle, open, realpath, rm } from 'node:fs/promises';
 import { resolve, sep } from 'node:path';
 import { blake3 } from '../runtime/blake3.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import type { Limit } from '../runtime/waiting/limit.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
 import type { BlobRef, OnNamed } from './blob.js';

@@ -12,7 +12,7 @@ import { open, rm } from 'node:fs/promises';
 import { type Clock, sleep } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
 import { Background } from '../runtime/lifecycle.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import type { BlobFile, BlobId, BlobRef } from './blob.js';
 import type { BlobIndex } from './blob-index.js';

@@ -5,8 +5,8 @@
 import { pipe } from 'it-pipe';
 import type { Clock } from '../runtime/clock.js';
 import { asError, isDomainError } from '../runtime/errors.js';
-import type { ByteStream, Host } from '../runtime/host.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { ByteStream, Host } from '../runtime/p2p/host.js';
 import { within } from '../runtime/waiting/deadline.js';
 import { abortOn, FrameReader, send, writeFrame } from '../wire/bulk.js';
 import {

@@ -12,7 +12,7 @@ import { blake3 } from '../runtime/blake3.js';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError, reasonText } from '../runtime/errors.js';
 import { syncPath } from '../runtime/folders.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { CHUNK_BYTES } from '../wire/limits.js';
 import { type Backlog, NOT_REMADE } from './backlog.js';
 import type { BlobFile, BlobId, Reinstated } from './blob.js';

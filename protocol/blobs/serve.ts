@@ -5,8 +5,8 @@
 import { pipe } from 'it-pipe';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
-import type { ByteStream, Host } from '../runtime/host.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { ByteStream, Host } from '../runtime/p2p/host.js';
 import { FrameReader, send, writeFrame } from '../wire/bulk.js';
 import { BLOB_READ_AHEAD_BYTES_MAX, BLOB_READ_AHEAD_MAX, LIMITS, PROTOCOLS } from '../wire/limits.js';
 import type { BlobRefusal } from '../wire/messages/blob.pb.js';

@@ -24,7 +24,7 @@ import { z } from 'zod';
 import { writeDurably } from '../runtime/data-folder.js';
 import { defineErrors, describeError, isDomainError } from '../runtime/errors.js';
 import { makeFolders, syncPath } from '../runtime/folders.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { type Random, randomHex } from '../runtime/random.js';
 import { errnoOf } from './disk.js';
 import { Shelf } from './shelf.js';

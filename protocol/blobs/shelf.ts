@@ -12,7 +12,7 @@ import { dirname, join } from 'node:path';
 import { type Clock, nextTurn } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { makeFolders } from '../runtime/folders.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { type Random, randomHex, systemRandom } from '../runtime/random.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import { Listeners } from '../runtime/waiting/listeners.js';

@@ -14,7 +14,7 @@ import { type FileHandle, link, lstat, mkdir, open, readdir, rename, rm, writeFi
 import { basename, dirname, join } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { orAborted } from '../runtime/waiting/deadline.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import { Listeners } from '../runtime/waiting/listeners.js';

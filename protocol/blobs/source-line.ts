@@ -1,7 +1,7 @@
 /** A fetch's conversation with one source, on a stream of libp2p or on a fast lane. */
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import type { ByteStream } from '../runtime/host.js';
+import type { ByteStream } from '../runtime/p2p/host.js';
 import { abortOn, FrameReader } from '../wire/bulk.js';
 import { BLOB_CLOSE_MS, LIMITS } from '../wire/limits.js';
 import type { FastLane } from './fast-lane.js';

@@ -1,5 +1,5 @@
 /** What the status of a node, and of the repository, says of bytes that nothing refers to any more. */
-import { counted, inBytes } from '../runtime/amounts.js';
+import { counted, inBytes } from '../runtime/text/amounts.js';
 import type { DeletionStatus } from './deletion.js';
 
 const NAMED_MAX = 10;

@@ -8,12 +8,12 @@
  * into the index for each blob, however many are deleted.
  */
 import type { BlobStore, KeptBlob } from '../blobs/blob.js';
+import { JUDGED_MAX } from '../calls/deletion.js';
 import { type Clock, nextTurn, sleep } from '../runtime/clock.js';
 import { describeError } from '../runtime/errors.js';
 import { Background, type Part } from '../runtime/lifecycle.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { pauseAfter } from '../runtime/waiting/backoff.js';
-import { JUDGED_MAX } from '../wire/calls/deletion.js';
 import type { Verdict } from './verdict.js';
 
 const FIRST_MS = 60_000;

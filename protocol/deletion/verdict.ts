@@ -3,7 +3,7 @@
  * reason out. Nodes, alone or in a network, and the repository decide by this one function. Why it cannot lose the last copy
  * of anything that is referred to: docs/decisions/024-deleting-bytes.md.
  */
-import { NAMED_MAX } from '../wire/calls/deletion.js';
+import { NAMED_MAX } from '../calls/deletion.js';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 
 export const DAY_MS = 24 * 3_600_000;

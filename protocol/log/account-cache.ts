@@ -7,8 +7,8 @@
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import { Background } from '../runtime/lifecycle.js';
-import type { Logger } from '../runtime/logger.js';
-import type { Store } from '../runtime/store.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { Store } from '../runtime/store/store.js';
 import { checkAccount, loadAccount } from './account-loader.js';
 import type { AccountState, SegmentState } from './account-state.js';
 import { ChangeTimes } from './change-times.js';

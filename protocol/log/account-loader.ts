@@ -4,19 +4,20 @@
  * not served, merged or copied to others: at once where that is quick, else behind the account's first answers
  * (`checkAccount`). When the records were folded by another version of the reducers, they are folded anew.
  */
+
+import type { Entry, HybridTime, JsonValue } from '../account/entry.js';
+import type { StoredRecord } from '../account/patch.js';
 import type { Clock } from '../runtime/clock.js';
 import { printable } from '../runtime/errors.js';
-import type { Store, StoreOp } from '../runtime/store.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
 import { type AccountState, loadedSegment, putAccount, type SegmentState } from './account-state.js';
 import { needRows, unreadBlobs } from './blob-needs.js';
 import { canonicalJson } from './canonical.js';
-import type { Entry, HybridTime, JsonValue } from './entry.js';
 import { foldInto, REDUCER_VERSION } from './fold.js';
 import { HYBRID_TIME_ZERO, HybridClock } from './hybrid-clock.js';
 import { below, entryKey, LOG_NAMESPACE, parseSegmentKey, recordKey } from './namespaces.js';
 import { Outlines } from './outline.js';
 import { deleteOutlines, newsOps, readOutlines } from './outline-rows.js';
-import type { StoredRecord } from './patch.js';
 import { type AccountRow, accountRow, positionRow, putRecord, type RowReader, segmentRow } from './rows.js';
 import { chainHash, decodeEntry, headerHash } from './segment.js';
 import { shareableOps } from './shareable.js';

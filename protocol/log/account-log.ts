@@ -3,13 +3,13 @@
  * same atomic batch as the entries. Used by nodes and by the repository alike.
  */
 
+import type { Draft, Entry, SegmentKey, WriterId } from '../account/entry.js';
 import type { AccountView, RecordKind } from '../account/records.js';
 import type { Part } from '../runtime/lifecycle.js';
-import type { StoreOp } from '../runtime/store.js';
+import type { StoreOp } from '../runtime/store/store.js';
 import type { BlobNeeds } from './blob-needs.js';
 import type { Census } from './census.js';
 import type { ChangeTimes } from './change-times.js';
-import type { Draft, Entry, SegmentKey, WriterId } from './entry.js';
 import type { Listed } from './shareable.js';
 
 /** A lease this process may write under. `token` is the signed lease (protocol/trust/lease.ts) that goes with the segment. */

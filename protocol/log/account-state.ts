@@ -6,15 +6,15 @@
  * disk, so the two cannot part.
  */
 import { patchesOf } from '../account/entries.js';
-import type { StoreOp } from '../runtime/store.js';
+import { type HybridTime, type SegmentKey, segmentKeyText, stampOf } from '../account/entry.js';
+import type { StoredRecord } from '../account/patch.js';
+import type { StoreOp } from '../runtime/store/store.js';
 import { NeedChanges } from './blob-needs.js';
 import { deepFreeze } from './canonical.js';
-import { type HybridTime, type SegmentKey, segmentKeyText, stampOf } from './entry.js';
 import { REDUCER_VERSION } from './fold.js';
 import type { HybridClock } from './hybrid-clock.js';
 import { entryKey, LOG_NAMESPACE } from './namespaces.js';
 import { newsOps } from './outline-rows.js';
-import type { StoredRecord } from './patch.js';
 import { type AccountRow, type PositionRow, putJson, putRecord, type SegmentRow } from './rows.js';
 import { type ChainedEntry, type ChainState, headerHash, toHex } from './segment.js';
 import { shareableOps } from './shareable.js';

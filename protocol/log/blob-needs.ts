@@ -6,15 +6,15 @@
  * needed until a version that reads it has folded the account anew.
  */
 import { definitionOf } from '../account/entries.js';
+import type { Entry } from '../account/entry.js';
 import type { Folded, MadeFiles } from '../account/kind.js';
 import { kindOf } from '../account/kinds.js';
-import type { Store, StoreOp } from '../runtime/store.js';
+import type { Patch } from '../account/patch.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
-import type { Entry } from './entry.js';
 import { REDUCER_VERSION } from './fold.js';
 import { asFarAsKnown } from './merge.js';
 import { below, LOG_NAMESPACE } from './namespaces.js';
-import type { Patch } from './patch.js';
 import type { Refolding } from './refolding.js';
 import type { FoldedView } from './view.js';
 

@@ -1,5 +1,5 @@
 /** One text per JSON value: keys sorted, no spaces. For ties between equal stamps and for comparing views. */
-import type { JsonValue } from './entry.js';
+import type { JsonValue } from '../account/entry.js';
 
 export function canonicalJson(value: JsonValue): string {
   if (value === null || typeof value !== 'object') return JSON.stringify(value);

@@ -4,7 +4,7 @@
  */
 import type { AccountRecord, AccountView } from '../account/records.js';
 import { isDomainError } from '../runtime/errors.js';
-import type { Store } from '../runtime/store.js';
+import type { Store } from '../runtime/store/store.js';
 import { REDUCER_VERSION } from './fold.js';
 import { toPlain } from './merge.js';
 import { LOG_NAMESPACE, recordKey } from './namespaces.js';

@@ -1,8 +1,8 @@
 /** Whether a draft may become an entry. Once written it is everybody's for ever, so it is checked before. */
 import { compiledSchemaOf, isEntryType } from '../account/entries.js';
+import type { Draft, JsonObject } from '../account/entry.js';
 import { printable } from '../runtime/errors.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../wire/limits.js';
-import type { Draft, JsonObject } from './entry.js';
 import { logErrors } from './errors.js';
 import { isShallow, PAYLOAD_DEPTH_MAX, payloadBytes } from './segment.js';
 

@@ -4,17 +4,17 @@
  * (account-log.ts), so this file only carries, bounds and authorises. See docs/protocol/log.md.
  */
 import { z } from 'zod';
+import { type SegmentKey, segmentKeyText } from '../account/entry.js';
 import { type Clock, nextTurn } from '../runtime/clock.js';
 import { defineErrors, isDomainError } from '../runtime/errors.js';
-import type { Host } from '../runtime/host.js';
-import type { Logger } from '../runtime/logger.js';
-import type { Store } from '../runtime/store.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { Host } from '../runtime/p2p/host.js';
+import type { Store } from '../runtime/store/store.js';
 import { Turns } from '../runtime/waiting/turns.js';
 import { checkLease } from '../trust/lease.js';
 import { LIMITS } from '../wire/limits.js';
 import { answer, call, defineCall, serveCalls } from '../wire/rpc.js';
 import type { AccountLog, SegmentRun, Vector } from './account-log.js';
-import { type SegmentKey, segmentKeyText } from './entry.js';
 import { logErrors } from './errors.js';
 import { parseSegmentKey } from './namespaces.js';
 import { RUN_ENTRIES_MAX, segmentKeySchema, TOKEN_LENGTH_MAX, vectorSchema } from './segment.js';

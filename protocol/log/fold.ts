@@ -3,10 +3,10 @@
  * entries does not matter, and neither does their repetition.
  */
 import { patchesOf } from '../account/entries.js';
+import { type Entry, stampOf } from '../account/entry.js';
+import type { StoredRecord } from '../account/patch.js';
 import { deepFreeze } from './canonical.js';
-import { type Entry, stampOf } from './entry.js';
 import { mergePatch } from './merge.js';
-import type { StoredRecord } from './patch.js';
 
 /**
  * Raised whenever folding the same entries gives other records than before, or other rows beside them: a stored view of

@@ -3,9 +3,9 @@
  * Format 2 keeps more beside them: outlines, owners, lists of what is shared, and which blobs are needed.
  */
 import { describeError, isDomainError } from '../runtime/errors.js';
-import type { Step } from '../runtime/formats/migration.js';
-import { STORE } from '../runtime/formats/store-format.js';
-import { readJson, type Store, type StoreOp } from '../runtime/store.js';
+import type { Step } from '../runtime/store/migrations/migration.js';
+import { STORE } from '../runtime/store/migrations/store-format.js';
+import { readJson, type Store, type StoreOp } from '../runtime/store/store.js';
 import { checkLease } from '../trust/lease.js';
 import { loadAccount } from './account-loader.js';
 import { REDUCER_VERSION } from './fold.js';

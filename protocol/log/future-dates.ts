@@ -3,7 +3,7 @@
  * until time has caught up: the operator hears of each node once an hour, and not once for each entry.
  */
 import type { Clock } from '../runtime/clock.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 
 const WARN_EVERY_MS = 3600_000;

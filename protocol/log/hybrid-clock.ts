@@ -9,8 +9,9 @@
  * (`observe` says how far ahead it was, for the log), and a node whose clock is off by over CLOCK_SKEW_MAX_MS does not
  * register in the first place. Refused is only what leaves no room to rise: a time past HYBRID_MS_MAX (the year 6429).
  */
+
+import type { HybridTime } from '../account/entry.js';
 import type { Clock } from '../runtime/clock.js';
-import type { HybridTime } from './entry.js';
 
 const COUNTER_MAX = 0xffff;
 /** Half of what 48 bits hold. */

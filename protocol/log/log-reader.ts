@@ -2,10 +2,11 @@
  * What others may see of the log: always from disk, never from memory, because memory runs ahead of the disk. An entry
  * that was shown to a peer and then lost in a failed write would come back as a fork.
  */
+
+import { type Entry, type SegmentKey, segmentKeyText, type WriterId } from '../account/entry.js';
 import { printable } from '../runtime/errors.js';
-import type { Range, Store } from '../runtime/store.js';
+import type { Range, Store } from '../runtime/store/store.js';
 import type { JournalItem, SegmentRun, Vector } from './account-log.js';
-import { type Entry, type SegmentKey, segmentKeyText, type WriterId } from './entry.js';
 import { below, entryKey, LOG_NAMESPACE, numberKey } from './namespaces.js';
 import { journalRow, type PositionRow, positionRow, type RowReader, segmentRow, writerRow } from './rows.js';
 import { chainHash, decodeEntry, headerHash, RUN_BYTES_MAX, type SegmentHead, toHex } from './segment.js';

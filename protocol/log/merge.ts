@@ -4,12 +4,12 @@
  * account unless a writer is broken; then the canonical JSON decides, so that even broken entries fold alike everywhere.
  */
 
+import { type JsonObject, type JsonValue, type Stamp, timeOf } from '../account/entry.js';
 import { UNNAMEABLE } from '../account/json.js';
 import { defaultsOf } from '../account/kinds.js';
+import type { Patch, StoredRecord } from '../account/patch.js';
 import { canonicalJson } from './canonical.js';
-import { type JsonObject, type JsonValue, type Stamp, timeOf } from './entry.js';
 import { parseHybridTime } from './hybrid-clock.js';
-import type { Patch, StoredRecord } from './patch.js';
 
 /**
  * The record with the patch merged in: a new object, or `record` itself when the patch changes nothing. `applied` is

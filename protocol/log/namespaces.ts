@@ -20,7 +20,7 @@
  *
  * Numbers in keys are decimal with 16 digits, so that keys sort as numbers do.
  */
-import { type SegmentKey, segmentKeyText } from './entry.js';
+import { type SegmentKey, segmentKeyText } from '../account/entry.js';
 
 export const LOG_NAMESPACE = {
   segment: 'log.segment',

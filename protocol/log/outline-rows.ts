@@ -4,7 +4,7 @@
  * later one says of a record takes the place of what an earlier one says.
  */
 import { Slices } from '../runtime/slices.js';
-import type { Store, StoreOp } from '../runtime/store.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
 import { below, LOG_NAMESPACE, numberKey } from './namespaces.js';
 import { addOutlines, type Outline, Outlines } from './outline.js';
 import { putJson, type RowReader } from './rows.js';

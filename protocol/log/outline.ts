@@ -8,9 +8,9 @@
 import type { MadeFiles } from '../account/kind.js';
 import type { DatasetRecord } from '../account/kinds/dataset.js';
 import { KINDS } from '../account/kinds.js';
+import type { StoredRecord } from '../account/patch.js';
 import { ItemIndex, type ItemKind } from './item-index.js';
 import { asFarAsKnown, listsOf } from './merge.js';
-import type { StoredRecord } from './patch.js';
 
 export interface Outline {
   id: string;

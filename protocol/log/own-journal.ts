@@ -2,9 +2,10 @@
  * The journal of this process: what it writes, over all accounts, in the order in which it does, under a random writer id. An
  * id is used by one process, and by none any more after a write failed.
  */
+
+import type { SegmentKey, WriterId } from '../account/entry.js';
 import { type Random, randomHex } from '../runtime/random.js';
-import type { Store, StoreOp } from '../runtime/store.js';
-import type { SegmentKey, WriterId } from './entry.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
 import { JournalMarks } from './journal-marks.js';
 import { LOG_NAMESPACE, numberKey } from './namespaces.js';
 import { putJson } from './rows.js';

@@ -2,7 +2,7 @@
  * Accounts that another version folded lack the rows that this one keeps beside their records. Who reads such rows over all
  * accounts waits here until each was read once, which folds it anew.
  */
-import type { Store } from '../runtime/store.js';
+import type { Store } from '../runtime/store/store.js';
 import { logErrors } from './errors.js';
 import { REDUCER_VERSION } from './fold.js';
 import { LOG_NAMESPACE } from './namespaces.js';

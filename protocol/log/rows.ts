@@ -3,13 +3,13 @@
  * with folder and key and is never written over: what looks like damage may be all that is left of somebody's work.
  */
 import { z } from 'zod';
+import type { StoredRecord } from '../account/patch.js';
 import { BLAKE3_BYTES } from '../runtime/blake3.js';
 import { type DomainError, printable } from '../runtime/errors.js';
-import type { StoreOp } from '../runtime/store.js';
+import type { StoreOp } from '../runtime/store/store.js';
 import { logErrors } from './errors.js';
 import { LOG_NAMESPACE, recordKey } from './namespaces.js';
 import type { Outline } from './outline.js';
-import type { StoredRecord } from './patch.js';
 import { vectorSchema } from './segment.js';
 import { tallySchema } from './tally.js';
 

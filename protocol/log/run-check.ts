@@ -3,11 +3,12 @@
  * writer write this segment and did it sign for these entries (`checkRun`), and do they continue what is here
  * (`settleRun`).
  */
+
+import { segmentKeyText } from '../account/entry.js';
 import { isHomeOnly } from '../account/home-only.js';
 import { type DomainError, describeError, printable } from '../runtime/errors.js';
 import type { SegmentRun } from './account-log.js';
 import type { SegmentState } from './account-state.js';
-import { segmentKeyText } from './entry.js';
 import { logErrors } from './errors.js';
 import {
   type ChainedEntry,

@@ -1,9 +1,9 @@
 /** The log's view of trust, on the project's tokens: leases and signed heads. */
 
+import type { SegmentKey } from '../account/entry.js';
 import { checkSegmentLease } from '../trust/guest-lease.js';
 import type { Signer } from '../trust/identity.js';
 import { openToken, signToken } from '../trust/signed.js';
-import type { SegmentKey } from './entry.js';
 import { logErrors } from './errors.js';
 import { segmentHeadSchema } from './segment.js';
 import type { SegmentTrust } from './trust.js';

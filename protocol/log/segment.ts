@@ -4,14 +4,14 @@
  * it breaks the chain. The bytes that are hashed are the bytes that are stored and sent; nothing is ever re-encoded.
  */
 import { z } from 'zod';
+import type { Entry, HybridTime, JsonObject, SegmentKey } from '../account/entry.js';
+import { segmentKeyText } from '../account/entry.js';
 import { blake3 } from '../runtime/blake3.js';
 import { printable } from '../runtime/errors.js';
 import { isWithin } from '../runtime/json-bounds.js';
 import { ENTRY_PAYLOAD_BYTES_MAX, LIMITS } from '../wire/limits.js';
 import { LogEntry, SegmentHeader as SegmentHeaderMessage } from '../wire/messages/log.pb.js';
 import type { SegmentPosition, SegmentRun, Vector } from './account-log.js';
-import type { Entry, HybridTime, JsonObject, SegmentKey } from './entry.js';
-import { segmentKeyText } from './entry.js';
 import { parseHybridTime } from './hybrid-clock.js';
 import { parseSegmentKey } from './namespaces.js';
 

@@ -6,10 +6,10 @@
 
 import type { Folded, KindDefinition } from '../account/kind.js';
 import { kindOf, type RecordKind } from '../account/kinds.js';
-import type { Store, StoreOp } from '../runtime/store.js';
+import type { StoredRecord } from '../account/patch.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
 import { toPlain } from './merge.js';
 import { below, LOG_NAMESPACE } from './namespaces.js';
-import type { StoredRecord } from './patch.js';
 import type { Refolding } from './refolding.js';
 
 export interface Listed {

@@ -10,12 +10,20 @@
  */
 
 import { ENTRY_VERSION } from '../account/entries.js';
+import {
+  type Draft,
+  type Entry,
+  type JsonObject,
+  type SegmentKey,
+  segmentKeyText,
+  type WriterId,
+} from '../account/entry.js';
 import { isHomeOnly } from '../account/home-only.js';
 import type { AccountView, RecordKind } from '../account/records.js';
 import type { Clock } from '../runtime/clock.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
-import type { Store, StoreOp } from '../runtime/store.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Turns } from '../runtime/waiting/turns.js';
 import type {
@@ -33,7 +41,6 @@ import { BlobNeeds } from './blob-needs.js';
 import { Census } from './census.js';
 import { LEAD_MAX_MS } from './change-times.js';
 import { type CheckedDraft, checkDraft } from './draft-check.js';
-import { type Draft, type Entry, type JsonObject, type SegmentKey, segmentKeyText, type WriterId } from './entry.js';
 import { logErrors } from './errors.js';
 import { FutureDates } from './future-dates.js';
 import { LogReader } from './log-reader.js';

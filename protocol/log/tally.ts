@@ -7,9 +7,9 @@
  */
 import { z } from 'zod';
 import { isUnderWay } from '../account/kinds/invocation.js';
+import type { StoredRecord } from '../account/patch.js';
 import type { InvocationRecord } from '../account/records.js';
 import { toPlain } from './merge.js';
-import type { StoredRecord } from './patch.js';
 
 const count = z.number().int().nonnegative();
 

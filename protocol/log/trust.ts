@@ -1,5 +1,5 @@
 /** What the log needs of trust: who may write a segment, and who says how far it goes. See segment-trust.ts. */
-import type { SegmentKey } from './entry.js';
+import type { SegmentKey } from '../account/entry.js';
 import type { SegmentHead } from './segment.js';
 
 export interface SegmentTrust {

@@ -7,8 +7,10 @@
  * the records. Rejected: in the records themselves, which would rewrite a collection of a thousand elements a thousand times.
  */
 import type { ViewChanges } from '../account/changes.js';
+import type { JsonObject, Stamp } from '../account/entry.js';
 import type { MadeFiles } from '../account/kind.js';
 import { KINDS } from '../account/kinds.js';
+import type { Patch, StoredRecord } from '../account/patch.js';
 import type {
   AccountView,
   CollectionRecord,
@@ -18,11 +20,9 @@ import type {
   Records,
 } from '../account/records.js';
 import { canonicalJson, deepFreeze } from './canonical.js';
-import type { JsonObject, Stamp } from './entry.js';
 import { Followers } from './followers.js';
 import { mergePatch, toPlain } from './merge.js';
 import { isItem, type Outline, Outlines, outlineOf } from './outline.js';
-import type { Patch, StoredRecord } from './patch.js';
 
 /** Beyond so many records in memory, those that are on the disk are forgotten, and read again when they are asked for. */
 const RECORDS_MAX = 250_000;

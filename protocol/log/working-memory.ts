@@ -6,8 +6,8 @@
  * full disk keeps nobody from her data; then all of it is forgotten once more.
  */
 import type { Clock } from '../runtime/clock.js';
-import type { Logger } from '../runtime/logger.js';
-import type { Store, StoreOp } from '../runtime/store.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
 import { AccountCache, type Purpose } from './account-cache.js';
 import type { AccountState, SegmentState } from './account-state.js';
 import type { ChangeTimes } from './change-times.js';

@@ -6,7 +6,7 @@
  *       ▲◀──────────── anything newer from the peer itself refutes both ────────────┘
  *
  * What the coordinator makes of its registration streams, and what may follow from many silences at once, is its own:
- * coordinator/presence.ts and rehome.ts.
+ * coordinator/members/presence.ts and rehome.ts.
  *
  * An observer that is itself late (a busy event loop, a machine that slept) hears nobody and would accuse everybody. As
  * in Lifeguard (Dadgar et al. 2017) it looks at its own timers first, widens its timeouts, and begins to wait anew.

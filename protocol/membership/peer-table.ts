@@ -2,7 +2,7 @@
  * What this process last heard of each peer, and what it concludes from that. Bounded: at the bound the peer that was
  * heard least recently makes room. Used by nodes (gossip) and the coordinator (streams and gossip) alike.
  */
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { PEERS_MAX } from '../wire/limits.js';
 import { type Digest, isNewer } from './heartbeat.js';

@@ -13,8 +13,8 @@ import { type Clock, systemClock } from './clock.js';
 import { CONTROL_SOCKET, DataFolder, folderErrors, isForbidden, outsideSocketName } from './data-folder.js';
 import { DomainError, defineErrors, describeError, type ErrorData, toldError } from './errors.js';
 import type { Part } from './lifecycle.js';
-import type { Logger } from './logger.js';
-import { check, sentenceOf } from './schema-words.js';
+import type { Logger } from './logging/logger.js';
+import { check, sentenceOf } from './text/schema-words.js';
 import { waitAtMost, within } from './waiting/deadline.js';
 
 const QUESTION_MS = 20_000;

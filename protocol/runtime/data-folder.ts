@@ -25,7 +25,7 @@ import {
 import { basename, dirname, join, resolve } from 'node:path';
 import { z } from 'zod';
 import { defineErrors, isDomainError } from './errors.js';
-import { check, sentenceOf } from './schema-words.js';
+import { check, sentenceOf } from './text/schema-words.js';
 
 export const folderErrors = defineErrors('folder', {
   'not-initialised': {
@@ -85,7 +85,7 @@ export const folderErrors = defineErrors('folder', {
   },
 });
 
-/** Raised with a migration in node/migrations.ts and in coordinator/migrations.ts. */
+/** Raised with a migration in node/app/migrations.ts and in coordinator/app/migrations.ts. */
 export const FOLDER_FORMAT = 2;
 const BOOTS_BEGAN_MS = Date.UTC(2024, 0, 1);
 

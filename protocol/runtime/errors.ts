@@ -5,7 +5,7 @@
  * reader can do about it. Only the code and the (public) data cross the wire. `docs/ERRORS.md` is tested against the
  * catalogues. Rejected: an Error subclass per failure, which spreads the texts over the tree.
  */
-import { withoutControlCharacters } from './text.js';
+import { withoutControlCharacters } from './text/text.js';
 
 /** What kind of failure it is; doors translate this to an HTTP status or an RPC status, nothing else does. */
 export type ErrorKind =

@@ -4,7 +4,7 @@
  * awaited, never left to a sleep or an exit.
  */
 import { setMaxListeners } from 'node:events';
-import type { Logger } from './logger.js';
+import type { Logger } from './logging/logger.js';
 import { markWork } from './work-marks.js';
 
 export interface Part {

@@ -3,8 +3,8 @@
  * protocols by middleware leaves gossip dead after a reconnect (measured).
  */
 import type { Clock } from '../runtime/clock.js';
-import type { Gate, Host } from '../runtime/host.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { Gate, Host } from '../runtime/p2p/host.js';
 import type { MemberList } from './members.js';
 
 /** What a gate needs of a member list. */

@@ -5,8 +5,8 @@
  */
 import { createHash } from 'node:crypto';
 import { type DomainError, isDomainError } from '../runtime/errors.js';
-import type { Logger } from '../runtime/logger.js';
-import type { Store, StoreOp } from '../runtime/store.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { type Credential, type CredentialStanding, checkCredential, credentialStanding } from './credential.js';

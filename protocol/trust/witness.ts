@@ -16,7 +16,7 @@ const witnessSchema = z.object({
   network: networkSchema,
   /** The term of its epochs and revocations. */
   term: z.number().int().min(1).max(TERM_MAX),
-  /** Its present start, and how far that has come; see protocol/runtime/lineage.ts. */
+  /** Its present start, and how far that has come; see protocol/runtime/store/lineage.ts. */
   nonce: z.string().regex(/^[0-9a-f]{32}$/),
   mark: z.number().int().nonnegative(),
   /** The highest that it has given. */

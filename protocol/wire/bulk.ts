@@ -3,7 +3,7 @@
  * then that many bytes) that may be followed by raw bytes on the same stream without losing one.
  */
 import { asError } from '../runtime/errors.js';
-import type { ByteStream } from '../runtime/host.js';
+import type { ByteStream } from '../runtime/p2p/host.js';
 import { wireErrors } from './errors.js';
 
 /** Bytes that wait in more pieces than this are copied together. */

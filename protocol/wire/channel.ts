@@ -6,7 +6,7 @@
 import type { z } from 'zod';
 import { type Clock, systemClock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import type { ByteStream, Host } from '../runtime/host.js';
+import type { ByteStream, Host } from '../runtime/p2p/host.js';
 import { startDeadline } from '../runtime/waiting/deadline.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import { abortOn, FrameReader, writeFrame } from './bulk.js';

@@ -10,7 +10,7 @@
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
-import { REQUEST_ID_HEADER } from '../runtime/request-id.js';
+import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
 import { within } from '../runtime/waiting/deadline.js';
 import type { Places, TunnelAgent } from './http-tunnel.js';
 import { LIMITS } from './limits.js';

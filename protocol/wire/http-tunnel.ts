@@ -10,7 +10,7 @@ import http from 'node:http';
 import { Duplex } from 'node:stream';
 import type { Cancel, Clock } from '../runtime/clock.js';
 import { asError, defineErrors } from '../runtime/errors.js';
-import type { ByteStream, Host } from '../runtime/host.js';
+import type { ByteStream, Host } from '../runtime/p2p/host.js';
 import { within } from '../runtime/waiting/deadline.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import { LIMITS, PROTOCOLS } from './limits.js';

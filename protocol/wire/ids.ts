@@ -12,9 +12,9 @@ import { hash } from 'node:crypto';
 import { z } from 'zod';
 import { type Cancel, type Clock, sleep } from '../runtime/clock.js';
 import { Background } from '../runtime/lifecycle.js';
-import type { Logger } from '../runtime/logger.js';
+import type { Logger } from '../runtime/logging/logger.js';
 import type { Random } from '../runtime/random.js';
-import { readJson, type Store } from '../runtime/store.js';
+import { readJson, type Store } from '../runtime/store/store.js';
 import { wireErrors } from './errors.js';
 
 export type EntityId = string;

@@ -10,10 +10,10 @@
 import { z } from 'zod';
 import { type Cancel, type Clock, systemClock } from '../runtime/clock.js';
 import { DomainError, type ErrorData, errorFromCode } from '../runtime/errors.js';
-import type { ByteStream, Host } from '../runtime/host.js';
 import { isWithin } from '../runtime/json-bounds.js';
-import type { Logger } from '../runtime/logger.js';
-import { check, sentenceOf } from '../runtime/schema-words.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { ByteStream, Host } from '../runtime/p2p/host.js';
+import { check, sentenceOf } from '../runtime/text/schema-words.js';
 import { orAborted, startDeadline } from '../runtime/waiting/deadline.js';
 import { Limit } from '../runtime/waiting/limit.js';
 import { markWork } from '../runtime/work-marks.js';

@@ -10,11 +10,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { HANDLER_DEFAULTS, HandlerPool } from '../../node/jobs/handler-pool.js';
+import { HANDLER_DEFAULTS, HandlerPool } from '../../node/jobs/handler/handler-pool.js';
+import { noOtherHome } from '../../node/jobs/handover/outbox.js';
 import type { Submission } from '../../node/jobs/job.js';
 import { JOB_DEFAULTS, JobManager } from '../../node/jobs/manager.js';
 import { JOB_NAMESPACES } from '../../node/jobs/namespaces.js';
-import { noOtherHome } from '../../node/jobs/outbox.js';
 import type { Executor, RunEvents, RunSpec } from '../../node/jobs/run-spec.js';
 import { quoted } from '../../node/jobs/runners/enclosed.js';
 import type { Tool, Toolbox } from '../../node/toolbox/tool.js';
@@ -23,9 +23,9 @@ import type { LeaseSource } from '../../protocol/log/account-log.js';
 import { createSegmentTrust } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
-import { silentLogger } from '../../protocol/runtime/logger.js';
+import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
-import { openStore, type Store } from '../../protocol/runtime/store.js';
+import { openStore, type Store } from '../../protocol/runtime/store/store.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { derivedId } from '../../protocol/wire/ids.js';
@@ -55,7 +55,7 @@ interface Case {
   gapMs: number;
 }
 
-const BUILT_HANDLER = fileURLToPath(new URL('../../node/jobs/handler-main.js', import.meta.url));
+const BUILT_HANDLER = fileURLToPath(new URL('../../node/jobs/handler/handler-main.js', import.meta.url));
 const ACCOUNT = '00000000000000a1';
 const HISTORY = '00000000000000b1';
 /** Galaxy's `job_handler_monitor_sleep`. */

@@ -3,7 +3,7 @@
  * newest, can be read there. Stores, logs and libp2p hosts are real; the former home is gone. `log partner` followed the account's
  * log before, as two nodes of the network do; `stranger` has nothing of it and reads it from that one.
  */
-import type { Draft } from '../../protocol/log/entry.js';
+import type { Draft } from '../../protocol/account/entry.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
 import { ACCOUNT, type TestNode, World } from '../unit/homes/world.js';
 import { longUsedAccount } from './open/entries.js';

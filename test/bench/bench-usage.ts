@@ -2,12 +2,12 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { commandJson } from '../../bin/demo/network.js';
+import { Engine, inChildProcess } from '../../protocol/ops/usage/engine.js';
+import { MERGED_MAX, stateOf, UsageFiles } from '../../protocol/ops/usage/files.js';
+import { horizonOf, USAGE_FOLDER } from '../../protocol/ops/usage/layout.js';
+import { reportList } from '../../protocol/ops/usage/named-reports.js';
+import { TABLE_NAMES, USAGE_FORMAT } from '../../protocol/ops/usage/tables.js';
 import { systemClock as clock } from '../../protocol/runtime/clock.js';
-import { Engine, inChildProcess } from '../../protocol/usage/engine.js';
-import { MERGED_MAX, stateOf, UsageFiles } from '../../protocol/usage/files.js';
-import { horizonOf, USAGE_FOLDER } from '../../protocol/usage/layout.js';
-import { reportList } from '../../protocol/usage/named-reports.js';
-import { TABLE_NAMES, USAGE_FORMAT } from '../../protocol/usage/tables.js';
 import { scratchFolder } from '../support/processes.js';
 import { Figures, type Row } from './rows.js';
 import { recordOf } from './usage/records.js';

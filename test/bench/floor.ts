@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { quoted } from '../../node/jobs/runners/enclosed.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
-import { openStore, type Store } from '../../protocol/runtime/store.js';
+import { openStore, type Store } from '../../protocol/runtime/store/store.js';
 import type { FloorRun } from './floor-handler.js';
 import { listenAt, Moments } from './moments.js';
 import { cpuMsWith } from './process-tree.js';

@@ -3,13 +3,13 @@
  * repository and one of 50 nodes; `measure FOLDER COUNT` starts ledger and replicator on it and prints their figures.
  */
 import '../../protocol/runtime/polyfill.js';
-import { BlobReplicator } from '../../node/replication/blob-replicator.js';
-import { type Holder, type Holders, servingDomains } from '../../node/replication/holders.js';
-import { Ledger } from '../../node/replication/ledger.js';
+import { BlobReplicator } from '../../node/network/replication/blob-replicator.js';
+import { type Holder, type Holders, servingDomains } from '../../node/network/replication/holders.js';
+import { Ledger } from '../../node/network/replication/ledger.js';
 import { nextTurn, systemClock } from '../../protocol/runtime/clock.js';
-import { silentLogger } from '../../protocol/runtime/logger.js';
+import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../protocol/runtime/random.js';
-import { openStore } from '../../protocol/runtime/store.js';
+import { openStore } from '../../protocol/runtime/store/store.js';
 import type { LedgerFigures } from './bench-ledger.js';
 
 const NODES = 50;

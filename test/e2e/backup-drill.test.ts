@@ -6,7 +6,7 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
 import { Visitor } from '../../bin/demo/visitor.js';
 import type { CoordinatorStatus } from '../../coordinator/coordinator.js';
-import type { BackupStatus } from '../../protocol/backup/record.js';
+import type { BackupStatus } from '../../protocol/ops/backup/record.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';

@@ -11,7 +11,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
 import { commandJson, DemoNetwork, PLACES, STOCKHOLM } from '../../bin/demo/network.js';
 import { Visitor } from '../../bin/demo/visitor.js';
-import type { Reports } from '../../protocol/usage/report.js';
+import type { Reports } from '../../protocol/ops/usage/report.js';
 import { TestBrowser } from '../support/chromium.js';
 import { faultsOfView, goTo } from '../support/operator-page.js';
 import { endAllPrograms, runProgram, scratchFolder } from '../support/processes.js';

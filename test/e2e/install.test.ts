@@ -21,7 +21,7 @@ import {
 import { basename, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { CLIENT_ASSET } from '../../protocol/runtime/client-asset.js';
+import { CLIENT_ASSET } from '../../node/remote/assets/client-asset.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { differencesFromLock, nameOf, RUNTIME } from '../support/install/lock.js';
 import { fromFolder, startRegistry } from '../support/install/registry.js';

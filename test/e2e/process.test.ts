@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { Readable } from 'node:stream';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { Visitor } from '../../bin/demo/visitor.js';
-import { processesOf } from '../../node/jobs/process-sweep.js';
+import { processesOf } from '../../node/jobs/handler/process-sweep.js';
 import { endAllPrograms, type Program, runToEnd, scratchFolder } from '../support/processes.js';
 import {
   CHEAP_PASSWORDS,

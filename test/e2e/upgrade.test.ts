@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
 import type { PeerListing } from '../../coordinator/dashboard/pages.js';
-import type { NodeReport } from '../../node/node-status.js';
+import type { NodeReport } from '../../node/status/node-status.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import type { FolderInfo } from '../../protocol/runtime/data-folder.js';
 import { packageVersion } from '../../protocol/runtime/package.js';

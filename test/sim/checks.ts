@@ -2,11 +2,12 @@
  * What must hold when all machines run, all lines work and the network has had time to settle; what must hold at any time is
  * in watch.ts. A broken promise names what, where, and what the nodes concerned said last.
  */
+
+import type { JsonValue } from '../../protocol/account/entry.js';
 import { KINDS, type RecordKind } from '../../protocol/account/kinds.js';
 import { isUnable } from '../../protocol/account/outcome-rank.js';
 import { type AccountView, contentOf, hidOf } from '../../protocol/account/records.js';
 import { canonicalJson } from '../../protocol/log/canonical.js';
-import type { JsonValue } from '../../protocol/log/entry.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { blobOf, digestOf } from './executor.js';
 import type { NodeMachine } from './node-machine.js';

@@ -6,7 +6,7 @@ import {
   createCoordinator,
 } from '../../coordinator/coordinator.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../coordinator/options.js';
-import { loadConfig } from '../../protocol/runtime/config.js';
+import { loadConfig } from '../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import type { NodeKey } from '../../protocol/trust/identity.js';
 import type { Chance } from './chance.js';

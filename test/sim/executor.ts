@@ -1,12 +1,12 @@
 /**
- * Runs the jobs of a simulated node. An upload is the real thing (node/jobs/fetch-run.ts). A tool is one that takes its time
+ * Runs the jobs of a simulated node. An upload is the real thing (node/jobs/upload/fetch-run.ts). A tool is one that takes its time
  * and whose output is a digest of everything that it read: so a wrong or missing input shows.
  */
 import { createHash } from 'node:crypto';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { createDatatypes } from '../../node/datasets/datatype-registry.js';
-import { runFetch } from '../../node/jobs/fetch-run.js';
+import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';
 import { type Executor, type RunEvents, type RunResult, type RunSpec, runPaths } from '../../node/jobs/run-spec.js';
+import { runFetch } from '../../node/jobs/upload/fetch-run.js';
 import { encodeManifest, manifestId } from '../../protocol/blobs/manifest.js';
 import { blake3 } from '../../protocol/runtime/blake3.js';
 import type { Clock } from '../../protocol/runtime/clock.js';

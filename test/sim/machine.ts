@@ -16,14 +16,14 @@ import {
 } from 'node:fs';
 import { basename, join } from 'node:path';
 import { hashSync, verifySync } from '@node-rs/argon2';
-import type { Hasher } from '../../node/accounts/passwords.js';
+import type { Hasher } from '../../node/accounts/auth/passwords.js';
 import { BYTES_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { type Disk, systemDisk } from '../../protocol/blobs/disk.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { CreateHost } from '../../protocol/runtime/create-host.js';
-import type { Logger } from '../../protocol/runtime/logger.js';
-import { type Store, type Stores, storeErrors } from '../../protocol/runtime/store.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
+import { type Store, type Stores, storeErrors } from '../../protocol/runtime/store/store.js';
 import { ForgetfulDisk } from '../support/forgetful-disk.js';
 import { MemoryStore, Rows } from '../support/memory-store.js';
 import type { Chance } from './chance.js';

@@ -4,9 +4,9 @@
  * longer is given up by each end for itself. Gossip gets lost, is late and comes out of order.
  */
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { CreateHost } from '../../protocol/runtime/create-host.js';
-import type { Gate, GossipVerdict, Host, StreamHandler, StreamLimits } from '../../protocol/runtime/host.js';
-import { hostErrors } from '../../protocol/runtime/host-errors.js';
+import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
+import type { Gate, GossipVerdict, Host, StreamHandler, StreamLimits } from '../../protocol/runtime/p2p/host.js';
+import { hostErrors } from '../../protocol/runtime/p2p/host-errors.js';
 import type { Chance } from './chance.js';
 import { SimStream, type Word } from './stream.js';
 

@@ -5,7 +5,7 @@ import { privateKeyToProtobuf } from '@libp2p/crypto/keys';
 import { createNode, type Entries, type GalaxyNode, type NodeParts } from '../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../node/options.js';
 import { BUNDLED_TOOLS } from '../../node/toolbox/toolbox.js';
-import { loadConfig } from '../../protocol/runtime/config.js';
+import { loadConfig } from '../../protocol/runtime/config/config.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { randomHex } from '../../protocol/runtime/random.js';
@@ -77,7 +77,7 @@ export class NodeMachine extends Machine {
     const { outside } = this.world.time;
     const load = async () => {
       await import('../../node/peers/join.js');
-      await import('../../node/joined.js');
+      await import('../../node/app/member.js');
     };
     outside.add(load);
     return work.finally(() => outside.delete(load));

@@ -1,6 +1,6 @@
 /** One end of a stream of the simulated network: ordered, with backpressure, and with an honest end. */
-import { type ByteStream, STREAM_BUFFER_BYTES_MAX } from '../../protocol/runtime/host.js';
-import { streamErrors } from '../../protocol/runtime/muxed-stream.js';
+import { type ByteStream, STREAM_BUFFER_BYTES_MAX } from '../../protocol/runtime/p2p/host.js';
+import { streamErrors } from '../../protocol/runtime/p2p/muxed-stream.js';
 
 /** What one end says to the other, in order. */
 export type Word = { bytes: Uint8Array } | { taken: number } | 'end' | { reset: string };

@@ -3,7 +3,7 @@
  * log. Equal runs give equal traces, which is how a test knows that they are equal.
  */
 import { createHash, type Hash } from 'node:crypto';
-import type { Logger } from '../../protocol/runtime/logger.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
 
 /** So many are kept for each machine. */
 const WORDS_MAX = 40;

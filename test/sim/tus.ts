@@ -1,6 +1,6 @@
 /** A resumable upload as a client sends it: real HTTP and TUS. */
 import { createServer } from 'node:http';
-import { UPLOAD_PATH, type Uploads } from '../../node/datasets/uploads.js';
+import { UPLOAD_PATH, type Uploads } from '../../node/data/uploads/uploads.js';
 import { Gone } from './machine.js';
 import { requestAt } from './web.js';
 

@@ -4,8 +4,8 @@
  * a page still open she goes on where she was.
  */
 
-import { toolContext } from '../../node/datasets/tool-context.js';
-import { planToolRun } from '../../node/datasets/tool-run.js';
+import { toolContext } from '../../node/jobs/submit/tool-context.js';
+import { planToolRun } from '../../node/jobs/submit/tool-run.js';
 import type { NodeParts } from '../../node/node.js';
 import { contentOf } from '../../protocol/account/records.js';
 import { entryKey, parseSegmentKey } from '../../protocol/log/namespaces.js';
@@ -308,7 +308,7 @@ export class User {
     }
   }
 
-  /** The network's address is gone: she asks any node, which passes her on at most once (node/api/detour.ts). */
+  /** The network's address is gone: she asks any node, which passes her on at most once (node/api/site/failover.ts). */
   private async detour(account: string): Promise<NodeMachine | undefined> {
     const { nodes } = this.world;
     const wayFrom = async (node: NodeMachine | undefined) => {

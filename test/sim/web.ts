@@ -8,7 +8,7 @@ import { text } from 'node:stream/consumers';
 import cookies from '@fastify/cookie';
 import { fastify } from 'fastify';
 import { buildHttp } from '../../coordinator/http/server.js';
-import { createDoors } from '../../node/doors.js';
+import { createDoors } from '../../node/app/http.js';
 import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
 import { Gone } from './machine.js';
 import type { World } from './world.js';

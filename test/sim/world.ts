@@ -2,7 +2,7 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import '../../node/joined.js';
+import '../../node/app/member.js';
 import '../../node/peers/join.js';
 import type { CoordinatorOptions } from '../../coordinator/options.js';
 import type { NodeOptions } from '../../node/options.js';

@@ -4,7 +4,7 @@
  *
  * As in LevelDB a synced batch makes everything before it durable, because they share one log.
  */
-import { type Db, openLevel } from '../../protocol/runtime/store.js';
+import { type Db, openLevel } from '../../protocol/runtime/store/store.js';
 
 type Op = { type: 'put'; key: string; value: Uint8Array } | { type: 'del'; key: string };
 

@@ -1,6 +1,6 @@
 /** Sees from outside, at the store, which accounts a log brings into memory. */
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
-import type { Store } from '../../protocol/runtime/store.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
 
 export class LoadCount {
   /** Passes over the rows of all accounts. */

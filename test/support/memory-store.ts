@@ -2,7 +2,7 @@
  * A store without a disk. By itself it answers in the same turn, so that a test which turns the clock by hand waits for
  * nothing. With a disk it commits as the real one does: one batch is in flight, what arrives meanwhile goes into the next.
  */
-import { type Range, type Store, type StoreOp, storeErrors } from '../../protocol/runtime/store.js';
+import { type Range, type Store, type StoreOp, storeErrors } from '../../protocol/runtime/store/store.js';
 
 interface Namespace {
   rows: Map<string, Uint8Array>;

@@ -1,5 +1,5 @@
 /** Streams between hosts of one process: pull-based, bounded, and with a hand on the wire for tests that want trouble. */
-import type { ByteStream, Host, StreamHandler, StreamLimits } from '../../protocol/runtime/host.js';
+import type { ByteStream, Host, StreamHandler, StreamLimits } from '../../protocol/runtime/p2p/host.js';
 
 const BUFFER_BYTES_MAX = 1024 * 1024;
 

@@ -3,23 +3,23 @@
  * tell them from real ones, and a thousand of them cost next to nothing.
  */
 import { join } from 'node:path';
-import { type CoordinatorCore, createCore } from '../../coordinator/core.js';
-import { type CoordinatorDoors, createDoors } from '../../coordinator/doors.js';
+import { type CoordinatorDoors, createDoors } from '../../coordinator/app/adapters.js';
+import { type CoordinatorCore, createCore } from '../../coordinator/app/core.js';
+import type { PeerLoad } from '../../coordinator/members/peer.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../coordinator/options.js';
-import type { PeerLoad } from '../../coordinator/peer.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
+import type { Reports } from '../../protocol/ops/usage/report.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
-import { loadConfig } from '../../protocol/runtime/config.js';
-import { hostOnLibp2p } from '../../protocol/runtime/create-host.js';
+import { loadConfig } from '../../protocol/runtime/config/config.js';
+import { LiveOptions } from '../../protocol/runtime/config/live-options.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
-import { LiveOptions } from '../../protocol/runtime/live-options.js';
-import { silentLogger as log } from '../../protocol/runtime/logger.js';
+import { silentLogger as log } from '../../protocol/runtime/logging/logger.js';
+import { hostOnLibp2p } from '../../protocol/runtime/p2p/create-host.js';
 import { systemRandom as random } from '../../protocol/runtime/random.js';
-import { levelStores } from '../../protocol/runtime/store.js';
+import { levelStores } from '../../protocol/runtime/store/store.js';
 import { issueCredential } from '../../protocol/trust/credential.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
-import type { Reports } from '../../protocol/usage/report.js';
 import { scratchFolder } from './processes.js';
 
 const LOOPBACK = ['/ip4/127.0.0.1/tcp/0'];

@@ -1,5 +1,5 @@
 /** The parts of a node whose routes a test opens and does not call. What it calls it gives beside them. */
-import type { ApiDeps } from '../../node/api/context.js';
+import type { ApiDeps } from '../../node/api/http/context.js';
 
 type Called = 'options' | 'clock' | 'random' | 'log' | 'identity' | 'accounts';
 

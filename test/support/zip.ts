@@ -1,7 +1,7 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { filesInZip } from '../../node/datasets/zip.js';
+import { filesInZip } from '../../node/formats/archives/zip.js';
 
 /** The texts in a zip, by their paths. */
 export async function textsInZip(zip: Buffer): Promise<Record<string, string>> {

@@ -1,9 +1,10 @@
 /** Numbers and times as the page writes them. Times are in the browser's zone. */
-import { inBytes, inTime } from '../../../protocol/runtime/amounts.js';
-import type { ReportInfo } from '../../../protocol/usage/report.js';
+
+import type { ReportInfo } from '../../../protocol/ops/usage/report.js';
+import { inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
 import type { Place } from '../../watch/views.js';
 
-export { counted, inBytes, inTime } from '../../../protocol/runtime/amounts.js';
+export { counted, inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
 export type Unit = ReportInfo['plot']['unit'];
 
 const NUMBER = new Intl.NumberFormat('en', { maximumFractionDigits: 2 });

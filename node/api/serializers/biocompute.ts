@@ -3,12 +3,12 @@
  * have to judge an analysis. Of a step that ran over a collection the first job stands for all.
  */
 import { createHash } from 'node:crypto';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, JobRecord } from '../../../protocol/account/records.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
-import type { Datatypes } from '../../datasets/datatypes.js';
-import { type Invocation, jobsIn, outputOf, outputsOf, withInner } from '../../invocations/progress.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { toolAddress } from '../../toolbox/tool-address.js';
+import { type Invocation, jobsIn, outputOf, outputsOf, withInner } from '../../workflows/invocations/progress.js';
 import { versionsOf } from '../../workflows/versions.js';
 import { jobParams, toolOf } from './job.js';
 

@@ -1,9 +1,9 @@
 /** Collections as Galaxy's clients read them. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { SampleSheet } from '../../../protocol/account/entries.js';
-import type { ElementFacts } from '../../datasets/collections.js';
-import type { CollectionFacts, ItemFacts } from '../../datasets/facts.js';
-import { type DatasetFacts, SETTLED } from '../../datasets/facts.js';
+import type { ElementFacts } from '../../data/collections/collections.js';
+import type { CollectionFacts, ItemFacts } from '../../data/datasets/facts.js';
+import { type DatasetFacts, SETTLED } from '../../data/datasets/facts.js';
 import { datasetSummary, type HDASummary } from './dataset.js';
 import { galaxyTime } from './time.js';
 

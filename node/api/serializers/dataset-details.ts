@@ -2,8 +2,8 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { HASH_NAMES, type LinkedFile } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { checksumsOf } from '../../datasets/checksums.js';
-import type { DatasetFacts } from '../../datasets/facts.js';
+import { checksumsOf } from '../../data/datasets/checksums.js';
+import type { DatasetFacts } from '../../data/datasets/facts.js';
 
 type StorageDetails = components['schemas']['DatasetStorageDetails'];
 type DatasetHash = components['schemas']['DatasetHash'];

@@ -1,8 +1,8 @@
 /** The forms of the client's page "Edit Dataset Attributes", one list of inputs for each of its tabs. */
-import type { JsonValue } from '../../../protocol/log/entry.js';
-import { type Attribute, attributesOf, columnsOf } from '../../datasets/attributes.js';
-import type { Datatypes } from '../../datasets/datatypes.js';
-import type { DatasetFacts } from '../../datasets/facts.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
+import { type Attribute, attributesOf, columnsOf } from '../../data/datasets/attributes.js';
+import type { DatasetFacts } from '../../data/datasets/facts.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 
 type Option = [label: string, value: string];
 

@@ -1,16 +1,16 @@
 /** Datasets as Galaxy's clients read them. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
-import type { JsonValue } from '../../../protocol/log/entry.js';
-import { escapeHtml } from '../../../protocol/runtime/text.js';
-import { splitFields } from '../../datasets/columns.js';
-import type { Datatypes } from '../../datasets/datatypes.js';
-import type { DatasetFacts } from '../../datasets/facts.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
+import { escapeHtml } from '../../../protocol/runtime/text/text.js';
+import type { DatasetFacts } from '../../data/datasets/facts.js';
+import { splitFields } from '../../formats/datatypes/columns.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { isUpload } from '../../jobs/job.js';
 import { hashesOf, sourcesOf } from './dataset-details.js';
 import { galaxyTime } from './time.js';
 
-export { escapeHtml } from '../../../protocol/runtime/text.js';
+export { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
 export type HDASummary = components['schemas']['HDASummary'];
 export type HDADetailed = components['schemas']['HDADetailed'];

@@ -3,8 +3,8 @@
  * that are kept while their datasets stay as they are.
  */
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
-import { DATASET_STATES } from '../../datasets/facts.js';
-import type { HistoryStats } from '../../histories/stats.js';
+import { DATASET_STATES } from '../../data/datasets/facts.js';
+import type { HistoryStats } from '../../data/histories/stats.js';
 import { historySummary, historyWithoutIds } from './history.js';
 import { chooseKeys, type Wanted } from './keys.js';
 

@@ -8,7 +8,7 @@ import {
   type Records,
   type ShownKind,
 } from '../../../protocol/account/records.js';
-import type { HistoryStats } from '../../histories/stats.js';
+import type { HistoryStats } from '../../data/histories/stats.js';
 import { galaxyTime, niceSize } from './time.js';
 
 export type HistorySummary = components['schemas']['HistorySummary'];

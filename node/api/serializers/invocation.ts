@@ -1,14 +1,16 @@
 /** Invocations of workflows as Galaxy's clients read them. */
 import type { components } from '@galaxyproject/galaxy-api-client';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
   type InvocationInput,
   type InvocationRecord,
   lastChange,
 } from '../../../protocol/account/records.js';
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
-import { uuidOf } from '../../datasets/uuid.js';
-import { inputRules } from '../../invocations/input-rules.js';
+import { uuidOf } from '../../formats/uuid.js';
+import type { JobService } from '../../jobs/job.js';
+import { isInput } from '../../workflows/check.js';
+import { inputRules } from '../../workflows/invocations/input-rules.js';
 import {
   type Invocation,
   innerOf,
@@ -19,9 +21,7 @@ import {
   outputsOf,
   stepId,
   withInner,
-} from '../../invocations/progress.js';
-import type { JobService } from '../../jobs/job.js';
-import { isInput } from '../../workflows/check.js';
+} from '../../workflows/invocations/progress.js';
 import { definitionOf, newestVersions } from '../../workflows/versions.js';
 import { jobSummary, stateOf } from './job.js';
 import { galaxyTime } from './time.js';

@@ -1,7 +1,7 @@
 /** Jobs as Galaxy's clients read them. */
 import type { components } from '@galaxyproject/galaxy-api-client';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { type AccountView, hidOf, type JobRecord, lastChange } from '../../../protocol/account/records.js';
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
 import { type JobState, jobState, type LocalJobState, type Prospect } from '../../jobs/job.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';

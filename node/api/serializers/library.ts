@@ -1,9 +1,9 @@
 /** Data libraries as Galaxy's clients read them. Ids of folders begin with "F". */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { lastChange } from '../../../protocol/account/records.js';
-import { inTime } from '../../../protocol/runtime/amounts.js';
-import type { DatasetFacts } from '../../datasets/facts.js';
-import { type LibraryDataset, type OwnedFolder, type OwnedLibrary, pathOf } from '../../libraries/libraries.js';
+import { inTime } from '../../../protocol/runtime/text/amounts.js';
+import type { DatasetFacts } from '../../data/datasets/facts.js';
+import { type LibraryDataset, type OwnedFolder, type OwnedLibrary, pathOf } from '../../data/libraries/libraries.js';
 import { peekHtml } from './dataset.js';
 import { galaxyTime, niceSize } from './time.js';
 

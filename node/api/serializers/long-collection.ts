@@ -1,9 +1,9 @@
 /** A collection with its elements, which are looked at only when they are sent. The JSON is that of `collectionDetailed`. */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { Collections, ElementFacts } from '../../datasets/collections.js';
-import type { CollectionFacts } from '../../datasets/facts.js';
-import { LongList } from '../long-json.js';
+import type { Collections, ElementFacts } from '../../data/collections/collections.js';
+import type { CollectionFacts } from '../../data/datasets/facts.js';
+import { LongList } from '../http/long-json.js';
 import { collectionDetailed, collectionElement } from './collection.js';
 
 type Elements = Pick<Collections, 'eachElement'>;

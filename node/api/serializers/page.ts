@@ -2,7 +2,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import sanitizeHtml from 'sanitize-html';
 import { type AccountView, lastChange, type PageRevisionRecord } from '../../../protocol/account/records.js';
-import type { Page } from '../../pages/pages.js';
+import type { Page } from '../../data/pages/pages.js';
 import { emailHash } from './history.js';
 import { galaxyTime } from './time.js';
 

@@ -1,7 +1,7 @@
 /** Visualisations as Galaxy's client reads them. */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
-import type { Plugin } from '../../visualizations/plugin-xml.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { Plugin } from '../../data/visualizations/plugin-xml.js';
 
 export type PluginAnswer = components['schemas']['VisualizationPluginResponse'] & {
   target: string;

@@ -1,6 +1,7 @@
 /** Where a dataset comes from: its job, that job's inputs, and so on. */
+
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
 import { jobParams, shownStderr } from './job.js';
 
 /** Datasets followed in one answer: a long chain is asked for in parts. */

@@ -1,5 +1,5 @@
 /** What a tool needs, and where it comes from here, in Galaxy's words. */
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { isContainer, type ResolvedPackage } from '../../toolbox/requirements/requirements.js';
 import type { Tool } from '../../toolbox/tool.js';
 

@@ -1,5 +1,5 @@
 /** Times and sizes as Galaxy writes them. */
-export { niceSize } from '../../../protocol/runtime/amounts.js';
+export { niceSize } from '../../../protocol/runtime/text/amounts.js';
 
 /** `2026-11-22T04:09:12.319000`: UTC, without a zone, in microseconds. */
 export function galaxyTime(milliseconds: number): string {

@@ -1,5 +1,5 @@
 /** The tool panel, in the two forms that Galaxy's clients ask for. */
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { LACKING_SECTION } from '../../toolbox/requirements/requirement-shown.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 

@@ -1,5 +1,5 @@
 /** A wrapper's tests as Galaxy tells them, for programs that run them from outside. */
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Tool, ToolParameter } from '../../toolbox/tool.js';
 import type {
   Assertion,

@@ -1,7 +1,7 @@
 /** Saved visualisations as Galaxy's client reads them. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { type AccountView, lastChange, type VisualizationRevisionRecord } from '../../../protocol/account/records.js';
-import type { SavedVisualization } from '../../visualizations/saved.js';
+import type { SavedVisualization } from '../../data/visualizations/saved.js';
 import { emailHash } from './history.js';
 import type { PluginAnswer } from './plugin.js';
 import { galaxyTime } from './time.js';

@@ -1,9 +1,9 @@
 /** `download?style=run` and `style=preview`: the form that starts a workflow, and what pages show of one. */
 
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
-import type { Datatypes } from '../../datasets/datatypes.js';
-import { installHint } from '../../shed/names.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { installHint } from '../../toolbox/shed/names.js';
 import { isInput } from '../../workflows/check.js';
 import type { PostJobAction, WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { workflowErrors } from '../../workflows/errors.js';

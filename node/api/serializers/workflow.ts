@@ -1,7 +1,7 @@
 /** Workflows as Galaxy's clients read them: in lists, whole, and for the editor. */
 import type { components } from '@galaxyproject/galaxy-api-client';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type AccountView, lastChange, type WorkflowVersionRecord } from '../../../protocol/account/records.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
 import { isInput } from '../../workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { writeActions } from '../../workflows/ga.js';

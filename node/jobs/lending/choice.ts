@@ -2,8 +2,9 @@
  * Whether a waiting job goes to another node, and to which. Pure: the queue here and what the peers say in, a peer and the reasons
  * out. A lender takes a job only into a free slot, so the wait there is the hand-over and the transfer, or it has refused.
  */
-import { inBytes, inTime } from '../../../protocol/runtime/amounts.js';
-import type { PeerStatus } from '../../../protocol/wire/calls/register.js';
+
+import type { PeerStatus } from '../../../protocol/calls/register.js';
+import { inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
 
 /** Calls, syncs and the way back of the outcome. A job that starts here sooner is never worth sending. */
 export const HAND_OVER_MS = 2000;

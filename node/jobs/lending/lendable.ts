@@ -5,6 +5,7 @@
  * twice, once as it would itself and once from the records alone, and lends only when both are the same.
  */
 
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
   type CollectionRecord,
@@ -14,21 +15,20 @@ import {
   type JobRecord,
 } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { JsonValue } from '../../../protocol/log/entry.js';
+import { LOAN_BYTES_MAX, LOAN_ITEMS_MAX, type LoanRecords, loanRecords } from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { LOAN_BYTES_MAX, LOAN_ITEMS_MAX, type LoanRecords, loanRecords } from '../../../protocol/wire/calls/lending.js';
-import { collectionsIn, findPlace, placesIn } from '../../datasets/places.js';
-import { type ToolContextDeps, toolContext } from '../../datasets/tool-context.js';
-import { operationOf } from '../../operations/operations.js';
+import { collectionsIn, findPlace, placesIn } from '../../data/collections/places.js';
 import type { Toolbox } from '../../toolbox/tool.js';
-import { conversionsFor, isFetch } from '../conversions.js';
+import { operationOf } from '../collection-ops/operations.js';
 import type { Destination } from '../destination.js';
+import { prepareRun } from '../dispatch/prepared-run.js';
+import { inputDatasets } from '../dispatch/readiness.js';
+import type { Programs } from '../dispatch/run-place.js';
 import { isUpload } from '../job.js';
-import { jsonBytes } from '../outcome.js';
-import { prepareRun } from '../prepared-run.js';
-import { inputDatasets } from '../readiness.js';
-import type { Programs } from '../run-place.js';
+import { jsonBytes } from '../outputs/outcome.js';
 import type { RunSpec } from '../run-spec.js';
+import { conversionsFor, isFetch } from '../submit/conversions.js';
+import { type ToolContextDeps, toolContext } from '../submit/tool-context.js';
 import { filesOfRecords, viewOfRecords } from './loan.js';
 
 export interface LendableDeps {

@@ -6,14 +6,14 @@
  */
 
 import { isBlobId } from '../../../protocol/blobs/manifest.js';
+import type { LentAttempt, Offer, Refusal, SlotAnswer, SlotQuestion } from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
-import type { LentAttempt, Offer, Refusal, SlotAnswer, SlotQuestion } from '../../../protocol/wire/calls/lending.js';
-import { conversionsFor } from '../conversions.js';
-import { clip } from '../outcome.js';
-import type { JobNote } from '../queue.js';
-import { readiness } from '../readiness.js';
+import { readiness } from '../dispatch/readiness.js';
+import { clip } from '../outputs/outcome.js';
+import type { JobNote } from '../queue/queue.js';
+import { conversionsFor } from '../submit/conversions.js';
 import { newTracked, type TrackedJob } from '../tracked.js';
 import { isOver } from './fence.js';
 import { giveBack, type JobSide } from './job-side.js';

@@ -3,7 +3,7 @@
  * reads the account's log, of which it has nothing or an old copy.
  */
 import type { AccountView, RecordKind, Records } from '../../../protocol/account/records.js';
-import type { LoanRecords } from '../../../protocol/wire/calls/lending.js';
+import type { LoanRecords } from '../../../protocol/calls/lending.js';
 import { CONVERTER_OUTPUT } from '../../toolbox/conversions.js';
 
 export interface Loan {

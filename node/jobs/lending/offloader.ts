@@ -8,12 +8,6 @@
  * without any event when a run takes longer than was thought.
  */
 import type { JobRecord } from '../../../protocol/account/records.js';
-import type { Applied } from '../../../protocol/log/account-log.js';
-import { sleep } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
-import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
-import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
-import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import type {
   LentAttempt,
   LoanRecords,
@@ -21,8 +15,14 @@ import type {
   Refusal,
   SlotAnswer,
   SlotQuestion,
-} from '../../../protocol/wire/calls/lending.js';
-import type { JobNote } from '../queue.js';
+} from '../../../protocol/calls/lending.js';
+import type { Applied } from '../../../protocol/log/account-log.js';
+import { sleep } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { JobNote } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import { type ChoiceFacts, choose, HAND_OVER_MS, type Peer, type Wait, waitHere, whyNotPeer } from './choice.js';
 import { lentAttempt } from './fence.js';

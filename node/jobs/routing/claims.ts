@@ -1,6 +1,6 @@
 /** The sections `limits` and `fairness` of job_conf: how a job stands in the queue, and what it may take. */
 import { z } from 'zod';
-import { counted } from '../../../protocol/runtime/amounts.js';
+import { counted } from '../../../protocol/runtime/text/amounts.js';
 import { shortToolId } from '../../toolbox/tool-address.js';
 import type { Claim, JobLimit } from '../destination.js';
 import type { JobFacts } from './facts.js';

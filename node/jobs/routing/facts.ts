@@ -1,5 +1,5 @@
 /** What routing is told about a job, and what it answers. Plain data. */
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Destination, Failure } from '../destination.js';
 
 export interface JobFacts {

@@ -1,5 +1,5 @@
 /** Keys that nothing reads. Galaxy and TPV pass over them, so a slip of the pen sends jobs to the wrong place unnoticed. */
-import { nearMiss } from '../../../protocol/runtime/near-miss.js';
+import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 
 /** Words for the reader, and keys that only carry YAML's anchors. */
 export function isRemark(key: string): boolean {

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, stat } from 'node:fs/promises';
 import { dirname, resolve } from 'node:path';
-import { decodeText } from '../../../protocol/runtime/text-file.js';
+import { decodeText } from '../../../protocol/runtime/text/text-file.js';
 import type { RoutingDefaults } from './facts.js';
 import { type Environment, readJobConf } from './job-conf.js';
 import { isAddress, planOf } from './plan.js';

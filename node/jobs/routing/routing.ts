@@ -3,7 +3,7 @@
  * same answer, with the steps that led to it, so nothing but the count of resubmissions is stored with a job.
  * Rejected: running the Python that such files may hold, and passing over it; a job that it would decide waits.
  */
-import { counted, inTime } from '../../../protocol/runtime/amounts.js';
+import { counted, inTime } from '../../../protocol/runtime/text/amounts.js';
 import type { Destination } from '../destination.js';
 import { toolKeys } from './claims.js';
 import type { Ended, JobFacts, Resubmitted, Route, RoutingDefaults } from './facts.js';

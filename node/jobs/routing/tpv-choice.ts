@@ -2,7 +2,7 @@
  * TPV's way from a job to a destination: combine the entities of tool, roles and user; apply their rules; keep the
  * destinations that accept the result; rank them; lay the first over the job, and only then evaluate its texts.
  */
-import { nearMiss } from '../../../protocol/runtime/near-miss.js';
+import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 import { str } from '../../toolbox/cheetah/template.js';
 import { Callable, isSequence, itemsOf, truth, type Value } from '../../toolbox/cheetah/values.js';
 import { type Code, Thing } from './code.js';

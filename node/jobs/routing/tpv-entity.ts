@@ -1,6 +1,6 @@
 /** A tool, user, role, destination or rule of TPV: how it is read, and how one is laid over another. */
 import { z } from 'zod';
-import { nearMiss } from '../../../protocol/runtime/near-miss.js';
+import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 import { Code } from './code.js';
 import { isRemark, strayText } from './keys.js';
 import type { Place, Problems, RoutingProblem } from './problems.js';

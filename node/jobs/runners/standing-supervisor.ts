@@ -9,8 +9,9 @@
  * It writes a line when it is ready and when a run is done, and reads the folder of each run. It ends when nobody is left to name
  * one, and after any run that did not end in peace, so that nothing of one run meets the next: no pipe serves two of them.
  */
+
+import { stateFolder } from '../handler/run-state.js';
 import { type RunSpec, runPaths } from '../run-spec.js';
-import { stateFolder } from '../run-state.js';
 import type { Fence } from './bounds.js';
 import { quoted } from './enclosed.js';
 import type { Start } from './start.js';

@@ -7,8 +7,9 @@
  * wrote to the files itself would empty them with each `> /dev/stderr`.
  * Rejected: a Node process for each run, which takes 40 MB and 40 ms.
  */
+
+import { stateFolder } from '../handler/run-state.js';
 import { type RunSpec, runPaths } from '../run-spec.js';
-import { stateFolder } from '../run-state.js';
 import type { Fence } from './bounds.js';
 import { quoted } from './enclosed.js';
 import type { Start } from './start.js';

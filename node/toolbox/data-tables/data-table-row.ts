@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
-import { hasControlCharacters } from '../../../protocol/runtime/text.js';
+import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { toolErrors } from '../errors.js';
 import { createDataTables, type DataTables } from './data-tables.js';
 

@@ -3,10 +3,10 @@
  * would be worth its weight; Markdown by markdown-it. Nothing that a wrapper wrote becomes markup by itself: no script,
  * no handler, no picture, and links go to the web or to a mailbox.
  */
-import { escapeHtml } from '../../../protocol/runtime/text.js';
-import { markdownHtml } from './markdown.js';
-import { dedent } from './rst/lines.js';
-import { rstHtml } from './rst/rst.js';
+import { escapeHtml } from '../../../protocol/runtime/text/text.js';
+import { markdownHtml } from '../../formats/markup/markdown.js';
+import { dedent } from '../../formats/markup/rst/lines.js';
+import { rstHtml } from '../../formats/markup/rst/rst.js';
 
 const HELP_CHARS_MAX = 200_000;
 

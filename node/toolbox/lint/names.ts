@@ -1,5 +1,5 @@
 /** Names: parameters that are used and not there, twice there, outputs without one, texts that a shell would read. */
-import { nearMiss } from '../../../protocol/runtime/near-miss.js';
+import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 import { writtenName } from '../parameters/parameter-xml.js';
 import { element, elements, flag, spotOfLine, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
 import type { Findings } from './finding.js';

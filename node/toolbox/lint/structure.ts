@@ -1,5 +1,5 @@
 /** Elements and attributes that no wrapper has, and those that each should have. */
-import { nearMiss } from '../../../protocol/runtime/near-miss.js';
+import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 import { compareProfiles, NEWEST_PROFILE, OLDEST_PROFILE, PROFILE_CHANGES } from '../wrapper/profile.js';
 import { element, elements, isElement, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
 import type { Findings } from './finding.js';

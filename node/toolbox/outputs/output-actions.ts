@@ -2,7 +2,7 @@
  * `<actions>` of an output: a datatype, a build or other metadata that a wrapper gives it, often by what was chosen. All
  * of it follows from the parameters, so it is decided with the outputs, before the job runs.
  */
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { BoundedPattern, Effort, PatternExhausted, PatternRefused } from '../cheetah/pattern.js';
 import { Input } from '../cheetah/regex-machine.js';
 import type { RenderOptions, Template } from '../cheetah/template.js';

@@ -1,7 +1,7 @@
 /** `<outputs>` → what a tool makes: datasets, collections, and what is found after the run. */
 import { isAbsolute } from 'node:path';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { hasControlCharacters } from '../../../protocol/runtime/text.js';
+import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { CompiledExpression } from '../cheetah/template.js';
 import { malformed, unsupported } from '../errors.js';
 import type { LoadedOutput, Note } from '../loaded.js';

@@ -1,5 +1,5 @@
 /** What a job will make, decided before it runs: which outputs, under which labels, in which formats. */
-import type { Logger } from '../../../protocol/runtime/logger.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Effort } from '../cheetah/pattern.js';
 import { type RenderOptions, type Template, TemplateError } from '../cheetah/template.js';
 import type { Value } from '../cheetah/values.js';

@@ -1,6 +1,6 @@
 /** What the client offers for a parameter of datasets: those of the history that fit, and collections of them. */
-import type { JsonObject } from '../../../protocol/log/entry.js';
-import type { Datatypes } from '../../datasets/datatypes.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { FindConverter } from '../conversions.js';
 import { extensionOf } from '../dataset-facts.js';
 import type { LoadedParameter } from '../loaded.js';

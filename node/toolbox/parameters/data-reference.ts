@@ -1,6 +1,6 @@
 /** The many ways in which Galaxy's clients name datasets, read into one. */
 
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { refuseDeepText } from '../../../protocol/runtime/json-bounds.js';
 
 export interface Reference {

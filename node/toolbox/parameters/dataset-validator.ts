@@ -1,6 +1,7 @@
 /** `<validator>`s of data parameters: what a dataset must be. One that is still being made is not judged yet. */
+
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import { metadataOf } from '../../../protocol/account/records.js';
-import type { JsonValue } from '../../../protocol/log/entry.js';
 import { genomeBuildOf } from '../dataset-facts.js';
 import { malformed } from '../errors.js';
 import type { ToolContext, ToolDataset } from '../tool.js';

@@ -1,7 +1,7 @@
 /** Choices that come from a data table, from a dataset's lines or from other parameters, as they are now. */
 
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import { metadataOf } from '../../../protocol/account/records.js';
-import type { JsonValue } from '../../../protocol/log/entry.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { extensionOf, genomeBuildOf } from '../dataset-facts.js';
 import type { LoadedParameter } from '../loaded.js';

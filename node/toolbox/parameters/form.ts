@@ -1,5 +1,5 @@
 /** GET and POST /api/tools/{id}/build: the form that the client draws, filled as far as the user has filled it. */
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { describeTool } from '../describe.js';
 import { helpHtml } from '../help/help.js';
 import type { LoadedTool } from '../loaded.js';

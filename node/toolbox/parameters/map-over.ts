@@ -3,7 +3,7 @@
  * an axis; linked axes advance together, the others multiply. A collection's shape is kept, so that what the jobs make
  * can be put together as their inputs were.
  */
-import type { JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { MapOver, ToolContext, ToolElement } from '../tool.js';
 import { batchOf, type Reference, readReferences, referenceState } from './data-reference.js';

@@ -1,5 +1,5 @@
 /** What the client draws for a parameter of choices: `[label, value, selected]`, or choices within choices. */
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolDataset, ToolOption, ToolOptionNode } from '../tool.js';
 import { flag } from '../wrapper/wrapper-xml.js';

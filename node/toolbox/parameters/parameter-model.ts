@@ -2,8 +2,8 @@
  * A parameter as Galaxy's client and BioBlend read it (`model_class`, `value`, `options`, …). Used by the form, which
  * has a history to choose from, and by the description, which has none.
  */
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
-import type { Datatypes } from '../../datasets/datatypes.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolCollection, ToolContext, ToolDataset } from '../tool.js';

@@ -1,5 +1,5 @@
 /** How datasets and collections are named in each kind of schema (parameter-schema.ts), and what the kinds share. */
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { ParameterDefinition } from './parameter-definitions.js';
 import type { SchemaKind } from './parameter-schema.js';
 

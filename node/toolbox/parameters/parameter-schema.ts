@@ -2,7 +2,7 @@
  * JSON schemas of what a tool takes: programs outside check requests and draw forms by them. One tree of definitions, and
  * four ways to fill it (`SchemaKind`).
  */
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { defaultChoice, type ParameterDefinition, within } from './parameter-definitions.js';
 import { dataReference, rulesReference, SHARED } from './parameter-schema-data.js';
 

@@ -1,7 +1,7 @@
 /** One plain (not data) parameter: what a request said → what the state holds, or a sentence that says what is wrong. */
 
-import type { JsonValue } from '../../../protocol/log/entry.js';
-import { withoutControlCharacters } from '../../../protocol/runtime/text.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
+import { withoutControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolDataset, ToolOption, ToolOptionNode } from '../tool.js';
 import { flag } from '../wrapper/wrapper-xml.js';

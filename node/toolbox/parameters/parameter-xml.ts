@@ -1,7 +1,7 @@
 /** `<inputs>` → parameters. What a parameter may hold is decided here, once; parameters.ts only applies it. */
 
-import { hasControlCharacters } from '../../../protocol/runtime/text.js';
-import { asList } from '../../datasets/sample-sheet.js';
+import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
+import { asList } from '../../data/collections/sample-sheet.js';
 import { malformed, type Spot, unsupported } from '../errors.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolParameter } from '../tool.js';

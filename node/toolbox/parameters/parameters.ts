@@ -3,7 +3,7 @@
  * nested, mixed as clients mix them. Batches (and collections given to a parameter that takes one dataset) are axes:
  * linked ones advance together, the others multiply.
  */
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Effort } from '../cheetah/pattern.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedParameter } from '../loaded.js';

@@ -1,5 +1,5 @@
 /** Numbers as Python's `float()` reads them: `1e-5`, `1_000` and `inf` are some, `0x10` and nothing are none. */
-import type { JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
 
 const NUMBER = /^[+-]?(?:\d+(?:_\d+)*\.?(?:\d+(?:_\d+)*)?|\.\d+(?:_\d+)*)(?:[eE][+-]?\d+(?:_\d+)*)?$/;
 const INFINITE = /^([+-]?)inf(?:inity)?$/i;

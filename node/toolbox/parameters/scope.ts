@@ -2,7 +2,7 @@
  * Where a parameter finds the others that it speaks of (`ref`, `data_ref`): the groups around it, innermost first, or
  * from the top when the whole path is written. What stands further down in the form is looked for in what was said.
  */
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { Effort } from '../cheetah/pattern.js';
 import type { ToolCollection, ToolContext, ToolDataset } from '../tool.js';
 import { isObject, type Reference, readReferences } from './data-reference.js';

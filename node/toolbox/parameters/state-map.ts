@@ -1,5 +1,5 @@
 /** A job's state as another object of the same shape: groups as they are nested, of a conditional the case that was chosen. */
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedParameter } from '../loaded.js';
 import { isObject } from './data-reference.js';
 

@@ -2,7 +2,7 @@
 
 import { dirname, join } from 'node:path';
 import { mainFile } from '../../../protocol/account/entries.js';
-import { hasControlCharacters } from '../../../protocol/runtime/text.js';
+import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import { type FileFacts, type RenderOptions, Scratch, type Template } from '../cheetah/template.js';
 import type { Value } from '../cheetah/values.js';
 import { toolErrors, translated } from '../errors.js';

@@ -1,5 +1,5 @@
 /** What a data manager finds in its first output when it starts: its parameters as texts, and where its files belong. */
-import type { JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import { str } from '../cheetah/template.js';
 import { Dict, type Value } from '../cheetah/values.js';
 import type { LoadedTool } from '../loaded.js';

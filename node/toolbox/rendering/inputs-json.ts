@@ -4,7 +4,7 @@
  * wrapper's sanitizer makes of them, columns always a list. Datasets are left out unless the wrapper says how they shall
  * stand there.
  */
-import type { JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import { str } from '../cheetah/template.js';
 import { Float } from '../cheetah/values.js';
 import { extensionOf } from '../dataset-facts.js';

@@ -1,6 +1,6 @@
 /** A job's state → the names that its templates and filters see. */
 import { dirname } from 'node:path';
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isBuiltin } from '../cheetah/template.js';
 import { Dict, Float, type Value } from '../cheetah/values.js';
 import { genomeBuildOf } from '../dataset-facts.js';

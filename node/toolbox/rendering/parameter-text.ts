@@ -1,5 +1,5 @@
 /** A plain parameter as templates see it: it prints as the wrapper wants it, and compares as what it holds. */
-import type { JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import { attributeError } from '../cheetah/errors.js';
 import { methodOf } from '../cheetah/methods.js';
 import { STRING_METHODS } from '../cheetah/string-methods.js';

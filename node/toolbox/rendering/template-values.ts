@@ -3,8 +3,9 @@
  * be reached through them. Everything that a user wrote (names, identifiers, metadata) passes the sanitizer before it
  * can get into a command line; `raw` is for labels, which no shell reads.
  */
+
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { metadataOf } from '../../../protocol/account/records.js';
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
 import { attributeError } from '../cheetah/errors.js';
 import { str } from '../cheetah/template.js';
 import { Callable, Dict, Float, TemplateObject, type Value } from '../cheetah/values.js';

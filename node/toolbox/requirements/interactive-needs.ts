@@ -1,7 +1,7 @@
 /** Whether this node can run an interactive tool at all. Pure. */
 import type { Engine } from './requirement-engine.js';
 
-/** It enters the network of a container: see node/interactive/connector.ts. */
+/** It enters the network of a container: see node/jobs/interactive/connector.ts. */
 export const ENTER_PROGRAM = 'nsenter';
 
 export interface InteractiveFacts {

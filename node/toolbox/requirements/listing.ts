@@ -6,7 +6,7 @@
 
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { reasonText } from '../../../protocol/runtime/errors.js';
-import type { Logger } from '../../../protocol/runtime/logger.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { orAborted, within } from '../../../protocol/runtime/waiting/deadline.js';
 
 export interface ListingSource<T> {

@@ -7,7 +7,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, nextTurn, sleep } from '../../../protocol/runtime/clock.js';
 import { Background } from '../../../protocol/runtime/lifecycle.js';
-import type { Logger } from '../../../protocol/runtime/logger.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { engineImages } from './engine-images.js';
 import { BIOCONTAINERS, ImageNames } from './image-names.js';
 import { Listing, type ListingSource } from './listing.js';

@@ -2,8 +2,8 @@
  * A tool that cannot run here, as lists and forms show it. Galaxy's client has no place of its own for that: it shows a
  * tool's description in the panel, the search and the form's head, and the help below the form.
  */
-import type { JsonObject } from '../../../protocol/log/entry.js';
-import { escapeHtml } from '../../../protocol/runtime/text.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
 /** Where such tools stand in the panel and in lists, after all others. */
 export const LACKING_SECTION = { id: 'not_installed', name: 'Not installed on this node' };

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { stringify } from 'yaml';
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { Recent } from '../../../protocol/runtime/recent.js';
 import { malformed } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';

@@ -5,11 +5,11 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Part } from '../../../protocol/runtime/lifecycle.js';
-import { readJson, type Store } from '../../../protocol/runtime/store.js';
-import { uuidOf } from '../../datasets/uuid.js';
+import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { uuidOf } from '../../formats/uuid.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
 import { toolErrors } from '../errors.js';
 import type { Toolbox } from '../tool.js';

@@ -2,7 +2,7 @@
  * The state of a job → `inputs` as expressions see it, in Galaxy's shapes: a dataset is a File with path and name parts, a
  * collection has its elements (a list in order, a pair by name), groups are objects, repeats lists.
  */
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { extensionOf } from '../dataset-facts.js';
 import type { LoadedParameter } from '../loaded.js';
 import { readReferences } from '../parameters/data-reference.js';

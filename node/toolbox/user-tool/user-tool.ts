@@ -2,7 +2,7 @@
  * A `class: GalaxyUserTool` file → the same head and body that a wrapper gives, so that forms, plans, tests and lists
  * know one kind of tool. Only its command is another one: text with JavaScript in it instead of a template.
  */
-import { check } from '../../../protocol/runtime/schema-words.js';
+import { check } from '../../../protocol/runtime/text/schema-words.js';
 import { malformed, unsupported } from '../errors.js';
 import type { Note, ToolBody, ToolHead } from '../loaded.js';
 import { parseOutputs } from '../outputs/output-xml.js';

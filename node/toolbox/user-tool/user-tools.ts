@@ -3,11 +3,12 @@
  * owner alone; and never run unconfined, whoever may add them (`confine`, jobs/run-spec.ts). Whoever changes a tool adds
  * another one and puts the old one away: a job goes on to be of the tool that it was.
  */
+
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, UserToolRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { uuidOf } from '../../datasets/uuid.js';
+import { uuidOf } from '../../formats/uuid.js';
 import { toolErrors } from '../errors.js';
 import type { Tool, Toolbox } from '../tool.js';
 

@@ -1,5 +1,5 @@
 /** Who made a tool, how to cite it, where else it is described: `<citations>`, `<creator>`, `<xrefs>`. */
-import { replaceControlCharacters } from '../../../protocol/runtime/text.js';
+import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { Creator, Note } from '../loaded.js';
 import { elements, textOf, type XmlElement } from './wrapper-xml.js';
 

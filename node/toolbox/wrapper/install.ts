@@ -8,8 +8,8 @@ import { cp, mkdir, readdir, readFile, realpath, rename, rm, stat } from 'node:f
 import { basename, dirname, extname, join, relative, resolve, sep } from 'node:path';
 import { stringify } from 'yaml';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
-import type { Logger } from '../../../protocol/runtime/logger.js';
-import type { Datatypes } from '../../datasets/datatypes.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { SAMPLE_NAME } from '../data-tables/sample-tables.js';
 import { toolErrors } from '../errors.js';
 import type { Tool, ToolProblem } from '../tool.js';

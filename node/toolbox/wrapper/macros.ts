@@ -11,7 +11,7 @@
  * All is done before a wrapper is read, into new trees whose elements keep the file and line that they came from.
  * Rejected: macros as functions that are called while reading: a yield may stand anywhere, even in a token.
  */
-import { nearMiss } from '../../../protocol/runtime/near-miss.js';
+import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
 import { malformed, toolErrors } from '../errors.js';
 import { type Budget, nestedTokens, TOKEN_CHARS_MAX, type Token, TokenReplacer } from './tokens.js';
 import { elements, isElement, spotOfLine, textOf, type XmlElement, type XmlText } from './wrapper-xml.js';

@@ -1,1 +1,1 @@
-export { nearMiss } from '../../../protocol/runtime/near-miss.js';
+export { nearMiss } from '../../../protocol/runtime/text/near-miss.js';

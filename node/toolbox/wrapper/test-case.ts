@@ -1,5 +1,5 @@
 /** A wrapper's `<test>`, as data: what goes in, and what must come out. test-xml.ts reads it, a runner runs it. */
-import type { JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { Spot } from '../errors.js';
 
 export interface ToolTest {

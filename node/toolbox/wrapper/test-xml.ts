@@ -2,7 +2,7 @@
  * `<tests>` → test cases. A test that cannot be understood is kept with its problem: the tool works, that test does
  * not. Inputs may be nested in `<conditional>`, `<repeat>` and `<section>` or named by path; both become paths.
  */
-import type { JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { Spot } from '../errors.js';
 import {
   type Assertion,

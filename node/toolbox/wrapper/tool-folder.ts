@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { z } from 'zod';
 import { printable, reasonText } from '../../../protocol/runtime/errors.js';
-import { check, sentenceOf } from '../../../protocol/runtime/schema-words.js';
+import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
 import { toolErrors } from '../errors.js';
 
 const LEVELS_MAX = 5;

@@ -10,7 +10,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { type Logger, silentLogger } from '../../../protocol/runtime/logger.js';
+import { type Logger, silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { packageVersion } from '../../../protocol/runtime/package.js';
 import type { ToolHead } from '../loaded.js';
 import { importKey, type SourceFile, type SourceLibrary, type WrapperSources } from './sources.js';

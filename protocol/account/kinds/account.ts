@@ -1,6 +1,6 @@
 /** The account itself, and what lets its owner in: API keys and ended sign-ins. */
 import { z } from 'zod';
-import type { JsonObject } from '../../log/entry.js';
+import type { JsonObject } from '../entry.js';
 import { defineKind, entityId, entry, type Folded, json, roles, time, upsert } from '../kind.js';
 
 const accountCreated = z.object({

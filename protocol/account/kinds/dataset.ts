@@ -1,6 +1,5 @@
 /** Datasets of a history, or of a folder in a library. */
 import { z } from 'zod';
-import type { JsonObject } from '../../log/entry.js';
 import {
   blobsOfFiles,
   type ContentFile,
@@ -10,6 +9,7 @@ import {
   inspected,
   nodesOfLinks,
 } from '../content.js';
+import type { JsonObject } from '../entry.js';
 import {
   annotation,
   defineKind,

@@ -3,7 +3,7 @@
  * invocation and the step, so a step of one job is told by that job's own entries alone.
  */
 import { z } from 'zod';
-import type { JsonObject } from '../../log/entry.js';
+import type { JsonObject } from '../entry.js';
 import { defineKind, entityId, entry, type Folded, json, jsonObject, time, upsert } from '../kind.js';
 
 const index = z.string().regex(/^\d{1,5}$/);

@@ -1,8 +1,8 @@
 /** Jobs and how they ended. */
 import { z } from 'zod';
-import type { JsonObject } from '../../log/entry.js';
 import { derivedId } from '../../wire/ids.js';
 import { blobsOfFiles, content, nodesOfLinks } from '../content.js';
+import type { JsonObject } from '../entry.js';
 import {
   defineKind,
   entityId,
@@ -63,7 +63,7 @@ const outcome = z.object({
   outputs: z.record(z.string(), content),
   /** What the tool called its version. */
   toolVersion: z.string().max(1024).optional(),
-  /** A list, as a blob, of what was found after the run beside the outputs: node/jobs/found.ts. */
+  /** A list, as a blob, of what was found after the run beside the outputs: node/jobs/outputs/found.ts. */
   found: z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }).optional(),
   /** The blobs the inputs had, by dataset. */
   inputBlobs: z.record(z.string(), z.string().max(128)).optional(),

@@ -1,6 +1,6 @@
 /** Landing requests that their owner has claimed: what a web site prepared for her, a run of a tool or a workflow. */
 import { z } from 'zod';
-import type { JsonObject } from '../../log/entry.js';
+import type { JsonObject } from '../entry.js';
 import { defineKind, entityId, entry, type Folded, jsonObject, time, upsert } from '../kind.js';
 
 export const landingContent = z.object({

@@ -1,7 +1,7 @@
 /** What histories, pages, visualisations and workflows have in common: their owner shows them to others. */
 import { z } from 'zod';
-import type { Patch } from '../../log/patch.js';
 import { EVERYBODY, entityId, entry, type ThingKind } from '../kind.js';
+import type { Patch } from '../patch.js';
 
 export const SHOWN_KINDS = ['history', 'page', 'visualization', 'workflow'] as const;
 export type ShownKind = (typeof SHOWN_KINDS)[number];

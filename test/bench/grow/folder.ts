@@ -3,15 +3,15 @@
  * Afterwards a node is started on it. Rejected: making them over HTTP, where thousands of jobs would have to run.
  */
 import { Readable } from 'node:stream';
-import { Passwords } from '../../../node/accounts/passwords.js';
-import { type NodeCore, openNodeCore } from '../../../node/core.js';
+import { Passwords } from '../../../node/accounts/auth/passwords.js';
+import { type NodeCore, openNodeCore } from '../../../node/app/core.js';
 import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../../node/options.js';
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import type { BlobRef } from '../../../protocol/blobs/blob.js';
-import type { Draft, JsonObject } from '../../../protocol/log/entry.js';
 import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
-import { loadConfig } from '../../../protocol/runtime/config.js';
+import { loadConfig } from '../../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { derivedId } from '../../../protocol/wire/ids.js';

@@ -1,6 +1,6 @@
 /** What one history costs a node that has just started: the small requests of a page, then work on all of its items. */
 import { z } from 'zod';
-import { BULK_ITEMS_MAX } from '../../../node/datasets/datasets.js';
+import { BULK_ITEMS_MAX } from '../../../node/data/datasets/datasets.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { Browser } from './browser.js';
 import type { Owner } from './folder.js';

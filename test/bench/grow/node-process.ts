@@ -1,7 +1,7 @@
 /** A node that is started on a folder, and what Linux tells about its process. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { COLLECT_AFTER_MS } from '../../../protocol/ops/usage/usage.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
-import { COLLECT_AFTER_MS } from '../../../protocol/usage/usage.js';
 import { runProgram } from '../../support/processes.js';
 import { startArguments } from '../../support/stand-alone.js';
 import { programPath } from '../transfer/programs.js';

@@ -2,14 +2,15 @@
  * One node's knowledge of a large network: the product's member list, peer book, contacts and detection, on a clock that is
  * moved. The other members are keys that sign announcements, and the host connects at once and opens no streams.
  */
+
+import { servingDomains } from '../../../node/network/replication/holders.js';
+import { likelyHolders } from '../../../node/network/replication/placement.js';
 import { Detection } from '../../../node/peers/detection.js';
 import { PeerBook } from '../../../node/peers/peer-book.js';
-import { servingDomains } from '../../../node/replication/holders.js';
-import { likelyHolders } from '../../../node/replication/placement.js';
 import { encodeChange, issueAnnouncement } from '../../../protocol/membership/announcement.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
-import type { Host } from '../../../protocol/runtime/host.js';
-import { silentLogger as log } from '../../../protocol/runtime/logger.js';
+import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../../protocol/runtime/p2p/host.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { issueCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';

@@ -2,7 +2,7 @@
  * What an account holds that was used for years: histories of some fifty jobs, most of them of one or two outputs, of which
  * users rename, tag and delete some. The same seed makes the same entries.
  */
-import type { Draft, JsonObject } from '../../../protocol/log/entry.js';
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
 import { Seeded } from '../tools/seeded.js';
 

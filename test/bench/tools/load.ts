@@ -1,9 +1,9 @@
 /** A process of its own that loads wrappers once and says how long that took: `node load.js FOLDER [CACHE]`. */
 import '../../../protocol/runtime/polyfill.js';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 
 const [folder = '', cache] = process.argv.slice(2);
 const from = systemClock.monotonic();

@@ -2,7 +2,7 @@
  * Jobs of loaded tools, with what their templates see: datasets, choices and tables made up so that every tool's form is
  * filled. A tool's defaults are taken where it has any.
  */
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { Value } from '../../../node/toolbox/cheetah/values.js';
 import type { LoadedTool } from '../../../node/toolbox/loaded.js';
 import { prepareCommand } from '../../../node/toolbox/rendering/command.js';
@@ -15,8 +15,8 @@ import type {
   ToolDataset,
   ToolParameter,
 } from '../../../node/toolbox/tool.js';
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 
 const HISTORY = 'b'.repeat(16);
 const WORK = '/data/jobs/1/work';

@@ -1,5 +1,5 @@
 /** Made-up usage records, as a large network would have them: a few tools and users make most of the jobs. */
-import { type Change, dayOf, type RowOf, type TableName } from '../../../protocol/usage/tables.js';
+import { type Change, dayOf, type RowOf, type TableName } from '../../../protocol/ops/usage/tables.js';
 
 const USERS = 20_000;
 const TOOLS = 2000;

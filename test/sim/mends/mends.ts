@@ -29,29 +29,29 @@ export const MENDS: readonly Mend[] = [
     name: 'upload-two-crashes',
     breaks: LOST,
     edits: [
-      ['node/jobs/outcome.ts', 'epoch: 0, unable: true,', 'unable: true,'],
+      ['node/jobs/outputs/outcome.ts', 'epoch: 0, unable: true,', 'unable: true,'],
       ['protocol/account/outcome-rank.ts', 'isUnable(outcome) ? UNABLE : ', ''],
     ],
   },
   {
     name: 'safe-word',
     breaks: LOST,
-    edits: [['node/replication/replication.ts', 'safe &&= this.isLogSafe(', 'this.isLogSafe(']],
+    edits: [['node/network/replication/replication.ts', 'safe &&= this.isLogSafe(', 'this.isLogSafe(']],
   },
   {
     name: 'tus-then-drain',
     breaks: LOST,
-    edits: [['node/accounts/hand-over.ts', 'await uploads.leave(account, signal);', ';']],
+    edits: [['node/network/homes/hand-over.ts', 'await uploads.leave(account, signal);', ';']],
   },
   {
     name: 'drain-race',
     breaks: 'a drain ends well',
-    edits: [['coordinator/may-leave.ts', "{ may: 'wait', for: names }", "{ may: 'not' }"]],
+    edits: [['coordinator/drains/may-leave.ts', "{ may: 'wait', for: names }", "{ may: 'not' }"]],
   },
   {
     name: 'restored-node',
     breaks: LOST,
-    edits: [['coordinator/admission.ts', 'if (isSaid && ', 'if (false && ']],
+    edits: [['coordinator/members/admission.ts', 'if (isSaid && ', 'if (false && ']],
   },
   {
     name: 'full-node-read',
@@ -61,7 +61,7 @@ export const MENDS: readonly Mend[] = [
   {
     name: 'full-node-upload',
     breaks: LOST,
-    edits: [['node/jobs/after-run.ts', 'if (!isNoRoom(error)) {', '{']],
+    edits: [['node/jobs/dispatch/after-run.ts', 'if (!isNoRoom(error)) {', '{']],
   },
   {
     name: 'write-in-hand-over',
@@ -85,7 +85,7 @@ export const MENDS: readonly Mend[] = [
         'if (witness !== undefined) await terms.hear(',
         'if (false) await terms.hear(',
       ],
-      ['node/assignments.ts', 'await this.remind(held, term);', ';'],
+      ['node/network/homes/assignments.ts', 'await this.remind(held, term);', ';'],
     ],
   },
   {
@@ -101,17 +101,17 @@ export const MENDS: readonly Mend[] = [
   {
     name: 'outcome-twice',
     breaks: 'a job ends once',
-    edits: [['node/jobs/outbox.ts', 'knownAttempt >= attempt', 'knownAttempt > attempt']],
+    edits: [['node/jobs/handover/outbox.ts', 'knownAttempt >= attempt', 'knownAttempt > attempt']],
   },
   {
     name: 'late-account',
     breaks: 'a drain ends',
-    edits: [['node/drain/freeze.ts', 'await accounts.handOver(context);', '']],
+    edits: [['node/network/drain/freeze.ts', 'await accounts.handOver(context);', '']],
   },
   {
     name: 'clock-jump',
     test: { file: 'test/unit/host/long-run.test.ts', title: 'is still asked when the clock was set back' },
-    edits: [['protocol/runtime/libp2p-node.ts', 'time = systemClock.monotonic()', 'time']],
+    edits: [['protocol/runtime/p2p/libp2p-node.ts', 'time = systemClock.monotonic()', 'time']],
   },
   {
     name: 'failed-sync',
@@ -120,7 +120,7 @@ export const MENDS: readonly Mend[] = [
       title: 'says that a batch is saved which is there when it was opened again',
     },
     edits: [
-      ['protocol/runtime/store.ts', 'return this.settle(mark, cause);', 'return writeError(this.folder, cause);'],
+      ['protocol/runtime/store/store.ts', 'return this.settle(mark, cause);', 'return writeError(this.folder, cause);'],
     ],
   },
   {
@@ -129,7 +129,7 @@ export const MENDS: readonly Mend[] = [
       file: 'test/unit/log/crash.test.ts',
       title: 'has everything that it acknowledged, in its entries and in its views',
     },
-    edits: [['protocol/runtime/store.ts', '(batch, { sync: true })', '(batch, { sync: false })']],
+    edits: [['protocol/runtime/store/store.ts', '(batch, { sync: true })', '(batch, { sync: false })']],
   },
   {
     name: 'stop-a-copy',

@@ -51,7 +51,7 @@ async function listCommands(): Promise<Rows> {
 }
 
 async function listOptions(): Promise<Rows> {
-  const { environmentName } = await load('protocol/runtime/config.js');
+  const { environmentName } = await load('protocol/runtime/config/config.js');
   const rows: Rows = [];
   for (const kind of ['node', 'coordinator']) {
     const module = await load(`${kind}/options.js`);

@@ -5,7 +5,7 @@
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { openLevel } from '../../../protocol/runtime/store.js';
+import { openLevel } from '../../../protocol/runtime/store/store.js';
 import type { Belongings } from './user.js';
 
 const FILE = join(packageRoot(), 'test/data/folder-of-format-1.json');

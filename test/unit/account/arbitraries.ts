@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check';
 import { type Content, ENTRY_VERSION, type EntryPayload, type EntryType } from '../../../protocol/account/entries.js';
-import type { Entry, JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { Entry, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { hybridTime } from '../../../protocol/log/hybrid-clock.js';
 
 export const ACCOUNT = '00000000000000a1';

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type EntryType, entrySchemas, patchesOf } from '../../../protocol/account/entries.js';
+import type { Entry, JsonObject } from '../../../protocol/account/entry.js';
+import type { StoredRecord } from '../../../protocol/account/patch.js';
 import { contentOf } from '../../../protocol/account/records.js';
-import type { Entry, JsonObject } from '../../../protocol/log/entry.js';
 import { fold } from '../../../protocol/log/fold.js';
 import { hybridTime } from '../../../protocol/log/hybrid-clock.js';
-import type { StoredRecord } from '../../../protocol/log/patch.js';
 import { canonicalView, FoldedView } from '../../../protocol/log/view.js';
 import { ACCOUNT, payloads, segments } from './arbitraries.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { countThings, describeThings, type ThingCounts, thingsOf } from '../../../protocol/account/things.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
 
 const ACCOUNT = '00000000000000a1';

@@ -1,8 +1,8 @@
 /** Many sign-ins at once: right passwords wait their turn, and wrong ones get no further than one after the other would. */
 import { expect, it } from 'vitest';
-import { Logins, type LoginsDeps } from '../../../node/accounts/logins.js';
+import { Logins, type LoginsDeps } from '../../../node/accounts/auth/logins.js';
+import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
-import { directoryErrors } from '../../../protocol/wire/calls/directory-errors.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 function open(work: () => Promise<void> = nextTurn) {

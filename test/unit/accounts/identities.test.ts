@@ -3,11 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Identities } from '../../../node/accounts/identities.js';
+import { Identities } from '../../../node/accounts/auth/identities.js';
 import { LocalDirectory } from '../../../node/accounts/local-directory.js';
+import type { Draft } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { Draft } from '../../../protocol/log/entry.js';
-import { openStore, type Store } from '../../../protocol/runtime/store.js';
+import { openStore, type Store } from '../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 const ACCOUNT = '0123456789abcdef';

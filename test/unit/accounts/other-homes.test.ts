@@ -1,6 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { DirectoryAccount } from '../../../node/accounts/directory.js';
-import { OtherHomes } from '../../../node/accounts/other-homes.js';
+import { OtherHomes } from '../../../node/network/homes/other-homes.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 const MINUTE_MS = 60_000;

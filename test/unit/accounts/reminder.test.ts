@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { type ReminderDeps, remindDirectory } from '../../../node/accounts/reminder.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
-import { directoryErrors } from '../../../protocol/wire/calls/directory-errors.js';
+import { type ReminderDeps, remindDirectory } from '../../../node/network/homes/reminder.js';
+import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 
 /** A node with accounts at home under these epochs, others that went to `other`, and a directory that takes what it is told. */
 function world(held: Record<string, number>, gone: Record<string, number> = {}) {

@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type UserCommands, userCommands } from '../../../node/user-commands.js';
+import { type UserCommands, userCommands } from '../../../node/commands/users.js';
 
 const ada = { email: 'ada@example.org', username: null, password: 'some password' };
 let users: Map<string, { account: string; email: string; username: string; password: string }>;

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { Waiting, type WaitingChanges } from '../../../node/accounts/waiting.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { Waiting, type WaitingChanges } from '../../../node/network/homes/waiting.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 const ANNA = '00000000000000a1';

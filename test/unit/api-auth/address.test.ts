@@ -1,6 +1,6 @@
 import { type FastifyRequest, fastify } from 'fastify';
 import { describe, expect, it } from 'vitest';
-import { addressOf, installAuth } from '../../../node/api/auth.js';
+import { addressOf, installAuth } from '../../../node/api/http/auth.js';
 import { parseCidr } from '../../../protocol/runtime/addresses.js';
 import { openDoor } from './door.js';
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { hashApiKey } from '../../../node/accounts/api-keys.js';
+import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
 import { type Door, MASTER_KEY, openDoor } from './door.js';
 
 const ada = { email: 'ada@example.org', username: 'ada', password: 'correct horse' };

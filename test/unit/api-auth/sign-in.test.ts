@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { homeErrors } from '../../../node/accounts/home-errors.js';
+import { homeErrors } from '../../../node/network/homes/home-errors.js';
 import { makeClientFolder } from '../web/client-folder.js';
 import { type Door, openDoor } from './door.js';
 

@@ -1,7 +1,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
 import { collectionTools, removeCollectionTools, TABLE_CONFIGURATION } from './collection-tools.js';
 import { type Answer, type Body, closeTestApis, openTestApi } from './data-api.js';

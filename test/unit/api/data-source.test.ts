@@ -2,9 +2,9 @@
 import { createServer, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { BUNDLED_TOOLS, createToolbox } from '../../../node/toolbox/toolbox.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from './data-api.js';
 
 const TOOL = 'ucsc_table_direct1';

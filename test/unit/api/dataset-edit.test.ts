@@ -1,7 +1,7 @@
 /** The page "Edit Dataset Attributes", with the datatypes that a node has. */
 import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { type Body, closeTestApis, openTestApi } from './data-api.js';
 
 afterEach(closeTestApis);

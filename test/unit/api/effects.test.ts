@@ -2,7 +2,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { RequestEffects } from '../../../node/api/effects.js';
+import { RequestEffects } from '../../../node/api/http/effects.js';
 
 /** The request's work is one change, which it makes at `change`. */
 function begin(effects: RequestEffects, method: string) {

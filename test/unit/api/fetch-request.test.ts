@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { planTargets as plan, planFetch } from '../../../node/api/fetch-request.js';
-import { planLegacyUpload } from '../../../node/api/upload-form.js';
+import { planTargets as plan, planFetch } from '../../../node/api/uploads/fetch-request.js';
+import { planLegacyUpload } from '../../../node/api/uploads/upload-form.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 
 const hdas = { destination: { type: 'hdas' } };

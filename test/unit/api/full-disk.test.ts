@@ -1,6 +1,6 @@
 /** On a disk that takes no more bytes a user reads everything that she could read before. */
 import { afterEach, expect, it } from 'vitest';
-import { storeErrors } from '../../../protocol/runtime/store.js';
+import { storeErrors } from '../../../protocol/runtime/store/store.js';
 import { closeTestApis, openTestApi } from './data-api.js';
 
 afterEach(closeTestApis);

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { closeTestApis, fakeTool, fakeToolbox, openTestApi } from './data-api.js';
 
 afterEach(closeTestApis);

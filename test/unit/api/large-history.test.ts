@@ -1,7 +1,7 @@
 /** What a page asks of a large history reads the records that it shows, and no others. */
 import { afterEach, expect, it, vi } from 'vitest';
-import { RECORDS_PER_TURN } from '../../../node/histories/backlog.js';
-import type { Draft } from '../../../protocol/log/entry.js';
+import { RECORDS_PER_TURN } from '../../../node/data/histories/backlog.js';
+import type { Draft } from '../../../protocol/account/entry.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { datasetCreated, hex, jobEnded, jobSubmitted } from '../log/fixture.js';
 import { closeTestApis, openTestApi, type TestUser } from './data-api.js';

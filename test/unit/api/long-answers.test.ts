@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { fastify } from 'fastify';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { installLongAnswers } from '../../../node/api/long-answers.js';
-import { LongList } from '../../../node/api/long-json.js';
+import { installLongAnswers } from '../../../node/api/http/long-answers.js';
+import { LongList } from '../../../node/api/http/long-json.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 
 const numbers = (length: number) => Array.from({ length }, (_, index) => index);

@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { readPlugin } from '../../../node/visualizations/plugin-xml.js';
+import { readPlugin } from '../../../node/data/visualizations/plugin-xml.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from './data-api.js';
 
 const plugin = (name: string, extension: string, script = 'index.js') =>

@@ -1,6 +1,6 @@
 /** Notifications: who gets them, what she may do with them, and what everybody is told. */
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
-import { Mail, mailErrors } from '../../../node/mail/mail.js';
+import { Mail, mailErrors } from '../../../node/accounts/mail/mail.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from './data-api.js';
 
 let api: TestApi;

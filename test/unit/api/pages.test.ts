@@ -1,6 +1,6 @@
 /** Pages: written, read back, revised, found; what could run in a page of HTML is not handed out. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { PAGE_CHARS_MAX } from '../../../node/pages/pages.js';
+import { PAGE_CHARS_MAX } from '../../../node/data/pages/pages.js';
 import { closeTestApis, openTestApi, type TestUser } from './data-api.js';
 
 let user: TestUser;

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { isKnown, mayContinue, parseRange } from '../../../node/api/ranges.js';
+import { isKnown, mayContinue, parseRange } from '../../../node/api/http/ranges.js';
 
 it('a range is what RFC 9110 says', () => {
   expect(parseRange('bytes=0-0', 10)).toEqual({ start: 0, end: 1 });

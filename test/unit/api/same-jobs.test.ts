@@ -1,7 +1,7 @@
 /** Jobs that were run before: found again by their inputs, and run again in their own place. */
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { ranAs } from '../../../node/datasets/same-inputs.js';
+import { ranAs } from '../../../node/data/datasets/same-inputs.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
 import { collectionTools, removeCollectionTools } from './collection-tools.js';
 import { closeTestApis, openTestApi } from './data-api.js';

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { afterEach, expect, it } from 'vitest';
-import { endWhenSilent } from '../../../node/api/silent-bodies.js';
-import { KEEP_ALIVE_MS } from '../../../protocol/runtime/listen.js';
+import { endWhenSilent } from '../../../node/api/http/silent-bodies.js';
+import { KEEP_ALIVE_MS } from '../../../protocol/runtime/p2p/listen.js';
 import { closeTestApis, openTestApi } from './data-api.js';
 
 afterEach(closeTestApis);

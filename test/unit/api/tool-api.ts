@@ -1,10 +1,10 @@
 /** The API of a node whose tools are the wrappers in a folder, and no others. */
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { NodeOptions } from '../../../node/options.js';
 import type { RequirementResolver } from '../../../node/toolbox/requirements/requirements.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { openTestApi, type TestApi } from './data-api.js';
 
 export async function openToolApi(

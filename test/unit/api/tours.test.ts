@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { OWN_TOURS } from '../../../node/tours/own-tours.js';
+import { OWN_TOURS } from '../../../node/data/tours/own-tours.js';
 import { closeTestApis, openTestApi } from './data-api.js';
 
 let folder: string;

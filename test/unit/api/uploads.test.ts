@@ -2,11 +2,11 @@ import { readdir, readFile, stat, utimes, writeFile } from 'node:fs/promises';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { homeErrors } from '../../../node/accounts/home-errors.js';
-import { Uploads } from '../../../node/datasets/uploads.js';
+import { Uploads } from '../../../node/data/uploads/uploads.js';
+import { homeErrors } from '../../../node/network/homes/home-errors.js';
 import { blobErrors } from '../../../protocol/blobs/errors.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { closeTestApis, openTestApi, type TestUser } from './data-api.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { entityId, parse, parseEach } from '../../../node/api/validation.js';
+import { entityId, parse, parseEach } from '../../../node/api/http/validation.js';
 import { STEPS_PER_TURN } from '../../../protocol/runtime/slices.js';
 
 const item = z.object({ id: entityId, count: z.coerce.number() });

@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Absence, type AbsenceDeps, type AwayProgress, LEAVING_MS } from '../../../node/away/absence.js';
-import { AtWork } from '../../../node/away/at-work.js';
-import { awayCommand, awayText } from '../../../node/away/command.js';
+import { Absence, type AbsenceDeps, type AwayProgress, LEAVING_MS } from '../../../node/network/away/absence.js';
+import { AtWork } from '../../../node/network/away/at-work.js';
+import { awayCommand, awayText } from '../../../node/network/away/command.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { drive } from '../drain/world.js';
 

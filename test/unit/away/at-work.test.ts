@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { AtWork } from '../../../node/away/at-work.js';
+import { AtWork } from '../../../node/network/away/at-work.js';
 
 it('users ask for a second after a request began, however long it lasts', () => {
   let now = 0;

@@ -2,11 +2,11 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { inPool } from '../../../protocol/backup/pool.js';
-import { backupStatus } from '../../../protocol/backup/record.js';
-import { hashOf } from '../../../protocol/backup/snapshot.js';
-import { TableWriter } from '../../../protocol/backup/tables.js';
-import { Target } from '../../../protocol/backup/target.js';
+import { inPool } from '../../../protocol/ops/backup/pool.js';
+import { backupStatus } from '../../../protocol/ops/backup/record.js';
+import { hashOf } from '../../../protocol/ops/backup/snapshot.js';
+import { TableWriter } from '../../../protocol/ops/backup/tables.js';
+import { Target } from '../../../protocol/ops/backup/target.js';
 import { DataFolder, FOLDER_FORMAT } from '../../../protocol/runtime/data-folder.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { bytesOf, flipByte, Running, Site } from './fixture.js';

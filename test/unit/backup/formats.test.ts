@@ -1,14 +1,14 @@
 /** Backups of folders that have an older format, or are between two formats. */
 import { readdirSync, rmSync } from 'node:fs';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { NODE_MIGRATIONS } from '../../../node/migrations.js';
+import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { ControlServer } from '../../../protocol/runtime/control.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
-import { formatsOf, writeStoreFormat } from '../../../protocol/runtime/formats/store-format.js';
-import { upgradeFolder } from '../../../protocol/runtime/formats/upgrade.js';
-import { silentLogger as log } from '../../../protocol/runtime/logger.js';
-import { levelStores as stores } from '../../../protocol/runtime/store.js';
+import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
+import { formatsOf, writeStoreFormat } from '../../../protocol/runtime/store/migrations/store-format.js';
+import { upgradeFolder } from '../../../protocol/runtime/store/migrations/upgrade.js';
+import { levelStores as stores } from '../../../protocol/runtime/store/store.js';
 import { rowsOf, unpackFolder } from '../../support/upgrade/stored-folder.js';
 import { Site } from './fixture.js';
 

@@ -14,9 +14,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { backupStatus, backupText } from '../../../protocol/backup/record.js';
-import { packRows, unpackRows } from '../../../protocol/backup/rows.js';
-import { SILENCE_MS_MAX } from '../../../protocol/backup/service.js';
+import { backupStatus, backupText } from '../../../protocol/ops/backup/record.js';
+import { packRows, unpackRows } from '../../../protocol/ops/backup/rows.js';
+import { SILENCE_MS_MAX } from '../../../protocol/ops/backup/service.js';
 import { callControl } from '../../../protocol/runtime/control.js';
 import { folderHash } from '../../support/folder-hash.js';
 import { ManualClock } from '../../support/manual-clock.js';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { systemRuntime } from '../../../node/core.js';
+import { systemRuntime } from '../../../node/app/core.js';
 import { createNode } from '../../../node/node.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
-import { loadConfig } from '../../../protocol/runtime/config.js';
+import { loadConfig } from '../../../protocol/runtime/config/config.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { growTables } from '../../bench/bench-grow.js';
 import { measureLookUps } from '../../bench/grow/accounts.js';

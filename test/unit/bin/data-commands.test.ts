@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { addDataCommands } from '../../../bin/data-commands.js';
+import { addDataCommands } from '../../../bin/node-commands/data-commands.js';
 import type { NodeOptions } from '../../../node/options.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { changesBetween, footprintOf } from '../../../bin/demo/footprint.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
-import { Lineage } from '../../../protocol/runtime/lineage.js';
-import { silentLogger as log } from '../../../protocol/runtime/logger.js';
+import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
-import { openStore, type Store } from '../../../protocol/runtime/store.js';
+import { Lineage } from '../../../protocol/runtime/store/lineage.js';
+import { openStore, type Store } from '../../../protocol/runtime/store/store.js';
 import { IdSource } from '../../../protocol/wire/ids.js';
 
 let folder: string;

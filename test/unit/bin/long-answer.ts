@@ -1,5 +1,5 @@
 /** A command with an answer that no pipe holds. */
-import { runCommand } from '../../../bin/run.js';
+import { runCommand } from '../../../bin/cli/run.js';
 
 const BYTES = 4 * 2 ** 20;
 

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { type CommonFlags, readOptions, renderOptions } from '../../../bin/options.js';
+import { type CommonFlags, readOptions, renderOptions } from '../../../bin/cli/options.js';
 import { COORDINATOR_OPTIONS } from '../../../coordinator/options.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
 

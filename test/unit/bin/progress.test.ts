@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ProgressText, progressBar } from '../../../bin/progress.js';
+import { ProgressText, progressBar } from '../../../bin/cli/progress.js';
 
 describe('progress in words', () => {
   it('of bytes says how much, how fast and how long still', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { type Disk, planInputs } from '../../../bin/workflow/inputs.js';
-import { needsOf, needsText, toolsIn } from '../../../bin/workflow/needs.js';
-import { progressOf } from '../../../bin/workflow/progress.js';
+import { type Disk, planInputs } from '../../../bin/node-commands/workflow/inputs.js';
+import { needsOf, needsText, toolsIn } from '../../../bin/node-commands/workflow/needs.js';
+import { progressOf } from '../../../bin/node-commands/workflow/progress.js';
 import { readWorkflow } from '../../../node/workflows/read.js';
 
 const definition = readWorkflow(`

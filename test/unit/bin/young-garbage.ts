@@ -1,6 +1,6 @@
 /** Makes objects that stay, then garbage at the same place, and prints how many MB the old generation has grown by the garbage. */
 import { getHeapSpaceStatistics } from 'node:v8';
-import { runUntilStopped } from '../../../bin/run.js';
+import { runUntilStopped } from '../../../bin/cli/run.js';
 
 const oldMb = () =>
   (getHeapSpaceStatistics().find((one) => one.space_name === 'old_space')?.space_used_size ?? 0) / 1e6;

@@ -2,7 +2,7 @@ import { link, mkdir, readdir, readFile, rename, rm, stat, symlink, writeFile } 
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { manifestId } from '../../../protocol/blobs/manifest.js';
-import { storeErrors } from '../../../protocol/runtime/store.js';
+import { storeErrors } from '../../../protocol/runtime/store/store.js';
 import { BlobFixture, content, enospc, inParts, MiB, manifestOf, put, someBytes } from './fixture.js';
 
 let fixture: BlobFixture;

@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { encodeRequest, readConfirm, readOfferReply } from '../../../protocol/blobs/frames.js';
 import { laneChannel } from '../../../protocol/blobs/lane-messages.js';
-import type { ByteStream } from '../../../protocol/runtime/host.js';
+import type { ByteStream } from '../../../protocol/runtime/p2p/host.js';
 import { FrameReader, writeFrame } from '../../../protocol/wire/bulk.js';
 import { openChannel } from '../../../protocol/wire/channel.js';
 import { LANE_BYTES_MIN, LANE_DIAL_MS, LANE_REST_MS, PROTOCOLS } from '../../../protocol/wire/limits.js';

@@ -8,9 +8,9 @@ import { type Disk, systemDisk } from '../../../protocol/blobs/disk.js';
 import { lengthOf } from '../../../protocol/blobs/manifest.js';
 import type { Bucket } from '../../../protocol/blobs/offsite.js';
 import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
-import type { Logger } from '../../../protocol/runtime/logger.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { openStore, type Store, type StoreDeps, type StoreOp } from '../../../protocol/runtime/store.js';
+import { openStore, type Store, type StoreDeps, type StoreOp } from '../../../protocol/runtime/store/store.js';
 
 export const MiB = 1024 * 1024;
 

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { openBucket } from '../../../coordinator/bucket.js';
+import { openBucket } from '../../../coordinator/repository/bucket.js';
 import { ChunkReader } from '../../../protocol/blobs/chunk-reader.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { CREDENTIALS, type S3Server, startS3, WEED } from '../../support/s3-server.js';

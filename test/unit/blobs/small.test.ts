@@ -11,7 +11,7 @@ import { type Disk, systemDisk } from '../../../protocol/blobs/disk.js';
 import { writeOutSmallBlobs } from '../../../protocol/blobs/format-2.js';
 import { describeSmall } from '../../../protocol/blobs/manifest.js';
 import { Shelf } from '../../../protocol/blobs/shelf.js';
-import { silentLogger as log } from '../../../protocol/runtime/logger.js';
+import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
 import { ForgetfulDisk } from '../../support/forgetful-disk.js';
 import { ManualClock } from '../../support/manual-clock.js';

@@ -5,7 +5,7 @@ import { BlobFetcher } from '../../../protocol/blobs/fetch.js';
 import { type PushDeps, type PushOutcome, pushBlobs } from '../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../protocol/blobs/serve.js';
 import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { type MemoryHost, MemoryNetwork } from '../../support/memory-streams.js';
 import { BlobFixture } from './fixture.js';
 

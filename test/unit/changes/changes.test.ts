@@ -1,16 +1,16 @@
 /** Changes that are larger than a slice, on a real log: what a refusal, a crash and other writers leave of them. */
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { Changes, type ChangesDeps } from '../../../node/changes/changes.js';
-import { type Plan, SLICE_WEIGHT, type Step } from '../../../node/changes/plan.js';
-import { Collections } from '../../../node/datasets/collections.js';
-import { historyDeletion } from '../../../node/histories/purge.js';
-import { NODE_MIGRATIONS } from '../../../node/migrations.js';
+import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
+import { Changes, type ChangesDeps } from '../../../node/data/bulk/changes.js';
+import { type Plan, SLICE_WEIGHT, type Step } from '../../../node/data/bulk/plan.js';
+import { Collections } from '../../../node/data/collections/collections.js';
+import { historyDeletion } from '../../../node/data/histories/purge.js';
 import { NODE_NAMESPACE } from '../../../node/namespaces.js';
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
-import { storeErrors } from '../../../protocol/runtime/store-errors.js';
+import { storeErrors } from '../../../protocol/runtime/store/store-errors.js';
 import { eventually } from '../../support/stand-alone.js';
 import {
   ACCOUNT,

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { openBucket } from '../../../coordinator/bucket.js';
+import { openBucket } from '../../../coordinator/repository/bucket.js';
 import type { Bucket } from '../../../protocol/blobs/offsite.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
 import { scratchFolder } from '../../support/processes.js';

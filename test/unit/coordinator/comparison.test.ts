@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
 import { NAMESPACES } from '../../../coordinator/namespaces.js';
-import { verifyReceipt } from '../../../coordinator/receipts.js';
-import { INVENTORY_ITEMS_MAX, INVENTORY_PAGE_MAX } from '../../../protocol/wire/calls/handover.js';
+import { INVENTORY_ITEMS_MAX, INVENTORY_PAGE_MAX } from '../../../protocol/calls/handover.js';
 import { blob, DrainWorld, FREIBURG, LEAVER, MELBOURNE, rootOf } from './drain-world.js';
 
 const ITEMS = Array.from({ length: 60 }, (_, n) => blob(`b${String(n).padStart(3, '0')}`));

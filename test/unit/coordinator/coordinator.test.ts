@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { peerTable } from '../../../bin/peer-table.js';
+import { peerTable } from '../../../bin/coordinator-commands/peer-table.js';
+import { directoryCalls } from '../../../protocol/calls/directory.js';
+import { handoverCalls } from '../../../protocol/calls/handover.js';
+import { membersCall } from '../../../protocol/calls/members.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
-import { directoryCalls } from '../../../protocol/wire/calls/directory.js';
-import { handoverCalls } from '../../../protocol/wire/calls/handover.js';
-import { membersCall } from '../../../protocol/wire/calls/members.js';
 import { call } from '../../../protocol/wire/rpc.js';
 import {
   eventually,

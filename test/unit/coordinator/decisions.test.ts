@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type AdmissionRecord, admit, compareVersions } from '../../../coordinator/admission.js';
-import { decideHomecoming } from '../../../coordinator/homecoming.js';
-import type { Peer } from '../../../coordinator/peer.js';
-import { presenceOf } from '../../../coordinator/presence.js';
-import { covers, judgeInventory, orderProblem } from '../../../coordinator/receipts.js';
-import { decideRehome, type RehomeQuestion } from '../../../coordinator/rehome.js';
-import type { RoutingNode } from '../../../coordinator/routing.js';
-import { type InventoryItem, inventoryLine } from '../../../protocol/wire/calls/handover.js';
+import { covers, judgeInventory, orderProblem } from '../../../coordinator/drains/receipts.js';
+import { decideHomecoming } from '../../../coordinator/homes/failback.js';
+import { decideRehome, type RehomeQuestion } from '../../../coordinator/homes/rehome.js';
+import { type AdmissionRecord, admit, compareVersions } from '../../../coordinator/members/admission.js';
+import type { Peer } from '../../../coordinator/members/peer.js';
+import { presenceOf } from '../../../coordinator/members/presence.js';
+import type { RoutingNode } from '../../../coordinator/members/routing.js';
+import { type InventoryItem, inventoryLine } from '../../../protocol/calls/handover.js';
 
 const NOW = 1_700_000_000_000;
 

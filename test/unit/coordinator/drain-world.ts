@@ -1,13 +1,13 @@
 /** A leaver and holders in memory, under the real drains of a coordinator; a restart keeps what is on its disk. */
-import { Counters } from '../../../coordinator/counters.js';
-import { Drains } from '../../../coordinator/drains.js';
-import type { HolderQueries } from '../../../coordinator/holder-questions.js';
-import { newRecord, type PeerRecord } from '../../../coordinator/peer.js';
+import { Counters } from '../../../coordinator/directory/counters.js';
+import { Drains } from '../../../coordinator/drains/drains.js';
+import type { HolderQueries } from '../../../coordinator/drains/holder-questions.js';
+import { newRecord, type PeerRecord } from '../../../coordinator/members/peer.js';
 import { merkleRoot } from '../../../protocol/blobs/inventory.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { type InventoryItem, inventoryLine } from '../../../protocol/calls/handover.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
-import { type InventoryItem, inventoryLine } from '../../../protocol/wire/calls/handover.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from './support.js';
 

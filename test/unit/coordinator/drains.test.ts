@@ -1,18 +1,18 @@
 import { chmod, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { peerTable } from '../../../bin/peer-table.js';
-import { verifyReceipt } from '../../../coordinator/receipts.js';
+import { peerTable } from '../../../bin/coordinator-commands/peer-table.js';
+import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { merkleRoot } from '../../../protocol/blobs/inventory.js';
 import { pushBlobs } from '../../../protocol/blobs/push.js';
 import { serveBlobs } from '../../../protocol/blobs/serve.js';
+import { directoryCalls } from '../../../protocol/calls/directory.js';
+import { handoverCalls, type InventoryItem, inventoryLine } from '../../../protocol/calls/handover.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { directoryCalls } from '../../../protocol/wire/calls/directory.js';
-import { handoverCalls, type InventoryItem, inventoryLine } from '../../../protocol/wire/calls/handover.js';
 import { call } from '../../../protocol/wire/rpc.js';
 import {
   eventually,

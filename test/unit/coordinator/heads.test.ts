@@ -1,16 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { Heads } from '../../../coordinator/heads.js';
-import { describeWaiting } from '../../../node/accounts/waiting.js';
+import { Heads } from '../../../coordinator/repository/heads.js';
+import { describeWaiting } from '../../../node/network/homes/waiting.js';
 import { WrittenHeads } from '../../../node/peers/written-heads.js';
+import type { Entry, JsonObject } from '../../../protocol/account/entry.js';
+import { segmentKeyText } from '../../../protocol/account/entry.js';
+import { type AccountHead, accountHead, DIGEST_THINGS_MAX, HEAD_THINGS_MAX } from '../../../protocol/calls/register.js';
 import type { AccountLog, Applied } from '../../../protocol/log/account-log.js';
-import type { Entry, JsonObject } from '../../../protocol/log/entry.js';
-import { segmentKeyText } from '../../../protocol/log/entry.js';
-import {
-  type AccountHead,
-  accountHead,
-  DIGEST_THINGS_MAX,
-  HEAD_THINGS_MAX,
-} from '../../../protocol/wire/calls/register.js';
 
 const ACCOUNT = '00000000000000a1';
 const WRITER = '00000000000000f1';

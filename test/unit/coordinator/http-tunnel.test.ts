@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { ByteStream } from '../../../protocol/runtime/host.js';
+import type { ByteStream } from '../../../protocol/runtime/p2p/host.js';
 import { Places, toDuplex } from '../../../protocol/wire/http-tunnel.js';
 import { ManualClock } from './support.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { locate, openGeoDatabase, parseLocation, parseLocationTable } from '../../../coordinator/location.js';
+import { locate, openGeoDatabase, parseLocation, parseLocationTable } from '../../../coordinator/members/location.js';
 
 describe('where a visitor is', () => {
   it.each([

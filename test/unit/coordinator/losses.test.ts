@@ -1,6 +1,6 @@
 /** A repository that finds a loss while nodes are connected. */
 import { expect, it, onTestFinished } from 'vitest';
-import { damageText } from '../../../bin/repository-text.js';
+import { damageText } from '../../../bin/coordinator-commands/repository-text.js';
 import type { DamagedBlob } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';

@@ -1,7 +1,7 @@
 /** Accounts whose home stays away get another without anybody asking. */
 import { expect, it } from 'vitest';
-import { preferredHome } from '../../../coordinator/directory.js';
-import { isGivenUp, type LostQuestion } from '../../../coordinator/lost-homes.js';
+import { preferredHome } from '../../../coordinator/directory/directory.js';
+import { isGivenUp, type LostQuestion } from '../../../coordinator/homes/lost-homes.js';
 import { playScript } from '../../sim/mends/scene.js';
 import { peerOf } from './peer-of.js';
 

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Account } from '../../../coordinator/directory.js';
+import type { Account } from '../../../coordinator/directory/directory.js';
 import { gatewayErrors } from '../../../coordinator/errors.js';
 import { Gateway, type GatewayDeps } from '../../../coordinator/http/gateway.js';
 import { buildHttp } from '../../../coordinator/http/server.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { ManualClock } from './support.js';
 

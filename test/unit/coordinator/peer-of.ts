@@ -1,5 +1,5 @@
 /** A member as the registry shows it: serving and heard, unless it is said otherwise. */
-import { newRecord, type Peer, type PeerRecord, unchecked } from '../../../coordinator/peer.js';
+import { newRecord, type Peer, type PeerRecord, unchecked } from '../../../coordinator/members/peer.js';
 
 export function peerOf(name: string, record: Partial<PeerRecord> = {}, lostAtMs?: number): Peer {
   return {

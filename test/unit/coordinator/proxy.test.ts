@@ -6,7 +6,7 @@ import { type AddressInfo, connect } from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type ProxyOptions, type ProxyOutcome, proxy } from '../../../coordinator/http/proxy.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { readRestOfBody } from '../../../protocol/runtime/rest-of-body.js';
+import { readRestOfBody } from '../../../protocol/runtime/http/rest-of-body.js';
 import { acceptTunnel, Places, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
 import { LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';

@@ -1,8 +1,8 @@
 /** What a repository that lost something asks members for, and when it has done. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Rebuild, type RebuildDeps, type Sources } from '../../../coordinator/rebuild.js';
+import { Rebuild, type RebuildDeps, type Sources } from '../../../coordinator/repository/rebuild.js';
 import type { DomainError } from '../../../protocol/runtime/errors.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { wireErrors } from '../../../protocol/wire/errors.js';
 import { eventually, ManualClock, MemoryStore } from './support.js';
 

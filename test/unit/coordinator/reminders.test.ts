@@ -1,8 +1,8 @@
 /** An account that the directory knows from its log alone. */
 import { expect, it } from 'vitest';
-import { Counters } from '../../../coordinator/counters.js';
-import { Directory } from '../../../coordinator/directory.js';
-import { Reminders, type RemindersDeps } from '../../../coordinator/reminders.js';
+import { Counters } from '../../../coordinator/directory/counters.js';
+import { Directory } from '../../../coordinator/directory/directory.js';
+import { Reminders, type RemindersDeps } from '../../../coordinator/repository/reminders.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { ManualClock, MemoryStore } from './support.js';
 

@@ -1,7 +1,7 @@
 /** Whose report a coordinator that has lost its data waits for before anything is deleted. */
 import { expect, it } from 'vitest';
-import { rowOf } from '../../../coordinator/peer.js';
-import { Reports } from '../../../coordinator/reports.js';
+import { rowOf } from '../../../coordinator/members/peer.js';
+import { Reports } from '../../../coordinator/repository/reports.js';
 import { peerOf } from './peer-of.js';
 
 const SURE = { isUnheard: () => false, isFromBefore: () => false, awaitsLogsOf: () => false };

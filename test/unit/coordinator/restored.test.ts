@@ -1,18 +1,18 @@
 /** A coordinator, and a node, put back from a backup. */
 import { cp, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { peerTable } from '../../../bin/peer-table.js';
-import { isForgotten } from '../../../coordinator/terms.js';
+import { peerTable } from '../../../bin/coordinator-commands/peer-table.js';
+import { isForgotten } from '../../../coordinator/directory/terms.js';
+import { mayDeleteCall } from '../../../protocol/calls/deletion.js';
+import { directoryCalls } from '../../../protocol/calls/directory.js';
+import { standingCall } from '../../../protocol/calls/join.js';
+import { MEMBERS_PAGE_CHARS, membersCall } from '../../../protocol/calls/members.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { createLibp2pHost } from '../../../protocol/runtime/libp2p-host.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { createLibp2pHost } from '../../../protocol/runtime/p2p/libp2p-host.js';
 import { openGate } from '../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
-import { mayDeleteCall } from '../../../protocol/wire/calls/deletion.js';
-import { directoryCalls } from '../../../protocol/wire/calls/directory.js';
-import { standingCall } from '../../../protocol/wire/calls/join.js';
-import { MEMBERS_PAGE_CHARS, membersCall } from '../../../protocol/wire/calls/members.js';
 import { answer, call, serveCalls } from '../../../protocol/wire/rpc.js';
 import {
   eventually,

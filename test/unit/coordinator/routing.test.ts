@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { greatCircleKm, nearest, type RoutingNode } from '../../../coordinator/routing.js';
+import { greatCircleKm, nearest, type RoutingNode } from '../../../coordinator/members/routing.js';
 
 const UPPSALA = { lat: 59.86, lon: 17.64 };
 const FREIBURG = { lat: 47.99, lon: 7.85 };

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { RecentVisitors } from '../../../coordinator/recent-visitors.js';
-import { nearest, type RoutingNode } from '../../../coordinator/routing.js';
+import { RecentVisitors } from '../../../coordinator/homes/recent-visitors.js';
+import { nearest, type RoutingNode } from '../../../coordinator/members/routing.js';
 
 const HERE = { lat: 59.86, lon: 17.64 };
 const FAR = { lat: 47.99, lon: 7.85 };

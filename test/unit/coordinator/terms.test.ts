@@ -1,12 +1,12 @@
 /** How a restored coordinator begins a new term, and how it tells members how far it is. */
 import { beforeEach, describe, expect, it } from 'vitest';
-import { Counters, givesNumber } from '../../../coordinator/counters.js';
-import { Invitations } from '../../../coordinator/invitations.js';
-import { NetworkKey } from '../../../coordinator/network-key.js';
-import { Terms } from '../../../coordinator/terms.js';
-import { Lineage } from '../../../protocol/runtime/lineage.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { Counters, givesNumber } from '../../../coordinator/directory/counters.js';
+import { Invitations } from '../../../coordinator/directory/invitations.js';
+import { NetworkKey } from '../../../coordinator/directory/network-key.js';
+import { Terms } from '../../../coordinator/directory/terms.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { randomHex, systemRandom } from '../../../protocol/runtime/random.js';
+import { Lineage } from '../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { MemberList } from '../../../protocol/trust/members.js';
 import { checkWitness } from '../../../protocol/trust/witness.js';

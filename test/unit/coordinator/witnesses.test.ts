@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import type { Peer } from '../../../coordinator/peer.js';
-import { Witnesses } from '../../../coordinator/witnesses.js';
+import type { Peer } from '../../../coordinator/members/peer.js';
+import { Witnesses } from '../../../coordinator/members/witnesses.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
 import { ManualClock } from '../../support/manual-clock.js';
 

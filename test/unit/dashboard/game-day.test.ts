@@ -1,12 +1,12 @@
 /** A game day finds broken promises too, and a node fails only when it may. The e2e test plays one on real processes. */
 import { describe, expect, it } from 'vitest';
-import type { Peer } from '../../../coordinator/peer.js';
+import type { Peer } from '../../../coordinator/members/peer.js';
 import { Audit } from '../../../coordinator/watch/audit.js';
 import { gradesOf, type Seen } from '../../../coordinator/watch/grades.js';
 import { Faults } from '../../../node/peers/faults.js';
-import { silentLogger as log } from '../../../protocol/runtime/logger.js';
+import { FAULT_DELAY_MS, type Fault } from '../../../protocol/calls/fault.js';
+import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { openGate } from '../../../protocol/trust/gater.js';
-import { FAULT_DELAY_MS, type Fault } from '../../../protocol/wire/calls/fault.js';
 import { ManualClock } from '../coordinator/support.js';
 
 it.each<[Partial<Seen>, string]>([

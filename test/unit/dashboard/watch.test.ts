@@ -2,14 +2,14 @@
 import { PassThrough } from 'node:stream';
 import { describe, expect, it } from 'vitest';
 import { Feed, PAGES_MAX, STALLED_UPDATES_MAX, UPDATE_MS } from '../../../coordinator/dashboard/feed.js';
-import { newRecord, type Peer, rowOf, unchecked } from '../../../coordinator/peer.js';
+import { newRecord, type Peer, rowOf, unchecked } from '../../../coordinator/members/peer.js';
 import { drainViewOf } from '../../../coordinator/watch/drain-watch.js';
 import { EventLog } from '../../../coordinator/watch/event-log.js';
 import { LoadHistory } from '../../../coordinator/watch/load-history.js';
 import { LINK_MS, OperatorSessions, SESSION_MS, SESSIONS_MAX } from '../../../coordinator/watch/operator-sessions.js';
 import type { NodeRow, Update } from '../../../coordinator/watch/views.js';
 import { Ways } from '../../../coordinator/watch/ways.js';
-import { silentLogger as log } from '../../../protocol/runtime/logger.js';
+import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
 import { ManualClock, MemoryStore } from '../coordinator/support.js';
 

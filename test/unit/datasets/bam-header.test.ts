@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { bamMetadata } from '../../../node/datasets/bam-header.js';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { bamMetadata } from '../../../node/formats/datatypes/bam-header.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 
 type Sequence = [name: string, length: number];
 

@@ -5,7 +5,7 @@ import {
   levelFrom,
   levelOf,
   type Member,
-} from '../../../node/datasets/collection-drafts.js';
+} from '../../../node/data/collections/collection-drafts.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 
 const base = { history: '00000000000000b1', hid: 1, createdAt: 1, collectionType: 'list' };

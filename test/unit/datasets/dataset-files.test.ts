@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DatasetFiles } from '../../../node/datasets/dataset-files.js';
+import { DatasetFiles } from '../../../node/data/datasets/dataset-files.js';
 import { LINGER_MS, REFETCH_MS } from '../../../protocol/blobs/read-through.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { ManualClock } from '../../support/manual-clock.js';

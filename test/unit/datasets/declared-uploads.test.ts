@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { DeclaredUploads } from '../../../node/datasets/declared-uploads.js';
+import { DeclaredUploads } from '../../../node/data/uploads/declared-uploads.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 describe('declared uploads', () => {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { LocalJobActivity } from '../../../node/datasets/activity.js';
-import { copyDraft } from '../../../node/datasets/copies.js';
-import { collectionFacts, datasetFacts, type JobActivity } from '../../../node/datasets/facts.js';
-import { uuidOf } from '../../../node/datasets/uuid.js';
+import { LocalJobActivity } from '../../../node/data/datasets/activity.js';
+import { copyDraft } from '../../../node/data/datasets/copies.js';
+import { collectionFacts, datasetFacts, type JobActivity } from '../../../node/data/datasets/facts.js';
+import { uuidOf } from '../../../node/formats/uuid.js';
 import type { JobState, LocalJobState } from '../../../node/jobs/job.js';
 import { entrySchemas } from '../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';

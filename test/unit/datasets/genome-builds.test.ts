@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { chromosomesIn, sequenceLengths } from '../../../node/datasets/genome-builds.js';
+import { chromosomesIn, sequenceLengths } from '../../../node/data/datasets/genome-builds.js';
 
 async function* pieces(text: string, size: number): AsyncIterable<Uint8Array> {
   for (let at = 0; at < text.length; at += size) yield Buffer.from(text.slice(at, at + size));

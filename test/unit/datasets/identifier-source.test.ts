@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { planToolRun } from '../../../node/datasets/tool-run.js';
+import { planToolRun } from '../../../node/jobs/submit/tool-run.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
 import { fakeContext, id } from '../toolbox/fake-context.js';
 import { temporaryFolder, toolboxOf } from '../toolbox/run-tool.js';

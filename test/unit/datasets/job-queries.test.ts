@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { selectJobs } from '../../../node/datasets/job-queries.js';
+import { selectJobs } from '../../../node/data/datasets/job-queries.js';
 import { type EntryType, patchesOf } from '../../../protocol/account/entries.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { hybridTime } from '../../../protocol/log/hybrid-clock.js';
 import { FoldedView } from '../../../protocol/log/view.js';
 

@@ -2,8 +2,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { lookInThread } from '../../../node/datasets/look-thread.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
+import { lookInThread } from '../../../node/formats/datatypes/look-thread.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { type Compiled, compileEntry } from '../jobs/compile.js';
 import { temporaryFolder } from '../toolbox/run-tool.js';
@@ -12,7 +12,7 @@ describe('looking at files while requests wait', () => {
   let compiled: Compiled;
   let folder: Awaited<ReturnType<typeof temporaryFolder>>;
   beforeAll(async () => {
-    compiled = compileEntry('node/datasets/look-main.ts');
+    compiled = compileEntry('node/formats/datatypes/look-main.ts');
     folder = await temporaryFolder();
   });
   afterAll(async () => {

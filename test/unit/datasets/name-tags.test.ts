@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { nameTags } from '../../../node/datasets/name-tags.js';
-import { planToolRun } from '../../../node/datasets/tool-run.js';
-import { planImplicit, planSubmission } from '../../../node/jobs/submission.js';
+import { nameTags } from '../../../node/jobs/submit/name-tags.js';
+import { planImplicit, planSubmission } from '../../../node/jobs/submit/submission.js';
+import { planToolRun } from '../../../node/jobs/submit/tool-run.js';
 import { fakeContext, id } from '../toolbox/fake-context.js';
 
 it('only name: tags go on, each once, and no more than an entry has room for', () => {

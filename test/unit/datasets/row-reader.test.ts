@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import type { OpenDataset } from '../../../node/datasets/datasets.js';
-import { RowReader } from '../../../node/datasets/row-reader.js';
+import type { OpenDataset } from '../../../node/data/datasets/datasets.js';
+import { RowReader } from '../../../node/data/datasets/row-reader.js';
 
 it('a table of nothing but empty rows is more than an answer holds, too', async () => {
   const bytes = Buffer.alloc(600_000, '\n');

@@ -1,6 +1,6 @@
 /** A run over collections: its jobs, and the collections that they make together. */
 import { describe, expect, it } from 'vitest';
-import { planInTurns, planToolRun } from '../../../node/datasets/tool-run.js';
+import { planInTurns, planToolRun } from '../../../node/jobs/submit/tool-run.js';
 import type { ExpandedJob, OutputPlan, Tool } from '../../../node/toolbox/tool.js';
 import { fakeContext, id } from '../toolbox/fake-context.js';
 

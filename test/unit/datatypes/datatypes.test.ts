@@ -5,8 +5,8 @@ import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { niceSize } from '../../../protocol/runtime/amounts.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
+import { niceSize } from '../../../protocol/runtime/text/amounts.js';
 
 const datatypes = createDatatypes();
 let folder: string;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { endRemarks, remarksOn } from '../../../node/datasets/remarks.js';
+import { endRemarks, remarksOn } from '../../../node/formats/datatypes/remarks.js';
 
 const remarks = (text: string, extension: string, name = 'table.tsv') =>
   remarksOn({ text, truncated: false, extension, name }).join('\n');

@@ -1,10 +1,10 @@
 /** Types as Galaxy's rules find them, from small texts; and that the registry knows every type that can be found. */
 import { expect, test } from 'vitest';
-import { DATATYPE_TABLE } from '../../../node/datasets/datatypes-table.js';
-import { ORDER } from '../../../node/datasets/sniffing/order.js';
-import { OURS } from '../../../node/datasets/sniffing/ours.js';
-import { Sample } from '../../../node/datasets/sniffing/sample.js';
-import { sniffSample, staysPacked } from '../../../node/datasets/sniffing/sniff-sample.js';
+import { DATATYPE_TABLE } from '../../../node/formats/datatypes/datatypes-table.js';
+import { ORDER } from '../../../node/formats/datatypes/sniffing/order.js';
+import { OURS } from '../../../node/formats/datatypes/sniffing/ours.js';
+import { Sample } from '../../../node/formats/datatypes/sniffing/sample.js';
+import { sniffSample, staysPacked } from '../../../node/formats/datatypes/sniffing/sniff-sample.js';
 
 test.each([
   ['interval', '#chrom\tstart\tend\tname\tstrand\nchr1\t10\t20\ta\t+\nchr1\t30\t40\tb\t-\n'],

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { asUtf8, decodeText, textForm, wholeCharacters } from '../../../node/datasets/text-encoding.js';
+import { asUtf8, decodeText, textForm, wholeCharacters } from '../../../node/formats/datatypes/text-encoding.js';
 
 describe('a text', () => {
   it.each<[what: string, bytes: Buffer, encoding: string | undefined]>([

@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { vcfMetadata } from '../../../node/datasets/vcf-header.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
+import { vcfMetadata } from '../../../node/formats/datatypes/vcf-header.js';
 
 const HEADER = [
   '##fileformat=VCFv4.2',

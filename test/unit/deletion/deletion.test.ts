@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { Deletion } from '../../../protocol/deletion/deletion.js';
 import { deletionText } from '../../../protocol/deletion/deletion-text.js';
 import { DAY_MS, type Verdict } from '../../../protocol/deletion/verdict.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 const running: Deletion[] = [];

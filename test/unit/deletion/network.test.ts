@@ -3,15 +3,15 @@
  * that the test moves. A member that is cut off neither reports nor hears anything, and may refer to what others purge.
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { DeletionJudges } from '../../../coordinator/deletion-judges.js';
-import { Reports } from '../../../coordinator/reports.js';
-import { NodeJudges } from '../../../node/deletion/node-judges.js';
-import { WrittenUntil } from '../../../node/deletion/written-until.js';
-import { Ledger } from '../../../node/replication/ledger.js';
+import { DeletionJudges } from '../../../coordinator/repository/deletion-judges.js';
+import { Reports } from '../../../coordinator/repository/reports.js';
+import { NodeJudges } from '../../../node/network/deletion/node-judges.js';
+import { WrittenUntil } from '../../../node/network/deletion/written-until.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
+import type { Draft } from '../../../protocol/account/entry.js';
 import { Deletion } from '../../../protocol/deletion/deletion.js';
 import { DAY_MS } from '../../../protocol/deletion/verdict.js';
-import type { Draft } from '../../../protocol/log/entry.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { BlobFixture, put, someBytes } from '../blobs/fixture.js';
 import {
   copy,

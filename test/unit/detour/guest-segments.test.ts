@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Sessions } from '../../../node/accounts/session.js';
-import { hasNoGap, newestLease } from '../../../node/detour/held-log.js';
+import { Sessions } from '../../../node/accounts/auth/session.js';
+import { hasNoGap, newestLease } from '../../../node/network/failover/held-log.js';
 import { createSegmentTrust } from '../../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../../protocol/log/store-account-log.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { issueCredential } from '../../../protocol/trust/credential.js';
 import { issueGuestLease } from '../../../protocol/trust/guest-lease.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { Detours } from '../../../node/detour/detours.js';
-import { GuestLeases } from '../../../node/detour/guest-leases.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { Detours } from '../../../node/network/failover/detours.js';
+import { GuestLeases } from '../../../node/network/failover/guest-leases.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';

@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest';
-import { search } from '../../../node/detour/search.js';
-import { chooseWay, type Word } from '../../../node/detour/way.js';
-import type { Holder } from '../../../node/replication/holders.js';
-import { likelyHolders } from '../../../node/replication/placement.js';
+import { search } from '../../../node/network/failover/search.js';
+import { chooseWay, type Word } from '../../../node/network/failover/way.js';
+import type { Holder } from '../../../node/network/replication/holders.js';
+import { likelyHolders } from '../../../node/network/replication/placement.js';
+import type { Whereabouts } from '../../../protocol/calls/detour.js';
 import type { Liveness } from '../../../protocol/membership/liveness.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { Background } from '../../../protocol/runtime/lifecycle.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueLease } from '../../../protocol/trust/lease.js';
-import type { Whereabouts } from '../../../protocol/wire/calls/detour.js';
 
 const account = '00000000000000a1';
 

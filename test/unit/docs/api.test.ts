@@ -1,6 +1,6 @@
 /** docs/API.md says of each endpoint of Galaxy whether a node has it, as the routes do. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { EMPTY_LISTS } from '../../../node/api/absent.js';
+import { EMPTY_LISTS } from '../../../node/api/site/absent.js';
 import { type Endpoint, galaxyEndpoints, isBelow, routesFor } from '../../support/galaxy-endpoints.js';
 import { closeTestApis, openTestApi } from '../api/data-api.js';
 import { cell, expectSection, section, table } from './markdown.js';

@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { type CommandInfo, commandTree } from '../../../bin/cli/help/command-tree.js';
 import { createCoordinatorProgram } from '../../../bin/coordinator-commands/program.js';
-import { type CommandInfo, commandTree } from '../../../bin/help/command-tree.js';
 import { createNodeProgram } from '../../../bin/node-commands/program.js';
 import { catalogue } from './catalogue.js';
 import { filesBelow, ROOT, textOf } from './markdown.js';

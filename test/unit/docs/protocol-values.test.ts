@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { blake3 } from '@noble/hashes/blake3.js';
 import { describe, expect, it } from 'vitest';
 import { chunkCount, encodeManifest, manifestId } from '../../../protocol/blobs/manifest.js';
-import { silentLogger as log } from '../../../protocol/runtime/logger.js';
+import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { issueCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueInvitation, parseInvitation } from '../../../protocol/trust/invitation.js';

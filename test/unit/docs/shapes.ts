@@ -1,7 +1,7 @@
 /** Writes a schema in the short notation that docs/protocol/messages.md explains. */
 import { z } from 'zod';
+import { multiaddrs, peerId, publicUrl, time, token } from '../../../protocol/calls/shapes.js';
 import { networkSchema } from '../../../protocol/trust/credential.js';
-import { multiaddrs, peerId, publicUrl, time, token } from '../../../protocol/wire/calls/shapes.js';
 
 type Schema = z.core.JSONSchema.JSONSchema;
 

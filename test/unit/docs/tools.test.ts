@@ -3,7 +3,7 @@
  * A name that is refused as "not supported" is refused; anything else that the code says means that it knows the name.
  */
 import { describe, expect, it } from 'vitest';
-import { assertionNames } from '../../../node/tool-test/assertions.js';
+import { assertionNames } from '../../../node/commands/tool-test/assertions.js';
 import { createDataTables } from '../../../node/toolbox/data-tables/data-tables.js';
 import { parseDiscover } from '../../../node/toolbox/outputs/discover-xml.js';
 import { parseActions } from '../../../node/toolbox/outputs/output-actions.js';

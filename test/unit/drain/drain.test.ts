@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { drainCommand } from '../../../node/drain/command.js';
-import type { DrainProgress } from '../../../node/drain/report.js';
 import { NODE_NAMESPACE } from '../../../node/namespaces.js';
-import { BlobReplicator } from '../../../node/replication/blob-replicator.js';
+import { drainCommand } from '../../../node/network/drain/command.js';
+import type { DrainProgress } from '../../../node/network/drain/report.js';
+import { BlobReplicator } from '../../../node/network/replication/blob-replicator.js';
 import { drive, driveUntil, FakeHolder, HOUR_MS, type Life, NODE, smallWorld, World } from './world.js';
 
 const lives: Life[] = [];
@@ -286,7 +286,7 @@ describe('what a drain waits for', () => {
     let refusals = 3;
     coordinator.rehome = async (account) => {
       if (account.endsWith('a1') && refusals-- > 0) {
-        const { handoverErrors } = await import('../../../protocol/wire/calls/handover-errors.js');
+        const { handoverErrors } = await import('../../../protocol/calls/handover-errors.js');
         throw handoverErrors('no-new-home', { account });
       }
       return rehome(account);

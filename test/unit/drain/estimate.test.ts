@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { estimate, limitsText } from '../../../node/drain/estimate.js';
-import { stretchedMs } from '../../../node/replication/hours.js';
+import { estimate, limitsText } from '../../../node/network/drain/estimate.js';
+import { stretchedMs } from '../../../node/network/replication/hours.js';
 
 const HOUR_MS = 3_600_000;
 const at = (hour: number) => new Date(2026, 0, 10, hour);

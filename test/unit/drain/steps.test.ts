@@ -3,39 +3,39 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { orderProblem, signReceipt } from '../../../coordinator/receipts.js';
+import { orderProblem, signReceipt } from '../../../coordinator/drains/receipts.js';
 import { HeldLeases } from '../../../node/accounts/held-leases.js';
-import { ARRIVAL_WAIT_MS, Homes } from '../../../node/accounts/homes.js';
-import type { Unsafe } from '../../../node/drain/handover.js';
-import { InventoryStep, pagesOf, takeInventory } from '../../../node/drain/inventory.js';
-import { JobsStep } from '../../../node/drain/jobs.js';
-import type { Left, StepContext } from '../../../node/drain/part.js';
-import { planText } from '../../../node/drain/plan.js';
-import { untilQuiet } from '../../../node/drain/quiet.js';
-import { ReceiptStep, readReceipt, receiptText } from '../../../node/drain/receipt.js';
-import { FORMER_RECEIPT_FILE, RECEIPT_FILE, ReceiptFile } from '../../../node/drain/receipt-file.js';
-import { filesThatStay, stayingText } from '../../../node/drain/staying.js';
-import { UploadsStep } from '../../../node/drain/uploads.js';
+import type { Unsafe } from '../../../node/network/drain/handover.js';
+import { InventoryStep, pagesOf, takeInventory } from '../../../node/network/drain/inventory.js';
+import { JobsStep } from '../../../node/network/drain/jobs.js';
+import type { Left, StepContext } from '../../../node/network/drain/part.js';
+import { planText } from '../../../node/network/drain/plan.js';
+import { untilQuiet } from '../../../node/network/drain/quiet.js';
+import { ReceiptStep, readReceipt, receiptText } from '../../../node/network/drain/receipt.js';
+import { FORMER_RECEIPT_FILE, RECEIPT_FILE, ReceiptFile } from '../../../node/network/drain/receipt-file.js';
+import { filesThatStay, stayingText } from '../../../node/network/drain/staying.js';
+import { UploadsStep } from '../../../node/network/drain/uploads.js';
+import { ARRIVAL_WAIT_MS, Homes } from '../../../node/network/homes/homes.js';
+import { BlobReplicator } from '../../../node/network/replication/blob-replicator.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
 import { HandoverClient } from '../../../node/peers/handover-client.js';
-import { BlobReplicator } from '../../../node/replication/blob-replicator.js';
-import { Ledger } from '../../../node/replication/ledger.js';
+import type { Draft } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import type { Draft } from '../../../protocol/log/entry.js';
-import { openAccountLog } from '../../../protocol/log/store-account-log.js';
-import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
-import { Pace } from '../../../protocol/runtime/pace.js';
-import { systemRandom } from '../../../protocol/runtime/random.js';
-import { NodeKey } from '../../../protocol/trust/identity.js';
 import {
   type CompareAnswer,
   handoverCalls,
   INVENTORY_ITEMS_MAX,
   type InventoryItem,
   inventoryLine,
-} from '../../../protocol/wire/calls/handover.js';
-import { handoverErrors } from '../../../protocol/wire/calls/handover-errors.js';
+} from '../../../protocol/calls/handover.js';
+import { handoverErrors } from '../../../protocol/calls/handover-errors.js';
+import { openAccountLog } from '../../../protocol/log/store-account-log.js';
+import { systemClock } from '../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { Pace } from '../../../protocol/runtime/pace.js';
+import { systemRandom } from '../../../protocol/runtime/random.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
 import { answer, serveCalls } from '../../../protocol/wire/rpc.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';

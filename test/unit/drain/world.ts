@@ -3,34 +3,34 @@
  * real ones; what a machine would lose when it dies is made anew by `start`, what its disk keeps stays.
  */
 
-import type { NewHome } from '../../../node/accounts/hand-over.js';
 import { HeldLeases } from '../../../node/accounts/held-leases.js';
-import type { AccountsDeps } from '../../../node/drain/accounts.js';
-import { drainErrors } from '../../../node/drain/errors.js';
-import { DrainGate } from '../../../node/drain/gate.js';
-import type { Handover } from '../../../node/drain/handover.js';
-import { createLeaving, type Leaving } from '../../../node/drain/leaving.js';
-import type { Staying } from '../../../node/drain/staying.js';
-import { Drain, type DrainDeps } from '../../../node/drain.js';
-import { BlobReplicator } from '../../../node/replication/blob-replicator.js';
-import type { BlobLane, Holder, Holders } from '../../../node/replication/holders.js';
-import { Ledger } from '../../../node/replication/ledger.js';
+import type { AccountsDeps } from '../../../node/network/drain/accounts.js';
+import { Drain, type DrainDeps } from '../../../node/network/drain/drain.js';
+import { drainErrors } from '../../../node/network/drain/errors.js';
+import { DrainGate } from '../../../node/network/drain/gate.js';
+import type { Handover } from '../../../node/network/drain/handover.js';
+import { createLeaving, type Leaving } from '../../../node/network/drain/leaving.js';
+import type { Staying } from '../../../node/network/drain/staying.js';
+import type { NewHome } from '../../../node/network/homes/hand-over.js';
+import { BlobReplicator } from '../../../node/network/replication/blob-replicator.js';
+import type { BlobLane, Holder, Holders } from '../../../node/network/replication/holders.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { MerkleTree } from '../../../protocol/blobs/inventory.js';
-import type { Vector } from '../../../protocol/log/account-log.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
-import type { Random } from '../../../protocol/runtime/random.js';
-import type { Range, Store, StoreOp } from '../../../protocol/runtime/store.js';
-import { NodeKey } from '../../../protocol/trust/identity.js';
-import { signToken } from '../../../protocol/trust/signed.js';
-import { directoryErrors } from '../../../protocol/wire/calls/directory-errors.js';
+import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
 import {
   type CompareAnswer,
   type InventoryItem,
   inventoryLine,
   RECEIPT_KIND,
-} from '../../../protocol/wire/calls/handover.js';
-import { handoverErrors } from '../../../protocol/wire/calls/handover-errors.js';
+} from '../../../protocol/calls/handover.js';
+import { handoverErrors } from '../../../protocol/calls/handover-errors.js';
+import type { Vector } from '../../../protocol/log/account-log.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import type { Random } from '../../../protocol/runtime/random.js';
+import type { Range, Store, StoreOp } from '../../../protocol/runtime/store/store.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
+import { signToken } from '../../../protocol/trust/signed.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { keysWithin } from '../../support/memory-store.js';
 
@@ -142,7 +142,7 @@ export class FakeHolder {
   }
 }
 
-/** The same rules as coordinator/drains.ts, over the fake holders. */
+/** The same rules as coordinator/drains/drains.ts, over the fake holders. */
 export class FakeCoordinator implements Handover {
   readonly homes = new Map<string, { home: string; epoch: number }>();
   readonly calls: string[] = [];

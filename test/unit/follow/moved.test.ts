@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { homeErrors } from '../../../node/accounts/home-errors.js';
-import { awaitArrival, CurrentHomes, type HomeGate } from '../../../node/accounts/home-gate.js';
-import type { RouteFile } from '../../../node/api/route-file.js';
+import type { RouteFile } from '../../../node/api/http/route-file.js';
+import { homeErrors } from '../../../node/network/homes/home-errors.js';
+import { awaitArrival, CurrentHomes, type HomeGate } from '../../../node/network/homes/home-gate.js';
+import { REACHABILITY_KIND, reachabilitySchema } from '../../../protocol/calls/join.js';
 import { openToken } from '../../../protocol/trust/signed.js';
-import { REACHABILITY_KIND, reachabilitySchema } from '../../../protocol/wire/calls/join.js';
 import type { Browser } from '../../support/browser.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { json, NETWORK, openWorld, type World } from './world.js';

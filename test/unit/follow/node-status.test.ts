@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { peerReports } from '../../../node/node-status.js';
-import type { Holder } from '../../../node/replication/holders.js';
-import type { PeerStatus } from '../../../protocol/wire/calls/register.js';
+import type { Holder } from '../../../node/network/replication/holders.js';
+import { peerReports } from '../../../node/status/node-status.js';
+import type { PeerStatus } from '../../../protocol/calls/register.js';
 import type { Browser } from '../../support/browser.js';
 import { json, openWorld, type World } from './world.js';
 

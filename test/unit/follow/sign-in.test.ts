@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { DirectoryAccount } from '../../../node/accounts/directory.js';
-import { addressHere } from '../../../node/api/hand-off.js';
+import { addressHere } from '../../../node/api/http/hand-off.js';
 import { nonceHash } from '../../../protocol/trust/ticket.js';
 import { openWayBack } from '../../../protocol/trust/way-back.js';
 import { type Browser, ORIGIN } from '../../support/browser.js';

@@ -21,12 +21,12 @@ const OWN: Record<string, string> = {
   'protocol/log/outline-rows.ts#readOutlines': 'its own store',
   'protocol/log/store-account-log.ts#openAccountLog': 'its own store',
   'protocol/trust/identity.ts#openNodeKey': 'its own key',
-  'coordinator/bucket.ts#openBucket': 'options of its operator',
-  'coordinator/location.ts#parseLocation': 'options of its operator',
-  'coordinator/location.ts#parseLocationTable': 'options of its operator',
-  'protocol/backup/verify.ts#verify': 'files of its operator, each held against its hash',
-  'coordinator/location.ts#openGeoDatabase': 'a file of its operator',
-  'coordinator/location.ts#openLocator': 'options and a file of its operator',
+  'coordinator/repository/bucket.ts#openBucket': 'options of its operator',
+  'coordinator/members/location.ts#parseLocation': 'options of its operator',
+  'coordinator/members/location.ts#parseLocationTable': 'options of its operator',
+  'protocol/ops/backup/verify.ts#verify': 'files of its operator, each held against its hash',
+  'coordinator/members/location.ts#openGeoDatabase': 'a file of its operator',
+  'coordinator/members/location.ts#openLocator': 'options and a file of its operator',
 };
 /** Read by everything below: fuzzed with each of them. */
 const WITHIN = [

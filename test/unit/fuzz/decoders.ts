@@ -4,16 +4,16 @@
  */
 
 import { createHash } from 'node:crypto';
+import { Sessions as NetworkSessions } from '../../../coordinator/directory/sessions.js';
+import { verifyReceipt } from '../../../coordinator/drains/receipts.js';
 import { cookiesForNode } from '../../../coordinator/http/request-kind.js';
 import { whose } from '../../../coordinator/http/whose.js';
 import { ReachabilityCheck } from '../../../coordinator/peers/reachability.js';
-import { verifyReceipt } from '../../../coordinator/receipts.js';
-import { Sessions as NetworkSessions } from '../../../coordinator/sessions.js';
-import { PasswordLinks } from '../../../node/accounts/password-links.js';
-import { Sessions } from '../../../node/accounts/session.js';
-import { readReceipt } from '../../../node/drain/receipt.js';
-import { readFound } from '../../../node/jobs/found.js';
-import { alone } from '../../../node/neighbours.js';
+import { PasswordLinks } from '../../../node/accounts/auth/password-links.js';
+import { Sessions } from '../../../node/accounts/auth/session.js';
+import { readFound } from '../../../node/jobs/outputs/found.js';
+import { readReceipt } from '../../../node/network/drain/receipt.js';
+import { alone } from '../../../node/network/neighbours.js';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import { ENTRIES, type EntryType } from '../../../protocol/account/entries.js';
 import { Bitmap } from '../../../protocol/blobs/bitmap.js';
@@ -43,7 +43,7 @@ import {
   openAnnouncement,
 } from '../../../protocol/membership/announcement.js';
 import { judgeDigest } from '../../../protocol/membership/heartbeat.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { checkCredential } from '../../../protocol/trust/credential.js';
 import { checkSegmentLease } from '../../../protocol/trust/guest-lease.js';
 import { NodeKey, verifySignature } from '../../../protocol/trust/identity.js';
@@ -247,19 +247,19 @@ const tokens: Decoder[] = [
   ),
   token(
     'receipt',
-    ['coordinator/receipts.ts#verifyReceipt'],
+    ['coordinator/drains/receipts.ts#verifyReceipt'],
     () => receipt,
     (text) => verifyReceipt(text, coordinator.peerId),
   ),
   token(
     'receipt',
-    ['node/drain/receipt.ts#readReceipt'],
+    ['node/network/drain/receipt.ts#readReceipt'],
     () => receipt,
     (text) => readReceipt(text, { coordinator: coordinator.peerId, node: node.peerId, root: receipt.root, boot: 4 }),
   ),
   token(
     'network-session',
-    ['coordinator/sessions.ts', 'coordinator/http/whose.ts', 'protocol/trust/opened-tokens.ts'],
+    ['coordinator/directory/sessions.ts', 'coordinator/http/whose.ts', 'protocol/trust/opened-tokens.ts'],
     () => ({ id: 'a'.repeat(32), account: ACCOUNT, ...inTime }),
     async (text) => {
       const directory = { byId: async () => undefined, byKeyHash: async () => undefined, find: async () => undefined };
@@ -274,14 +274,14 @@ const tokens: Decoder[] = [
   ),
   token(
     'session',
-    ['node/accounts/session.ts'],
+    ['node/accounts/auth/session.ts'],
     () => ({ account: ACCOUNT, id: 'a'.repeat(16), csrf: 'b'.repeat(32), ...inTime }),
     (text) => sessions.open(text),
     { signer: node },
   ),
   token(
     'new-password',
-    ['node/accounts/password-links.ts'],
+    ['node/accounts/auth/password-links.ts'],
     () => ({ account: ACCOUNT, replaces: sha256('replaces x').slice(0, 32), until: NOW + 1 }),
     (text) => links.choose(text, 'a new password'),
     { signer: node },
@@ -441,7 +441,7 @@ const others: Decoder[] = [
     decode: decodeChange,
   },
   {
-    covers: ['node/jobs/found.ts#readFound'],
+    covers: ['node/jobs/outputs/found.ts#readFound'],
     valid: () => Buffer.from('{"version":1,"datasets":[],"collections":{},"files":{"out":[]},"said":{}}'),
     changed: (chance) =>
       Buffer.from(

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { exportName, type Wanted, wantedBy } from '../../../node/histories/store/exports.js';
+import { exportName, type Wanted, wantedBy } from '../../../node/data/model-store/exports.js';
 
 const ID = '0ae4091292800040';
 const BOOLEANS = [true, false];

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { keptJobs } from '../../../node/histories/store/kept-jobs.js';
+import { keptJobs } from '../../../node/data/model-store/kept-jobs.js';
 import { checkDraft } from '../../../protocol/log/draft-check.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 

@@ -1,6 +1,13 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { compileFilters, compileOrder, type Fields, like, page, parseTime } from '../../../node/histories/query.js';
+import {
+  compileFilters,
+  compileOrder,
+  type Fields,
+  like,
+  page,
+  parseTime,
+} from '../../../node/data/histories/query.js';
 
 interface Thing {
   name: string;

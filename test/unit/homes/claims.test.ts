@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { claimOwn } from '../../../node/accounts/claims.js';
 import type { DirectoryAccount } from '../../../node/accounts/directory.js';
-import { type Logger, silentLogger } from '../../../protocol/runtime/logger.js';
-import { directoryErrors } from '../../../protocol/wire/calls/directory-errors.js';
+import { claimOwn } from '../../../node/network/homes/claims.js';
+import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
+import { type Logger, silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { MemoryStore } from '../../support/memory-store.js';
 
 const NONE = new Set<string>();

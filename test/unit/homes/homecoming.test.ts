@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Homecoming } from '../../../node/accounts/homecoming.js';
+import { Homecoming } from '../../../node/network/homes/failback.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 const QUIET = 60_000;

@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { LogCourier } from '../../../node/accounts/gathering.js';
 import { HeldLeases } from '../../../node/accounts/held-leases.js';
-import { type HomeFollower, Homes } from '../../../node/accounts/homes.js';
-import { Changes } from '../../../node/changes/changes.js';
-import { SLICE_WEIGHT } from '../../../node/changes/plan.js';
-import type { Holder, Holders } from '../../../node/replication/holders.js';
+import { Changes } from '../../../node/data/bulk/changes.js';
+import { SLICE_WEIGHT } from '../../../node/data/bulk/plan.js';
+import type { LogCourier } from '../../../node/network/homes/gathering.js';
+import { type HomeFollower, Homes } from '../../../node/network/homes/homes.js';
+import type { Holder, Holders } from '../../../node/network/replication/holders.js';
 import { hidOf } from '../../../protocol/account/records.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { drive, driveUntil } from '../drain/world.js';

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { Origins } from '../../../node/accounts/origins.js';
+import { Origins } from '../../../node/network/homes/origins.js';
 import { OriginCheck } from '../../../node/peers/origin-check.js';
+import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { issueLease } from '../../../protocol/trust/lease.js';
-import { directoryErrors } from '../../../protocol/wire/calls/directory-errors.js';
 
 const ACCOUNT = '00000000000000a1';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { Sealer } from '../../../node/accounts/api-keys.js';
-import { KeyRing } from '../../../node/accounts/key-ring.js';
-import { type NetworkRecord, readNetworkRecord, writeNetworkRecord } from '../../../node/network-record.js';
+import { Sealer } from '../../../node/accounts/auth/api-keys.js';
+import { KeyRing } from '../../../node/accounts/auth/key-ring.js';
+import { type NetworkRecord, readNetworkRecord, writeNetworkRecord } from '../../../node/network/network-record.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { seededRandom } from '../wire/fixture.js';
 

@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import { Merges } from '../../../node/accounts/merges.js';
-import { settleHids } from '../../../node/accounts/settle.js';
+import { Merges } from '../../../node/network/homes/merges.js';
+import { settleHids } from '../../../node/network/homes/settle.js';
 import { hidOf } from '../../../protocol/account/records.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import {
   ACCOUNT,

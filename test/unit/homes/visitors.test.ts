@@ -1,10 +1,10 @@
 /** Somebody who worked as a visitor at one node, and has an account at home at another. */
 import { afterEach, expect, it } from 'vitest';
-import type { Session } from '../../../node/accounts/session.js';
+import type { Session } from '../../../node/accounts/auth/session.js';
 import { Visitors } from '../../../node/accounts/visitors.js';
 import { AccountCalls } from '../../../node/peers/account-calls.js';
 import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { ACCOUNT, type TestNode, until, World } from './world.js';
 

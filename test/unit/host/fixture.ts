@@ -1,9 +1,9 @@
 /** Real libp2p hosts on loopback, with gates that tests open peer by peer. */
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import type { CreateHost } from '../../../protocol/runtime/create-host.js';
-import type { Gate, Host } from '../../../protocol/runtime/host.js';
-import { createLibp2pHost } from '../../../protocol/runtime/libp2p-host.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import type { CreateHost } from '../../../protocol/runtime/p2p/create-host.js';
+import type { Gate, Host } from '../../../protocol/runtime/p2p/host.js';
+import { createLibp2pHost } from '../../../protocol/runtime/p2p/libp2p-host.js';
 import { openGate } from '../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { Chance } from '../../sim/chance.js';

@@ -2,7 +2,7 @@ import { Socket } from 'node:net';
 import { Writable } from 'node:stream';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
-import { joinWrites } from '../../../protocol/runtime/joined-writes.js';
+import { joinWrites } from '../../../protocol/runtime/p2p/joined-writes.js';
 import { connect, Hosts, soon } from './fixture.js';
 
 /** `calls` has the bytes of each system call. */

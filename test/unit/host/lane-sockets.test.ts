@@ -3,9 +3,9 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { connect as connectTls } from 'node:tls';
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
-import { laneAddress } from '../../../protocol/runtime/lane-address.js';
-import { LaneSockets, UNPROVEN_MAX, UNPROVEN_MS } from '../../../protocol/runtime/lane-sockets.js';
-import { createNode } from '../../../protocol/runtime/libp2p-node.js';
+import { laneAddress } from '../../../protocol/runtime/p2p/lane-address.js';
+import { LaneSockets, UNPROVEN_MAX, UNPROVEN_MS } from '../../../protocol/runtime/p2p/lane-sockets.js';
+import { createNode } from '../../../protocol/runtime/p2p/libp2p-node.js';
 import { openGate } from '../../../protocol/trust/gater.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { FrameReader } from '../../../protocol/wire/bulk.js';

@@ -3,7 +3,7 @@ import { pipe } from 'it-pipe';
 import { afterEach, describe, expect, it } from 'vitest';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { ByteStream, Host } from '../../../protocol/runtime/host.js';
+import type { ByteStream, Host } from '../../../protocol/runtime/p2p/host.js';
 import { receive, send } from '../../../protocol/wire/bulk.js';
 import { deferred } from '../wire/fixture.js';
 import { connect, Hosts, KINDS, soon } from './fixture.js';

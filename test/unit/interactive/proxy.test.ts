@@ -6,15 +6,15 @@ import { type AddressInfo, connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import type { Address } from '../../../node/interactive/addresses.js';
-import { finishFile } from '../../../node/interactive/interactive-run.js';
+import { keepRun, stateFolder } from '../../../node/jobs/handler/run-state.js';
+import type { Address } from '../../../node/jobs/interactive/addresses.js';
+import { finishFile } from '../../../node/jobs/interactive/interactive-run.js';
 import {
   CONNECTIONS_MAX,
   type InteractiveDeps,
   InteractiveTools,
-} from '../../../node/interactive/interactive-tools.js';
-import { headersForBrowser, pathForTool } from '../../../node/interactive/passed-on.js';
-import { keepRun, stateFolder } from '../../../node/jobs/run-state.js';
+} from '../../../node/jobs/interactive/interactive-tools.js';
+import { headersForBrowser, pathForTool } from '../../../node/jobs/interactive/passed-on.js';
 import type { Tool } from '../../../node/toolbox/tool.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { ManualClock } from '../../support/manual-clock.js';

@@ -1,7 +1,7 @@
 /** From the wrapper of an interactive tool to the spec of its run. */
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { asInteractive } from '../../../node/interactive/interactive-run.js';
+import { asInteractive } from '../../../node/jobs/interactive/interactive-run.js';
 import type { RunSpec } from '../../../node/jobs/run-spec.js';
 import { lintFile } from '../../../node/toolbox/lint/lint.js';
 import { whyNotInteractive } from '../../../node/toolbox/requirements/interactive-needs.js';

@@ -1,9 +1,9 @@
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { jobId, outputOf } from '../../../node/invocations/progress.js';
-import { lastExecutor } from '../../../node/jobs/across-homes.js';
-import type { HandlerPool } from '../../../node/jobs/handler-pool.js';
+import type { HandlerPool } from '../../../node/jobs/handler/handler-pool.js';
+import { lastExecutor } from '../../../node/jobs/handover/across-homes.js';
 import type { Executor, RunEvents, RunSpec } from '../../../node/jobs/run-spec.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
+import { jobId, outputOf } from '../../../node/workflows/invocations/progress.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { canonicalView } from '../../../protocol/log/view.js';
 import { ManualClock } from '../../support/manual-clock.js';

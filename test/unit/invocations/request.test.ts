@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { withActions } from '../../../node/invocations/actions.js';
-import { requestedRuns } from '../../../node/invocations/request.js';
-import { put } from '../../../node/invocations/step-state.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { PostJobAction } from '../../../node/workflows/definition.js';
+import { withActions } from '../../../node/workflows/invocations/actions.js';
+import { requestedRuns } from '../../../node/workflows/invocations/request.js';
+import { put } from '../../../node/workflows/invocations/step-state.js';
 import { runInput } from '../../../node/workflows/run-form.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { step, toolStep, workflow } from './workflows.js';
 
 const parameter = (state: JsonObject) => step('parameter_input', { label: 'n', uuid: 'u-1', state });

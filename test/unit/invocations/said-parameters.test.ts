@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { checkParameters } from '../../../node/invocations/said-parameters.js';
 import type { Toolbox, ToolContext } from '../../../node/toolbox/tool.js';
+import { checkParameters } from '../../../node/workflows/invocations/said-parameters.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
 import { collectionTools, removeCollectionTools } from '../api/collection-tools.js';
 import { step, toolStep, workflow } from './workflows.js';
 

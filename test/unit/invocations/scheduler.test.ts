@@ -1,10 +1,10 @@
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
-import type { NewInvocation } from '../../../node/invocations/invocations.js';
-import { jobId, outputOf } from '../../../node/invocations/progress.js';
-import { wantsTidying } from '../../../node/invocations/tidying.js';
-import type { HandlerPool } from '../../../node/jobs/handler-pool.js';
+import type { HandlerPool } from '../../../node/jobs/handler/handler-pool.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
 import type { PostJobAction } from '../../../node/workflows/definition.js';
+import type { NewInvocation } from '../../../node/workflows/invocations/invocations.js';
+import { jobId, outputOf } from '../../../node/workflows/invocations/progress.js';
+import { wantsTidying } from '../../../node/workflows/invocations/tidying.js';
 import type { InvocationInput } from '../../../protocol/account/records.js';
 import { collectionTools, removeCollectionTools } from '../api/collection-tools.js';
 import { type RealHandlers, realHandlers } from '../jobs/real-handlers.js';

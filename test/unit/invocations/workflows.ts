@@ -2,15 +2,15 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
-import { Invocations, type NewInvocation } from '../../../node/invocations/invocations.js';
-import { Scheduler } from '../../../node/invocations/scheduler.js';
-import { StepRun } from '../../../node/invocations/step-run.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
 import { openEngine } from '../../../node/toolbox/user-tool/quickjs.js';
 import type { Connection, WorkflowDefinition, WorkflowStep } from '../../../node/workflows/definition.js';
+import { Invocations, type NewInvocation } from '../../../node/workflows/invocations/invocations.js';
+import { Scheduler } from '../../../node/workflows/invocations/scheduler.js';
+import { StepRun } from '../../../node/workflows/invocations/step-run.js';
 import type { InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { type Clock, systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ANNA, HISTORY, nextId, type World } from '../jobs/world.js';
 
 export function step(type: WorkflowStep['type'], more: Partial<WorkflowStep> = {}): WorkflowStep {

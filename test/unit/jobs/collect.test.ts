@@ -3,7 +3,7 @@ import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symli
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { collectOutputs } from '../../../node/jobs/collect.js';
+import { collectOutputs } from '../../../node/jobs/outputs/collect.js';
 import { type RunOutput, runPaths } from '../../../node/jobs/run-spec.js';
 import { FakeDatatypes } from './fakes.js';
 

@@ -2,9 +2,9 @@ import { linkSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, write
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { discover } from '../../../node/jobs/discover.js';
-import type { Provided } from '../../../node/jobs/provided-metadata.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
+import { discover } from '../../../node/jobs/outputs/discover.js';
+import type { Provided } from '../../../node/jobs/outputs/provided-metadata.js';
 import { runPaths } from '../../../node/jobs/run-spec.js';
 import type { DiscoverRule } from '../../../node/toolbox/tool.js';
 

@@ -1,4 +1,5 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { type HomeLine, noOtherHome } from '../../../node/jobs/handover/outbox.js';
 import {
   ASK_FIRST_MS,
   ASK_LAST_MS,
@@ -9,10 +10,9 @@ import {
   type PeerWord,
   peerGone,
   UPLOAD_GRACES,
-} from '../../../node/jobs/elsewhere.js';
+} from '../../../node/jobs/handover/remote-runs.js';
 import { JOB_NAMESPACES } from '../../../node/jobs/namespaces.js';
-import { type HomeLine, noOtherHome } from '../../../node/jobs/outbox.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { FakeExecutor } from './fakes.js';
 import { ANNA, BERT, HISTORY, removeWorlds, World } from './world.js';

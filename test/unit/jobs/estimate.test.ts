@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { describeWait, expectedWaitMs, RunTimes, type WaitFacts } from '../../../node/jobs/estimate.js';
+import { describeWait, expectedWaitMs, RunTimes, type WaitFacts } from '../../../node/jobs/queue/estimate.js';
 
 const MINUTE = 60_000;
 

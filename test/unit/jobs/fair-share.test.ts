@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Claim, JobLimit } from '../../../node/jobs/destination.js';
-import { FairShare, type Queued } from '../../../node/jobs/fair-share.js';
-import { SortedSet } from '../../../node/jobs/turns/sorted-set.js';
+import { FairShare, type Queued } from '../../../node/jobs/queue/fair-share.js';
+import { SortedSet } from '../../../node/jobs/queue/sorted-set.js';
 
 const LANES = ['local', 'upload'];
 const SEEDED = { seed: 13, numRuns: 150 };

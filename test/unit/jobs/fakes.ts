@@ -1,7 +1,7 @@
 /** Stand-ins for what the job side uses: an executor that runs nothing, a toolbox of shell lines, simple datatypes. */
 import { readFile, stat } from 'node:fs/promises';
 import { gunzipSync } from 'node:zlib';
-import type { Datatype, Datatypes, Inspection } from '../../../node/datasets/datatypes.js';
+import type { Datatype, Datatypes, Inspection } from '../../../node/formats/datatypes/datatypes.js';
 import type { Executor, RunEvents, RunResult, RunSpec } from '../../../node/jobs/run-spec.js';
 import type { FailureRule, OutputPlan, PreparedCommand, Tool, Toolbox } from '../../../node/toolbox/tool.js';
 import type { LeaseSource } from '../../../protocol/log/account-log.js';

@@ -2,8 +2,8 @@
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { processesOf } from '../../../node/jobs/process-sweep.js';
-import { readMarks, stateFile } from '../../../node/jobs/run-state.js';
+import { processesOf } from '../../../node/jobs/handler/process-sweep.js';
+import { readMarks, stateFile } from '../../../node/jobs/handler/run-state.js';
 import type { DiscoverRule } from '../../../node/toolbox/tool.js';
 import { type Compiled, compileEntry } from './compile.js';
 import { FakeExecutor } from './fakes.js';

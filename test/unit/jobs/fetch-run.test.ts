@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { runFetch } from '../../../node/jobs/fetch-run.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { type RunFetch, type RunFetchCollection, type RunSpec, runPaths } from '../../../node/jobs/run-spec.js';
+import { runFetch } from '../../../node/jobs/upload/fetch-run.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { tarOf, zipOf } from '../tool-test/archives.js';
 

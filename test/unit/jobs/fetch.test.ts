@@ -5,13 +5,13 @@ import { Readable } from 'node:stream';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import type { Datatypes } from '../../../node/datasets/datatypes.js';
-import { fetchItem } from '../../../node/jobs/fetch.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
+import type { Datatypes } from '../../../node/formats/datatypes/datatypes.js';
 import { RoomLacking } from '../../../node/jobs/room.js';
 import type { RunFetch } from '../../../node/jobs/run-spec.js';
-import { TextLines } from '../../../node/jobs/text-lines.js';
-import type { FetchOptions } from '../../../node/jobs/unpack-upload.js';
+import { fetchItem } from '../../../node/jobs/upload/fetch.js';
+import { TextLines } from '../../../node/jobs/upload/text-lines.js';
+import type { FetchOptions } from '../../../node/jobs/upload/unpack-upload.js';
 import { zipOf } from '../tool-test/archives.js';
 import { FakeDatatypes } from './fakes.js';
 

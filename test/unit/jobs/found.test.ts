@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
-import { innerCollectionId } from '../../../node/datasets/collection-drafts.js';
-import { fittedList } from '../../../node/jobs/fitted-list.js';
-import { type FoundList, foundDrafts, foundId, LIST_BYTES_MAX, readFound } from '../../../node/jobs/found.js';
+import { innerCollectionId } from '../../../node/data/collections/collection-drafts.js';
+import { fittedList } from '../../../node/jobs/outputs/fitted-list.js';
+import { type FoundList, foundDrafts, foundId, LIST_BYTES_MAX, readFound } from '../../../node/jobs/outputs/found.js';
+import { takeOutputs } from '../../../node/jobs/outputs/take-outputs.js';
 import type { FoundFile, RunOutputResult, RunResult, RunSpec } from '../../../node/jobs/run-spec.js';
-import { takeOutputs } from '../../../node/jobs/take-outputs.js';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { checkDraft } from '../../../protocol/log/draft-check.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
 
 const JOB = '00000000000000c1';
 const HISTORY = '00000000000000b1';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { glob } from '../../../node/jobs/glob.js';
+import { glob } from '../../../node/jobs/outputs/glob.js';
 
 describe('the wildcards of a name', () => {
   it.each<[pattern: string, fits: string[], fitsNot: string[]]>([

@@ -1,11 +1,11 @@
 /** A handler process with simple datatypes, for tests. */
 import { existsSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { Handler } from '../../../node/jobs/handler.js';
-import { processChannel } from '../../../node/jobs/handler-channel.js';
-import { jobPath } from '../../../node/jobs/job-path.js';
+import { Handler } from '../../../node/jobs/handler/handler.js';
+import { processChannel } from '../../../node/jobs/handler/handler-channel.js';
+import { jobPath } from '../../../node/toolbox/requirements/job-path.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { FakeDatatypes } from './fakes.js';
 
 /** A tool that leaves `stall` among its outputs has the first handler that reads one of them stand still there. */

@@ -14,8 +14,8 @@ import { readFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { Handler } from '../../../node/jobs/handler.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
+import { Handler } from '../../../node/jobs/handler/handler.js';
 import {
   type FromHandler,
   type RunResult,
@@ -26,7 +26,7 @@ import {
 } from '../../../node/jobs/run-spec.js';
 import type { DiscoverRule } from '../../../node/toolbox/tool.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 
 let root: string;
 let folder: string;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Failure } from '../../../node/jobs/destination.js';
+import { type Held, type JobEvent, needsStartRecord, next } from '../../../node/jobs/dispatch/next.js';
 import type { Loan } from '../../../node/jobs/lending/loan.js';
-import { type Held, type JobEvent, needsStartRecord, next } from '../../../node/jobs/next.js';
 
 const note = { account: 'a', job: 'j', order: 1, epoch: 1, forgiven: 0 };
 const job = (more: Partial<Held> = {}): Held => ({ attempt: 1, crashes: 0, note, ...more });

@@ -1,8 +1,8 @@
 import { afterEach, expect, it } from 'vitest';
+import { DELIVERED_KEPT_MS, DELIVERED_MAX, Outbox, type OutboxDeps } from '../../../node/jobs/handover/outbox.js';
 import { JOB_NAMESPACES } from '../../../node/jobs/namespaces.js';
-import { DELIVERED_KEPT_MS, DELIVERED_MAX, Outbox, type OutboxDeps } from '../../../node/jobs/outbox.js';
 import type { JobOutcome } from '../../../protocol/account/entries.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { FakeLeases } from './fakes.js';

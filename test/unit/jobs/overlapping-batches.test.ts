@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { inOverlappingBatches } from '../../../node/jobs/overlapping-batches.js';
+import { inOverlappingBatches } from '../../../node/jobs/submit/overlapping-batches.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 
 /** Ten items in batches of two; the test says when each batch is synced, or fails. */

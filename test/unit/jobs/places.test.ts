@@ -3,9 +3,9 @@ import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, wr
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import type { HandlerPool } from '../../../node/jobs/handler-pool.js';
-import { processesOf } from '../../../node/jobs/process-sweep.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
+import type { HandlerPool } from '../../../node/jobs/handler/handler-pool.js';
+import { processesOf } from '../../../node/jobs/handler/process-sweep.js';
 import { runPaths } from '../../../node/jobs/run-spec.js';
 import { canSealUsers } from '../../../node/jobs/runners/sandbox-program.js';
 import { ProgramStock } from '../../../node/toolbox/requirements/program-stock.js';
@@ -16,7 +16,7 @@ import {
 } from '../../../node/toolbox/requirements/requirements.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { IMAGE, openPodman, type TestPodman, unpackImage } from '../../support/podman.js';
 import { itWith } from '../../support/programs.js';
 import { type RealHandlers, realHandlers } from './real-handlers.js';

@@ -3,10 +3,10 @@ import { chmodSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, wr
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ActiveRun } from '../../../node/jobs/active-run.js';
-import { Indexer } from '../../../node/jobs/index-files.js';
+import { ActiveRun } from '../../../node/jobs/handler/active-run.js';
+import { ToolVersions } from '../../../node/jobs/handler/tool-versions.js';
+import { Indexer } from '../../../node/jobs/outputs/index-files.js';
 import type { RunOutputResult } from '../../../node/jobs/run-spec.js';
-import { ToolVersions } from '../../../node/jobs/tool-versions.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 let folder: string;

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { readProvided } from '../../../node/jobs/provided-metadata.js';
+import { readProvided } from '../../../node/jobs/outputs/provided-metadata.js';
 
 let folder: string;
 

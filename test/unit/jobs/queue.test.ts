@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { describePosition, JobQueue, type Queued } from '../../../node/jobs/queue.js';
-import type { Store } from '../../../protocol/runtime/store.js';
+import { describePosition, JobQueue, type Queued } from '../../../node/jobs/queue/queue.js';
+import type { Store } from '../../../protocol/runtime/store/store.js';
 
 const noStore = {} as Store;
 

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { readiness } from '../../../node/jobs/readiness.js';
+import { readiness } from '../../../node/jobs/dispatch/readiness.js';
 import type { AccountView, CollectionRecord, JobRecord } from '../../../protocol/account/records.js';
 
 const MAKER = '00000000000000c1';

@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import type { Submission } from '../../../node/jobs/job.js';
-import { replacementOffered } from '../../../node/jobs/replacement.js';
+import { replacementOffered } from '../../../node/jobs/submit/replacement.js';
 import { ANNA, removeWorlds, submission, World } from './world.js';
 
 let world: World;

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
-import { makeRunFolder } from '../../../node/jobs/run-environment.js';
+import { makeRunFolder } from '../../../node/jobs/handler/run-environment.js';
 import type { RunSpec } from '../../../node/jobs/run-spec.js';
 import { scratchFolder } from '../../support/processes.js';
 

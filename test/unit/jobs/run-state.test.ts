@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
+import { damageOfRun, keepRun, readKeptRun, removeRun, stateFolder } from '../../../node/jobs/handler/run-state.js';
 import type { RunSpec, RunWork } from '../../../node/jobs/run-spec.js';
-import { damageOfRun, keepRun, readKeptRun, removeRun, stateFolder } from '../../../node/jobs/run-state.js';
 import { runName } from '../../../node/jobs/runners/run-name.js';
 import type { DiscoverRule } from '../../../node/toolbox/tool.js';
 import { POINT } from '../interactive/spec.js';

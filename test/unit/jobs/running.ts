@@ -1,9 +1,9 @@
 /** A node's job side with real handler processes, which a test can kill and start again. */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { HANDLER_DEFAULTS, HandlerPool, type HandlerPoolOptions } from '../../../node/jobs/handler-pool.js';
+import { HANDLER_DEFAULTS, HandlerPool, type HandlerPoolOptions } from '../../../node/jobs/handler/handler-pool.js';
 import { sleep, systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { removeWorlds, World } from './world.js';
 
 const LOOKS_MAX = 5000;

@@ -3,11 +3,11 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { ActiveRun } from '../../../node/jobs/active-run.js';
-import { followRun } from '../../../node/jobs/follow-run.js';
-import { environmentOf, makeToolFolder } from '../../../node/jobs/run-environment.js';
+import { ActiveRun } from '../../../node/jobs/handler/active-run.js';
+import { followRun } from '../../../node/jobs/handler/follow-run.js';
+import { environmentOf, makeToolFolder } from '../../../node/jobs/handler/run-environment.js';
+import { keepRun, readMarks, stateFile } from '../../../node/jobs/handler/run-state.js';
 import { type RunLimits, type RunSpec, runPaths } from '../../../node/jobs/run-spec.js';
-import { keepRun, readMarks, stateFile } from '../../../node/jobs/run-state.js';
 import { bashOfThisMachine } from '../../../node/jobs/runners/shells.js';
 import type { CommandWork } from '../../../node/jobs/runners/start.js';
 import { ThisMachine } from '../../../node/jobs/runners/this-machine.js';

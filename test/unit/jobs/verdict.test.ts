@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Ended, judge } from '../../../node/jobs/verdict.js';
+import { type Ended, judge } from '../../../node/jobs/outputs/verdict.js';
 import type { FailureRule } from '../../../node/toolbox/tool.js';
 
 const ended = (fields: Partial<Ended>): Ended => ({ exitCode: 0, signal: null, stdout: '', stderr: '', ...fields });

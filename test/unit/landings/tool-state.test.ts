@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { wrongInState } from '../../../node/landings/tool-state.js';
+import { wrongInState } from '../../../node/data/landings/tool-state.js';
 import type { ToolParameter } from '../../../node/toolbox/tool.js';
 
 const parameter = (name: string, type: string, more: object = {}): ToolParameter =>

@@ -4,7 +4,7 @@ import type { AccountLog, SegmentRun } from '../../../protocol/log/account-log.j
 import { LogExchange, type LogExchangePolicy, logCalls, serveLog } from '../../../protocol/log/exchange.js';
 import { shortRuns } from '../../../protocol/log/short-runs.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { call } from '../../../protocol/wire/rpc.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';
 import {

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
+import type { Draft } from '../../../protocol/account/entry.js';
 import type { Applied } from '../../../protocol/log/account-log.js';
-import type { Draft } from '../../../protocol/log/entry.js';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,

@@ -1,9 +1,9 @@
 /** The log knows which blobs its accounts need, whatever the order in which entries come, and after a version that did not. */
 import { afterEach, describe, expect, it } from 'vitest';
+import type { Draft } from '../../../protocol/account/entry.js';
 import type { EntryDefinition } from '../../../protocol/account/kind.js';
 import { KINDS } from '../../../protocol/account/kinds.js';
 import { unreadBlobs } from '../../../protocol/log/blob-needs.js';
-import type { Draft } from '../../../protocol/log/entry.js';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
 import {
   ACCOUNT,

@@ -1,10 +1,10 @@
 /** The totals in each account's row: they are right however the entries came, and a row without them hides no job. */
 import { afterEach, expect, it } from 'vitest';
+import type { Draft } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
-import type { Draft } from '../../../protocol/log/entry.js';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
 import type { Tally } from '../../../protocol/log/tally.js';
-import { readJson } from '../../../protocol/runtime/store.js';
+import { readJson } from '../../../protocol/runtime/store/store.js';
 import { LoadCount } from '../../support/load-count.js';
 import {
   ACCOUNT,

@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { afterEach, describe, expect, it } from 'vitest';
-import type { Entry } from '../../../protocol/log/entry.js';
+import type { Entry } from '../../../protocol/account/entry.js';
+import type { StoredRecord } from '../../../protocol/account/patch.js';
 import { fold } from '../../../protocol/log/fold.js';
 import { entryKey, LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
-import type { StoredRecord } from '../../../protocol/log/patch.js';
 import { decodeEntry } from '../../../protocol/log/segment.js';
 import { canonicalView } from '../../../protocol/log/view.js';
-import { openStore, type Store } from '../../../protocol/runtime/store.js';
+import { openStore, type Store } from '../../../protocol/runtime/store/store.js';
 import { ForgetfulDb } from '../../support/forgetful-db.js';
 import {
   ACCOUNT,

@@ -2,15 +2,21 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Draft, SegmentKey } from '../../../protocol/account/entry.js';
 import type { AccountLog, LeaseSource, SegmentRun } from '../../../protocol/log/account-log.js';
-import type { Draft, SegmentKey } from '../../../protocol/log/entry.js';
 import type { SegmentHead } from '../../../protocol/log/segment.js';
 import { openAccountLog } from '../../../protocol/log/store-account-log.js';
 import type { SegmentTrust } from '../../../protocol/log/trust.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { type Logger, silentLogger } from '../../../protocol/runtime/logger.js';
+import { type Logger, silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { openStore, type Range, type Store, type StoreDeps, type StoreOp } from '../../../protocol/runtime/store.js';
+import {
+  openStore,
+  type Range,
+  type Store,
+  type StoreDeps,
+  type StoreOp,
+} from '../../../protocol/runtime/store/store.js';
 
 export const ACCOUNT = '00000000000000a1';
 export const HISTORY = '00000000000000b1';

@@ -1,8 +1,8 @@
 /** A disk that takes no more bytes: everything can be read, nothing is built on what is in doubt, and it goes on by itself. */
 import { afterEach, expect, it } from 'vitest';
 import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
-import type { Store, StoreOp } from '../../../protocol/runtime/store.js';
-import { storeErrors } from '../../../protocol/runtime/store.js';
+import type { Store, StoreOp } from '../../../protocol/runtime/store/store.js';
+import { storeErrors } from '../../../protocol/runtime/store/store.js';
 import { ACCOUNT, HISTORY, historyCreated, historyRenamed, openTestLog, removeTestLogs } from './fixture.js';
 
 afterEach(removeTestLogs);

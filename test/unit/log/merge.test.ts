@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { Patch, StoredRecord } from '../../../protocol/account/patch.js';
 import { mergePatch, toPlain } from '../../../protocol/log/merge.js';
-import type { Patch, StoredRecord } from '../../../protocol/log/patch.js';
 
 const field = fc.constantFrom('a', 'b', '__proto__', 'constructor');
 const value = fc.oneof(fc.constantFrom<JsonValue>(1, 2, 'x', null, true), fc.constant<JsonValue>({ deep: [1] }));

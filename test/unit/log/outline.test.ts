@@ -1,16 +1,16 @@
 /** A view that reads its records when they are asked for: the same as one that has them all, whatever was written in between. */
 import fc from 'fast-check';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { Draft } from '../../../protocol/account/entry.js';
+import type { StoredRecord } from '../../../protocol/account/patch.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { SegmentRun } from '../../../protocol/log/account-log.js';
-import type { Draft } from '../../../protocol/log/entry.js';
 import { LOG_NAMESPACE, numberKey } from '../../../protocol/log/namespaces.js';
 import { readOutlines } from '../../../protocol/log/outline-rows.js';
-import type { StoredRecord } from '../../../protocol/log/patch.js';
 import { RowReader } from '../../../protocol/log/rows.js';
 import { canonicalView, FoldedView } from '../../../protocol/log/view.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
-import { type Logger, silentLogger } from '../../../protocol/runtime/logger.js';
+import { type Logger, silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import {
   ACCOUNT,
   collect,

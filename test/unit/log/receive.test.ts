@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import type { Draft, JsonObject, SegmentKey } from '../../../protocol/account/entry.js';
 import type { SegmentRun } from '../../../protocol/log/account-log.js';
-import type { Draft, JsonObject, SegmentKey } from '../../../protocol/log/entry.js';
 import { HYBRID_MS_MAX, hybridTime } from '../../../protocol/log/hybrid-clock.js';
 import { entryKey, LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
 import {
@@ -13,7 +13,7 @@ import {
   toHex,
 } from '../../../protocol/log/segment.js';
 import { canonicalView } from '../../../protocol/log/view.js';
-import { type Logger, silentLogger } from '../../../protocol/runtime/logger.js';
+import { type Logger, silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import {
   ACCOUNT,
   collect,

@@ -1,7 +1,7 @@
 /** A view with more records than it may keep in memory forgets those that are on the disk, and only those. */
 import { describe, expect, it } from 'vitest';
+import type { StoredRecord } from '../../../protocol/account/patch.js';
 import { Outlines } from '../../../protocol/log/outline.js';
-import type { StoredRecord } from '../../../protocol/log/patch.js';
 import { FoldedView } from '../../../protocol/log/view.js';
 import { ACCOUNT, hex } from './fixture.js';
 

@@ -9,7 +9,7 @@ import {
   peerParameters,
 } from '../../../protocol/membership/liveness.js';
 import { type PeerChange, PeerTable } from '../../../protocol/membership/peer-table.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { HandClock } from '../wire/fixture.js';
 

@@ -1,6 +1,6 @@
 /** What the node's page and `status --watch` call a problem. */
 import { expect, it } from 'vitest';
-import { concernsOf, type HealthFacts } from '../../../node/overview/health.js';
+import { concernsOf, type HealthFacts } from '../../../node/status/health.js';
 
 const HOUR_MS = 3_600_000;
 const WELL: HealthFacts = {

@@ -5,13 +5,13 @@
  */
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
-import { SLICE_WEIGHT } from '../../../node/changes/plan.js';
+import { SLICE_WEIGHT } from '../../../node/data/bulk/plan.js';
 import { RowReader } from '../../../protocol/log/rows.js';
 import type { FoldedView } from '../../../protocol/log/view.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { openEventLoop } from '../../../protocol/runtime/event-loop.js';
 import { Background } from '../../../protocol/runtime/lifecycle.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { STEPS_PER_TURN } from '../../../protocol/runtime/slices.js';
 import { scratchFolder } from '../../support/processes.js';
 import { HISTORY } from '../log/fixture.js';

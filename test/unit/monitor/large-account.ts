@@ -7,7 +7,7 @@ import { Visitor } from '../../../bin/demo/visitor.js';
 import { createNode } from '../../../node/node.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { openEventLoop } from '../../../protocol/runtime/event-loop.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { datasetCreated, HISTORY, hex, historyCreated, holding, jobEnded, jobSubmitted } from '../log/fixture.js';
 import { newNodeOptions, QUIET, TOKEN } from './support.js';
 

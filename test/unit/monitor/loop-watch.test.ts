@@ -2,11 +2,11 @@
 import { EventEmitter } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import { LoopWatch } from '../../../protocol/monitor/loop-watch.js';
-import { Metrics } from '../../../protocol/monitor/metrics.js';
+import { LoopWatch } from '../../../protocol/ops/monitor/loop-watch.js';
+import { Metrics } from '../../../protocol/ops/monitor/metrics.js';
 import { openEventLoop } from '../../../protocol/runtime/event-loop.js';
 import { Background } from '../../../protocol/runtime/lifecycle.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { onWorkMark } from '../../../protocol/runtime/work-marks.js';
 import { seriesIn } from './support.js';
 

@@ -1,19 +1,24 @@
 import { join } from 'node:path';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
-import { declareNodes, NODES_WITH_SERIES_MAX } from '../../../coordinator/node-metrics.js';
-import { newRecord, type Peer } from '../../../coordinator/peer.js';
-import type { JobChange } from '../../../node/jobs/keeper.js';
+import { declareNodes, NODES_WITH_SERIES_MAX } from '../../../coordinator/app/node-metrics.js';
+import { newRecord, type Peer } from '../../../coordinator/members/peer.js';
+import type { JobChange } from '../../../node/jobs/dispatch/tracker.js';
 import { newTracked, type Phase, stateOf, type TrackedJob } from '../../../node/jobs/tracked.js';
-import { declareJobs } from '../../../node/monitor/job-metrics.js';
-import { whyNoMetrics } from '../../../protocol/monitor/access.js';
-import { declareHost } from '../../../protocol/monitor/host-metrics.js';
-import { Metrics } from '../../../protocol/monitor/metrics.js';
-import { Monitor } from '../../../protocol/monitor/monitor.js';
-import { METRICS_OPTIONS, type MetricsOptions } from '../../../protocol/monitor/options.js';
-import { decideReadiness, type NodeFacts, STALLED_MS, type StoreFacts } from '../../../protocol/monitor/readiness.js';
-import { loadConfig } from '../../../protocol/runtime/config.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
-import { type Db, openLevel, openStore } from '../../../protocol/runtime/store.js';
+import { declareJobs } from '../../../node/status/job-metrics.js';
+import { whyNoMetrics } from '../../../protocol/ops/monitor/access.js';
+import { declareHost } from '../../../protocol/ops/monitor/host-metrics.js';
+import { Metrics } from '../../../protocol/ops/monitor/metrics.js';
+import { Monitor } from '../../../protocol/ops/monitor/monitor.js';
+import { METRICS_OPTIONS, type MetricsOptions } from '../../../protocol/ops/monitor/options.js';
+import {
+  decideReadiness,
+  type NodeFacts,
+  STALLED_MS,
+  type StoreFacts,
+} from '../../../protocol/ops/monitor/readiness.js';
+import { loadConfig } from '../../../protocol/runtime/config/config.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { type Db, openLevel, openStore } from '../../../protocol/runtime/store/store.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { scratchFolder } from '../../support/processes.js';

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Visitor } from '../../../bin/demo/visitor.js';
-import { HandlerPool } from '../../../node/jobs/handler-pool.js';
+import { HandlerPool } from '../../../node/jobs/handler/handler-pool.js';
 import { createNode, type GalaxyNode, openCore } from '../../../node/node.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { LANE_BYTES_MIN } from '../../../protocol/wire/limits.js';
@@ -15,7 +15,7 @@ import { compileEntry } from '../jobs/compile.js';
 import { newNodeOptions, promtool, QUIET, seriesIn, TOKEN } from './support.js';
 
 const scratch = scratchFolder();
-const handler = compileEntry('node/jobs/handler-main.ts');
+const handler = compileEntry('node/jobs/handler/handler-main.ts');
 const BEARER = { authorization: `Bearer ${TOKEN}` };
 const TEXT = 'one line\nand another\n';
 
@@ -55,7 +55,7 @@ beforeAll(async () => {
       early.own = await readinessAt(metricsUrl);
       early.health = (await ask(`${url}/healthz`)).status;
       early.series = seriesIn(await nodeText());
-      return (await import('../../../protocol/runtime/libp2p-host.js')).createLibp2pHost(...given);
+      return (await import('../../../protocol/runtime/p2p/libp2p-host.js')).createLibp2pHost(...given);
     },
   });
   await node.start();

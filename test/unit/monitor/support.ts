@@ -1,10 +1,10 @@
 /** Nodes in the test's own process, and Prometheus' text format read back. */
 import { spawnSync } from 'node:child_process';
-import type { NodeRuntime } from '../../../node/core.js';
+import type { NodeRuntime } from '../../../node/app/core.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { loadConfig } from '../../../protocol/runtime/config.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { loadConfig } from '../../../protocol/runtime/config/config.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { makeClientFolder } from '../web/client-folder.js';

@@ -1,8 +1,8 @@
 import { gzipSync } from 'node:zlib';
 import { afterEach, describe, expect, it } from 'vitest';
-import { operationOf } from '../../../node/operations/operations.js';
+import { operationOf } from '../../../node/jobs/collection-ops/operations.js';
 import { OPERATION_IDS } from '../../../node/toolbox/operation-ids.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { ANNA, HISTORY, nextId, removeWorlds } from '../jobs/world.js';
 import { hda, hdca, OperationWorld, shapeOf } from './world.js';
 

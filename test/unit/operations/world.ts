@@ -1,15 +1,15 @@
 /** The real job side with the bundled tools, and datasets and collections that a test says in a line. */
 
-import { type Level, levelDrafts } from '../../../node/datasets/collection-drafts.js';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { toolContext } from '../../../node/datasets/tool-context.js';
-import { planToolRun } from '../../../node/datasets/tool-run.js';
+import { type Level, levelDrafts } from '../../../node/data/collections/collection-drafts.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { SubmittedJob } from '../../../node/jobs/job.js';
+import { toolContext } from '../../../node/jobs/submit/tool-context.js';
+import { planToolRun } from '../../../node/jobs/submit/tool-run.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type AccountView, contentOf } from '../../../protocol/account/records.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ANNA, HISTORY, nextId, World } from '../jobs/world.js';
 
 let bundled: Promise<Toolbox> | undefined;

@@ -2,18 +2,18 @@
 
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Visitor } from '../../../bin/demo/visitor.js';
-import { type CoordinatorCore, createCore } from '../../../coordinator/core.js';
-import { type CoordinatorDoors, createDoors } from '../../../coordinator/doors.js';
+import { type CoordinatorDoors, createDoors } from '../../../coordinator/app/adapters.js';
+import { type CoordinatorCore, createCore } from '../../../coordinator/app/core.js';
+import { invite } from '../../../coordinator/app/operator.js';
 import { HttpDoor } from '../../../coordinator/http/server.js';
-import { invite } from '../../../coordinator/operator.js';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
-import { hostOnLibp2p } from '../../../protocol/runtime/create-host.js';
+import { LiveOptions } from '../../../protocol/runtime/config/live-options.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { Lifecycle } from '../../../protocol/runtime/lifecycle.js';
-import { LiveOptions } from '../../../protocol/runtime/live-options.js';
-import { createLogger } from '../../../protocol/runtime/logger.js';
+import { createLogger } from '../../../protocol/runtime/logging/logger.js';
+import { hostOnLibp2p } from '../../../protocol/runtime/p2p/create-host.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { MemoryStore, Rows } from '../../support/memory-store.js';

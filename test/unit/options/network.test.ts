@@ -3,8 +3,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
-import type { NodeReport } from '../../../node/node-status.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
+import type { NodeReport } from '../../../node/status/node-status.js';
 import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
 

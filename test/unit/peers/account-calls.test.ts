@@ -3,7 +3,7 @@ import { accountErrors } from '../../../node/accounts/errors.js';
 import { AccountCalls } from '../../../node/peers/account-calls.js';
 import type { LandingContent } from '../../../protocol/account/kinds/landing.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { Hosts } from '../host/fixture.js';
 
 const ANNA = '00000000000000a1';

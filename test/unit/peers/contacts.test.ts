@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Contacts, type Dialled, dialOnDemand, type LostContact } from '../../../node/peers/contacts.js';
-import type { ByteStream, Host } from '../../../protocol/runtime/host.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import type { ByteStream, Host } from '../../../protocol/runtime/p2p/host.js';
 import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { driveUntil, evenRandom } from '../drain/world.js';

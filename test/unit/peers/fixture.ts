@@ -1,10 +1,11 @@
 /** A network's papers: a coordinator's key, members with credentials, and a member list in memory. */
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+
+import type { PeerStatus } from '../../../protocol/calls/register.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { issueCredential } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { MemberList } from '../../../protocol/trust/members.js';
 import { issueRevocation } from '../../../protocol/trust/revocation.js';
-import type { PeerStatus } from '../../../protocol/wire/calls/register.js';
 import { MemoryStore } from '../../support/memory-store.js';
 
 export const NETWORK = 'nordic';

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { Heartbeats } from '../../../node/peers/heartbeats.js';
 import { decodeDigest, encodeDigest, heartbeatTopic } from '../../../protocol/membership/heartbeat.js';
-import type { Host } from '../../../protocol/runtime/host.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../../protocol/runtime/p2p/host.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import type { MemberList } from '../../../protocol/trust/members.js';
 import { ManualClock } from '../../support/manual-clock.js';

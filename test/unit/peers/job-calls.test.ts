@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import type { ElsewhereJob, JobWord } from '../../../node/jobs/elsewhere.js';
 import { jobErrors } from '../../../node/jobs/errors.js';
+import type { ElsewhereJob, JobWord } from '../../../node/jobs/handover/remote-runs.js';
 import { JobCalls } from '../../../node/peers/job-calls.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { Hosts } from '../host/fixture.js';
 
 const ANNA = '00000000000000a1';

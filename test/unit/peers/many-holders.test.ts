@@ -1,11 +1,11 @@
 /** A node's way to a large blob that it lacks, from the finder of replication down to the streams. */
 import { afterEach, expect, it } from 'vitest';
+import { BlobFinder } from '../../../node/network/replication/blob-finder.js';
+import type { Holders } from '../../../node/network/replication/holders.js';
 import { NetworkLanes } from '../../../node/peers/lanes.js';
-import { BlobFinder } from '../../../node/replication/blob-finder.js';
-import type { Holders } from '../../../node/replication/holders.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { Background } from '../../../protocol/runtime/lifecycle.js';
-import { silentLogger as log } from '../../../protocol/runtime/logger.js';
+import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../protocol/runtime/random.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { content, MiB, put, someBytes } from '../blobs/fixture.js';

@@ -2,10 +2,10 @@ import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } 
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { PeerBook } from '../../../node/peers/peer-book.js';
-import { type Logger, silentLogger } from '../../../protocol/runtime/logger.js';
+import type { PeerStatus } from '../../../protocol/calls/register.js';
+import { type Logger, silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { REPOSITORY_DOMAIN } from '../../../protocol/trust/credential.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
-import type { PeerStatus } from '../../../protocol/wire/calls/register.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { scratchFolder } from '../../support/processes.js';
 import { driveUntil, evenRandom } from '../drain/world.js';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { ACCOUNT_PAUSE_MS, accountKey, Providing, UNPACED_ACCOUNTS } from '../../../node/peers/providing.js';
 import type { BlobRef } from '../../../protocol/blobs/blob.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { driveUntil } from '../drain/world.js';
 

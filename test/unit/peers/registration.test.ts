@@ -1,18 +1,18 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { admit } from '../../../coordinator/admission.js';
+import { admit } from '../../../coordinator/members/admission.js';
 import { Registration, type RegistrationDeps } from '../../../node/peers/registration.js';
-import { hostErrors } from '../../../protocol/runtime/host-errors.js';
-import { Lineage } from '../../../protocol/runtime/lineage.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
-import { NodeKey } from '../../../protocol/trust/identity.js';
 import {
   HELLO_STARTS_MAX,
   type HelloMessage,
   type RegisterDown,
   type RegisterUp,
   registerChannel,
-} from '../../../protocol/wire/calls/register.js';
-import { registerErrors } from '../../../protocol/wire/calls/register-errors.js';
+} from '../../../protocol/calls/register.js';
+import { registerErrors } from '../../../protocol/calls/register-errors.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { hostErrors } from '../../../protocol/runtime/p2p/host-errors.js';
+import { Lineage } from '../../../protocol/runtime/store/lineage.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
 import { type MessageChannel, serveChannel } from '../../../protocol/wire/channel.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';

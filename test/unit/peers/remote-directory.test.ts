@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { RemoteDirectory } from '../../../node/peers/remote-directory.js';
+import { directoryCalls } from '../../../protocol/calls/directory.js';
+import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
-import { directoryCalls } from '../../../protocol/wire/calls/directory.js';
-import { directoryErrors } from '../../../protocol/wire/calls/directory-errors.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { type AnsweredCall, answer, serveCalls } from '../../../protocol/wire/rpc.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';
 

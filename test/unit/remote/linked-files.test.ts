@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { LinkedFiles, stampOf } from '../../../node/remote/linked-files.js';
+import { LinkedFiles, stampOf } from '../../../node/data/file-sources/linked-files.js';
 
 let base: string;
 let folder: string;

@@ -2,8 +2,8 @@ import { appendFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileS
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { sourcePlace } from '../../../node/remote/file-sources.js';
-import { listFolder, readFromFolder, refuseOwnData } from '../../../node/remote/source-folder.js';
+import { sourcePlace } from '../../../node/data/file-sources/file-sources.js';
+import { listFolder, readFromFolder, refuseOwnData } from '../../../node/data/file-sources/source-folder.js';
 
 let base: string;
 let folder: string;

@@ -4,11 +4,11 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { fileSources, sourcePlace } from '../../../node/remote/file-sources.js';
-import { encoded, signedHeaders } from '../../../node/remote/signature.js';
-import { listSource, readSource } from '../../../node/remote/sources.js';
+import { fileSources, sourcePlace } from '../../../node/data/file-sources/file-sources.js';
+import { encoded, signedHeaders } from '../../../node/data/file-sources/signature.js';
+import { listSource, readSource } from '../../../node/data/file-sources/sources.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { escapeHtml } from '../../../protocol/runtime/text.js';
+import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
 const KEY = { id: 'AKIAIOSFODNN7EXAMPLE', secret: 'wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY' };
 const FILES: Record<string, string> = {

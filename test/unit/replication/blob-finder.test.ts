@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { Allowance } from '../../../node/replication/allowance.js';
-import { BlobFinder } from '../../../node/replication/blob-finder.js';
+import { Allowance } from '../../../node/network/replication/allowance.js';
+import { BlobFinder } from '../../../node/network/replication/blob-finder.js';
 import { Background } from '../../../protocol/runtime/lifecycle.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { evenRandom } from '../drain/world.js';
 import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';

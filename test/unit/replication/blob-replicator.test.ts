@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
-import { BlobReplicator } from '../../../node/replication/blob-replicator.js';
-import { Ledger } from '../../../node/replication/ledger.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { BlobReplicator } from '../../../node/network/replication/blob-replicator.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { drive, driveUntil, evenRandom } from '../drain/world.js';

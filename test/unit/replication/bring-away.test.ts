@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
-import { bringAway } from '../../../node/replication/bring-away.js';
-import { Ledger } from '../../../node/replication/ledger.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { bringAway } from '../../../node/network/replication/bring-away.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { drive } from '../drain/world.js';

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { CurrentHolders } from '../../../node/replication/current-holders.js';
+import { CurrentHolders } from '../../../node/network/replication/current-holders.js';
 import { FakeHolder, FakeHolders } from './lanes.js';
 
 it('the holders are nobody while the node is alone, and tell who listens when that changes', () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { HOURS, isWithin } from '../../../node/replication/hours.js';
+import { HOURS, isWithin } from '../../../node/network/replication/hours.js';
 
 it.each([
   ['22:00-06:00', '21:59', false],

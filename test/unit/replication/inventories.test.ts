@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { BlobReplicator } from '../../../node/replication/blob-replicator.js';
-import { Inventories, nextTurnAt } from '../../../node/replication/inventories.js';
-import { Ledger } from '../../../node/replication/ledger.js';
-import { silentLogger as logger } from '../../../protocol/runtime/logger.js';
+import { BlobReplicator } from '../../../node/network/replication/blob-replicator.js';
+import { Inventories, nextTurnAt } from '../../../node/network/replication/inventories.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
+import { silentLogger as logger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { driveUntil, evenRandom as random } from '../drain/world.js';

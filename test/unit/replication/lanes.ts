@@ -8,7 +8,7 @@ import type {
   LogPush,
   Pacer,
   SegmentLane,
-} from '../../../node/replication/holders.js';
+} from '../../../node/network/replication/holders.js';
 
 export class FakeHolder {
   readonly blobs = new Set<string>();

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { domainsOf, Ledger } from '../../../node/replication/ledger.js';
-import type { StoreOp } from '../../../protocol/runtime/store.js';
+import { domainsOf, Ledger } from '../../../node/network/replication/ledger.js';
+import type { StoreOp } from '../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 

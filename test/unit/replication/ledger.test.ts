@@ -1,7 +1,7 @@
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
-import { Ledger, type LedgerChange } from '../../../node/replication/ledger.js';
+import { Ledger, type LedgerChange } from '../../../node/network/replication/ledger.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { openStore, type Store } from '../../../protocol/runtime/store.js';
+import { openStore, type Store } from '../../../protocol/runtime/store/store.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { scratchFolder } from '../../support/processes.js';

@@ -1,9 +1,9 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { servingDomains } from '../../../node/replication/holders.js';
-import { nextPush } from '../../../node/replication/journal-push.js';
-import { Ledger } from '../../../node/replication/ledger.js';
-import { LogReplicator } from '../../../node/replication/log-replicator.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { servingDomains } from '../../../node/network/replication/holders.js';
+import { nextPush } from '../../../node/network/replication/journal-push.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
+import { LogReplicator } from '../../../node/network/replication/log-replicator.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { LIMITS } from '../../../protocol/wire/limits.js';
 import { encode } from '../../../protocol/wire/rpc.js';
 import { ManualClock } from '../../support/manual-clock.js';

@@ -1,12 +1,12 @@
 /** What must not grow with the network, tried with some hundred members. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { isHeldElsewhere } from '../../../node/replication/blob-finder.js';
-import { BlobReplicator } from '../../../node/replication/blob-replicator.js';
-import { HolderWatch } from '../../../node/replication/holder-watch.js';
-import { servingDomains, withoutAway } from '../../../node/replication/holders.js';
-import { Ledger } from '../../../node/replication/ledger.js';
-import { likelyHolders } from '../../../node/replication/placement.js';
-import { silentLogger as logger } from '../../../protocol/runtime/logger.js';
+import { isHeldElsewhere } from '../../../node/network/replication/blob-finder.js';
+import { BlobReplicator } from '../../../node/network/replication/blob-replicator.js';
+import { HolderWatch } from '../../../node/network/replication/holder-watch.js';
+import { servingDomains, withoutAway } from '../../../node/network/replication/holders.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
+import { likelyHolders } from '../../../node/network/replication/placement.js';
+import { silentLogger as logger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { driveUntil, evenRandom as random } from '../drain/world.js';

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { Holder } from '../../../node/replication/holders.js';
-import { type PlacementRequest, place } from '../../../node/replication/placement.js';
+import type { Holder } from '../../../node/network/replication/holders.js';
+import { type PlacementRequest, place } from '../../../node/network/replication/placement.js';
 
 const holder = (peer: string, change: Partial<Holder> = {}): Holder => ({
   peer,

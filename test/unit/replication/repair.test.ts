@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, it, vi } from 'vitest';
-import { BlobReplicator, type BlobReplicatorOptions } from '../../../node/replication/blob-replicator.js';
-import { HolderWatch } from '../../../node/replication/holder-watch.js';
-import { servingDomains } from '../../../node/replication/holders.js';
-import { Ledger } from '../../../node/replication/ledger.js';
-import { silentLogger as logger } from '../../../protocol/runtime/logger.js';
-import type { PeerStatus } from '../../../protocol/wire/calls/register.js';
+import { BlobReplicator, type BlobReplicatorOptions } from '../../../node/network/replication/blob-replicator.js';
+import { HolderWatch } from '../../../node/network/replication/holder-watch.js';
+import { servingDomains } from '../../../node/network/replication/holders.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
+import type { PeerStatus } from '../../../protocol/calls/register.js';
+import { silentLogger as logger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { driveUntil, evenRandom as random } from '../drain/world.js';

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { Ledger } from '../../../node/replication/ledger.js';
-import { blobsNamedBy, Replication } from '../../../node/replication/replication.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
+import { blobsNamedBy, Replication } from '../../../node/network/replication/replication.js';
 import { blobsNeededBy } from '../../../protocol/account/records.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { driveUntil } from '../drain/world.js';

@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest';
-import { Ledger } from '../../../node/replication/ledger.js';
-import { RestoredHolders } from '../../../node/replication/restored-holders.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { Ledger } from '../../../node/network/replication/ledger.js';
+import { RestoredHolders } from '../../../node/network/replication/restored-holders.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 

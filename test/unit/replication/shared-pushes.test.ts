@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { SharedPushes } from '../../../node/replication/journal-push.js';
+import { SharedPushes } from '../../../node/network/replication/journal-push.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 
 const key = { account: 'a'.repeat(16), epoch: 1, writer: 'b'.repeat(16) };

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { counted, inBytes, inTime } from '../../../protocol/runtime/amounts.js';
+import { counted, inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
 
 it('sizes have at most three digits before the point, and the unit that fits', () => {
   expect([0, 1, 999, 1000, 1500, 999_949, 999_951, 48_507_640, 2e12, 5e15, 5e18].map(inBytes)).toEqual([

@@ -3,7 +3,13 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { NODE_OPTIONS } from '../../../node/options.js';
-import { environmentName, fromText, loadConfig, option, renderConfig } from '../../../protocol/runtime/config.js';
+import {
+  environmentName,
+  fromText,
+  loadConfig,
+  option,
+  renderConfig,
+} from '../../../protocol/runtime/config/config.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const specs = {

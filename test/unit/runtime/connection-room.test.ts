@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { ConnectionRoom } from '../../../protocol/runtime/connection-room.js';
-import { ROOM_LIMITS } from '../../../protocol/runtime/web-connections.js';
+import { ConnectionRoom } from '../../../protocol/runtime/http/connection-room.js';
+import { ROOM_LIMITS } from '../../../protocol/runtime/http/web-connections.js';
 
 it('1000 pages with six connections each fit, also from one address', () => {
   const room = new ConnectionRoom<number>(ROOM_LIMITS);

@@ -7,7 +7,7 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { type ControlHandler, ControlServer, callControl } from '../../../protocol/runtime/control.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const testErrors = defineErrors('control-test', {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { Background, Lifecycle, type Part } from '../../../protocol/runtime/lifecycle.js';
-import { type Logger, silentLogger } from '../../../protocol/runtime/logger.js';
+import { type Logger, silentLogger } from '../../../protocol/runtime/logging/logger.js';
 
 function recorder() {
   const said: string[] = [];

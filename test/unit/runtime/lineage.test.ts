@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { goesOnFrom, Lineage } from '../../../protocol/runtime/lineage.js';
+import { goesOnFrom, Lineage } from '../../../protocol/runtime/store/lineage.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { MemoryStore } from '../../support/memory-store.js';
 

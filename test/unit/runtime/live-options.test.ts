@@ -3,11 +3,17 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { z } from 'zod';
-import { shownAsJson, shownAsYaml } from '../../../bin/config-text.js';
+import { shownAsJson, shownAsYaml } from '../../../bin/shared-commands/config-text.js';
 import { NODE_OPTIONS } from '../../../node/options.js';
-import { describeOption, liveOption, loadConfig, option, writeToConfig } from '../../../protocol/runtime/config.js';
-import { LiveOptions } from '../../../protocol/runtime/live-options.js';
-import { createLogger } from '../../../protocol/runtime/logger.js';
+import {
+  describeOption,
+  liveOption,
+  loadConfig,
+  option,
+  writeToConfig,
+} from '../../../protocol/runtime/config/config.js';
+import { LiveOptions } from '../../../protocol/runtime/config/live-options.js';
+import { createLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { scratchFolder } from '../../support/processes.js';
 

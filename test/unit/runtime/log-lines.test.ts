@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { asError, describeError } from '../../../protocol/runtime/errors.js';
-import { FOLDING, LogFolding } from '../../../protocol/runtime/log-folding.js';
-import { createLogger, type LogLevel, redactUrl } from '../../../protocol/runtime/logger.js';
+import { settleRequestId } from '../../../protocol/runtime/http/request-id.js';
+import { FOLDING, LogFolding } from '../../../protocol/runtime/logging/log-folding.js';
+import { createLogger, type LogLevel, redactUrl } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { settleRequestId } from '../../../protocol/runtime/request-id.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 function logger(level: LogLevel = 'info') {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-import { errorForLog } from '../../../protocol/runtime/logger.js';
+import { errorForLog } from '../../../protocol/runtime/logging/logger.js';
 
 const errors = defineErrors('logger-test', {
   refused: { kind: 'forbidden', say: 'The invitation was used before.', mend: 'Ask for a new one.' },

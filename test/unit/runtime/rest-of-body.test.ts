@@ -3,7 +3,7 @@ import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { afterEach, expect, it } from 'vitest';
-import { REST_BYTES_MAX, REST_MS_MAX, readRestOfBody } from '../../../protocol/runtime/rest-of-body.js';
+import { REST_BYTES_MAX, REST_MS_MAX, readRestOfBody } from '../../../protocol/runtime/http/rest-of-body.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 /** Counts what it still has to do. */

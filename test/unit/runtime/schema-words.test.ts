@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { check, sentenceOf } from '../../../protocol/runtime/schema-words.js';
-import { hasControlCharacters } from '../../../protocol/runtime/text.js';
+import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 
 const said = (schema: z.ZodType, value: unknown) => {
   const { problem } = check(schema, value);

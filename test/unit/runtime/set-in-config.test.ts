@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { option, setInConfig } from '../../../protocol/runtime/config.js';
+import { option, setInConfig } from '../../../protocol/runtime/config/config.js';
 
 const specs = {
   'replication.paused': option(z.boolean(), false, 'Paused.'),

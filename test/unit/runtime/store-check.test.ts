@@ -3,10 +3,10 @@ import { cpSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writ
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { damagedAt } from '../../../protocol/runtime/leveldb-log.js';
-import { tableDamagedAt, tablesInForce } from '../../../protocol/runtime/leveldb-table.js';
-import { openStore } from '../../../protocol/runtime/store.js';
-import { findDamage } from '../../../protocol/runtime/store-check.js';
+import { damagedAt } from '../../../protocol/runtime/store/leveldb-log.js';
+import { tableDamagedAt, tablesInForce } from '../../../protocol/runtime/store/leveldb-table.js';
+import { openStore } from '../../../protocol/runtime/store/store.js';
+import { findDamage } from '../../../protocol/runtime/store/store-check.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const scratch = scratchFolder();

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'nod
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import { type Db, openLevel, openStore, type Store, type StoreDeps } from '../../../protocol/runtime/store.js';
+import { type Db, openLevel, openStore, type Store, type StoreDeps } from '../../../protocol/runtime/store/store.js';
 import { MemoryStore, Rows } from '../../support/memory-store.js';
 import { scratchFolder } from '../../support/processes.js';
 

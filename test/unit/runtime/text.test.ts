@@ -4,7 +4,7 @@ import {
   hasControlCharacters,
   replaceControlCharacters,
   withoutControlCharacters,
-} from '../../../protocol/runtime/text.js';
+} from '../../../protocol/runtime/text/text.js';
 
 const CONTROLS = ['\0', '\t', '\n', '\r', '\x1b', '\x1f', '\x7f', '\x80', '\x85', '\x9f', '\u2028', '\u2029'];
 const OTHERS = [' ', '~', '\xa0', 'é', '\u2027', '\u202a', '🧬', '"', '\\'];

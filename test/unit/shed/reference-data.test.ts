@@ -10,15 +10,15 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeEach, describe, expect, it } from 'vitest';
-import { DataManagers } from '../../../node/data-managers/data-managers.js';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
+import { DataManagers } from '../../../node/jobs/data-managers/data-managers.js';
 import { whyNotTool } from '../../../node/jobs/lending/lendable.js';
 import type { RunResult, RunSpec } from '../../../node/jobs/run-spec.js';
 import { addDataTableRow } from '../../../node/toolbox/data-tables/data-table-row.js';
 import { createDataTables } from '../../../node/toolbox/data-tables/data-tables.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
 import { type DataManager, dataManagerOf } from '../../../node/toolbox/wrapper/data-manager-conf.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { scratchFolder } from '../../support/processes.js';
 
 const GENOMES = join(import.meta.dirname, '../../data/shed/genomes');

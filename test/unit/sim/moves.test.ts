@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { preferredHome } from '../../../coordinator/directory.js';
+import { preferredHome } from '../../../coordinator/directory/directory.js';
 import { Chance } from '../../sim/chance.js';
 import { playScript } from '../../sim/mends/scene.js';
 import { initialise } from '../../sim/node-machine.js';

@@ -16,25 +16,25 @@ interface Import {
 const DOORS = ['node/api', 'node/web', 'node/peers', 'coordinator/http', 'coordinator/peers', 'coordinator/dashboard'];
 const ROOTS = [
   'node/node.ts',
-  'node/doors.ts',
-  'node/joined.ts',
-  'node/joined-adoption.ts',
-  'node/joined-detours.ts',
-  'node/joined-lending.ts',
-  'node/joined-network.ts',
-  'node/joined-parts.ts',
-  'node/join-command.ts',
+  'node/app/http.ts',
+  'node/app/member.ts',
+  'node/app/member-adoption.ts',
+  'node/app/member-failover.ts',
+  'node/app/member-lending.ts',
+  'node/app/member-peers.ts',
+  'node/app/member-services.ts',
+  'node/app/join-command.ts',
   'coordinator/coordinator.ts',
-  'coordinator/core.ts',
-  'coordinator/doors.ts',
-  'coordinator/operator-page.ts',
-  'coordinator/status.ts',
+  'coordinator/app/core.ts',
+  'coordinator/app/adapters.ts',
+  'coordinator/app/operator-page.ts',
+  'coordinator/app/status.ts',
 ];
 /** What the programs take from a door past the root: the demo's false member joins as a node does, a table has its type, and doctor looks where the web client is kept. */
 const BIN_TO_DOOR = [
   'bin/doctor/node.ts → node/web/client-keeper.ts',
   'bin/demo/liar.ts → node/peers/join.ts',
-  'bin/peer-table.ts → coordinator/dashboard/pages.ts',
+  'bin/coordinator-commands/peer-table.ts → coordinator/dashboard/pages.ts',
 ];
 
 /** Inside protocol, each part may import those named and itself. `calls` are the shapes that cross the wire, `entry` the log's. */
@@ -56,35 +56,38 @@ const PROTOCOL: Record<string, string[]> = {
 
 /** A library that is a world of its own, its subpaths included, and the places that import it. `*` stands for a name's rest. */
 const WORLDS: [name: string, places: string[]][] = [
-  ['level', ['protocol/runtime/level-db.ts']],
+  ['level', ['protocol/runtime/store/level-db.ts']],
   ['@libp2p/crypto', ['protocol/trust/identity.ts']],
-  ['@libp2p/peer-id', ['protocol/runtime/libp2p-', 'protocol/trust/identity.ts']],
-  ['@libp2p/interface', ['protocol/runtime/libp2p-', 'protocol/trust/identity.ts']],
-  ['@libp2p/*', ['protocol/runtime/libp2p-']],
-  ['libp2p', ['protocol/runtime/libp2p-']],
-  ['@chainsafe/*', ['protocol/runtime/libp2p-']],
-  ['@multiformats/*', ['protocol/runtime/libp2p-']],
-  ['pino', ['protocol/runtime/logger.ts']],
-  ['prom-client', ['protocol/monitor/metrics.ts']],
-  ['@duckdb/*', ['protocol/usage/engine-']],
+  ['@libp2p/peer-id', ['protocol/runtime/p2p/libp2p-', 'protocol/trust/identity.ts']],
+  ['@libp2p/interface', ['protocol/runtime/p2p/libp2p-', 'protocol/trust/identity.ts']],
+  ['@libp2p/*', ['protocol/runtime/p2p/libp2p-']],
+  ['libp2p', ['protocol/runtime/p2p/libp2p-']],
+  ['@chainsafe/*', ['protocol/runtime/p2p/libp2p-']],
+  ['@multiformats/*', ['protocol/runtime/p2p/libp2p-']],
+  ['pino', ['protocol/runtime/logging/logger.ts']],
+  ['prom-client', ['protocol/ops/monitor/metrics.ts']],
+  ['@duckdb/*', ['protocol/ops/usage/engine-']],
   ['commander', ['bin/']],
-  ['cli-progress', ['bin/progress.ts']],
+  ['cli-progress', ['bin/cli/progress.ts']],
   ['fastify', ['node/api/', 'node/web/', 'coordinator/http/', 'coordinator/dashboard/']],
   ['@fastify/*', ['node/api/', 'node/web/', 'coordinator/http/', 'coordinator/dashboard/']],
-  ['@tus/*', ['node/datasets/uploads.ts', 'node/datasets/carried-uploads.ts', 'node/datasets/moving-uploads.ts']],
-  ['@node-rs/*', ['node/accounts/passwords.ts', 'coordinator/sign-in.ts']],
+  [
+    '@tus/*',
+    ['node/data/uploads/uploads.ts', 'node/data/uploads/carried-uploads.ts', 'node/data/uploads/moving-uploads.ts'],
+  ],
+  ['@node-rs/*', ['node/accounts/auth/passwords.ts', 'coordinator/directory/sign-in.ts']],
   // Other processes begin here and nowhere else.
   [
     'node:child_process',
     [
-      'node/interactive/connector.ts',
-      'node/jobs/handler-pool.ts',
+      'node/jobs/interactive/connector.ts',
+      'node/jobs/handler/handler-pool.ts',
       'node/jobs/runners/local.ts',
-      'node/shed/mercurial.ts',
-      'node/tool-test/sam.ts',
+      'node/toolbox/shed/mercurial.ts',
+      'node/commands/tool-test/sam.ts',
       'node/toolbox/requirements/engine-images.ts',
-      'protocol/runtime/npm-pack.ts',
-      'protocol/usage/engine.ts',
+      'node/remote/assets/npm-pack.ts',
+      'protocol/ops/usage/engine.ts',
       'bin/demo/processes.ts',
       'bin/doctor/machine.ts',
       'bin/install/system.ts',
@@ -94,7 +97,10 @@ const WORLDS: [name: string, places: string[]][] = [
   // JavaScript that users write, and the thread that it may use up.
   ['quickjs-emscripten-core', ['node/toolbox/user-tool/quickjs.ts']],
   ['@jitl/*', ['node/toolbox/user-tool/quickjs.ts']],
-  ['node:worker_threads', ['protocol/runtime/thread', 'node/toolbox/user-tool/isolate', 'node/datasets/look-main']],
+  [
+    'node:worker_threads',
+    ['protocol/runtime/thread', 'node/toolbox/user-tool/isolate', 'node/formats/datatypes/look-main'],
+  ],
 ];
 
 /** Where the programs look at a clock: the coordinator's start, and the demo's waits. */
@@ -105,14 +111,15 @@ const BIN_TIMERS = ['bin/coordinator-commands/start.ts', 'bin/demo/waits.ts'];
  * host that has none. Everything else is given one.
  */
 const REAL_TIME = [
-  'node/core.ts',
+  'node/app/core.ts',
   'coordinator/coordinator.ts',
   'coordinator/dashboard/app/clock.ts',
-  'node/jobs/handler-main.ts',
+  'node/jobs/handler/handler-main.ts',
+  'node/remote/assets/pinned-package.ts',
   'node/toolbox/toolbox.ts',
   'node/toolbox/lint/lint.ts',
-  'node/tool-admin/toolbox-offline.ts',
-  'protocol/usage/engine-main.ts',
+  'node/commands/tool-admin/toolbox-offline.ts',
+  'protocol/ops/usage/engine-main.ts',
   'protocol/wire/rpc.ts',
   'protocol/wire/channel.ts',
 ];
@@ -151,8 +158,8 @@ const show = (list: Import[]) => list.map(arrow);
 
 function partOf(path: string): string | undefined {
   if (top(path) !== 'protocol') return undefined;
-  if (path.startsWith('protocol/wire/calls/')) return 'calls';
-  if (path === 'protocol/log/entry.ts' || path === 'protocol/log/patch.ts') return 'entry';
+  if (path.startsWith('protocol/ops/')) return path.split('/')[2];
+  if (path === 'protocol/account/entry.ts' || path === 'protocol/account/patch.ts') return 'entry';
   return path.split('/')[1];
 }
 
@@ -233,14 +240,14 @@ describe('the arrows between the parts', () => {
     expect(show(wrong)).toEqual([]);
   });
 
-  it('time, chance and the end of the process live in protocol/runtime, bin/run.ts and two places of bin', () => {
+  it('time, chance and the end of the process live in protocol/runtime, bin/cli/run.ts and two places of bin', () => {
     // A method or a parameter of that name is none of ours: `setTimeout(ms: number, …)`.
     const worldly = /\bDate\.now\(|\bMath\.random\(|(?<!\.)\bset(?:Timeout|Interval|Immediate)\((?!\w+\??:|\))/;
     const wrong = files
       .filter((file) => !file.startsWith('protocol/runtime/') && !BIN_TIMERS.includes(file))
       .filter((file) => worldly.test(textOf(file)));
     expect(wrong).toEqual([]);
-    expect(files.filter((file) => file !== 'bin/run.ts' && /\bprocess\.exit\(/.test(textOf(file)))).toEqual([]);
+    expect(files.filter((file) => file !== 'bin/cli/run.ts' && /\bprocess\.exit\(/.test(textOf(file)))).toEqual([]);
   });
 
   it('node, coordinator and protocol wait by the clock that they are given', () => {

@@ -1,6 +1,6 @@
 /** Methods that only programs written against 0.1.0 call. The expected values are what that version's source gives. */
 import { afterAll, expect, it } from 'vitest';
-import type { StoredRecord } from '../../../protocol/log/patch.js';
+import type { StoredRecord } from '../../../protocol/account/patch.js';
 import { FoldedView } from '../../../protocol/log/view.js';
 import { closeTestApis, openTestApi } from '../api/data-api.js';
 

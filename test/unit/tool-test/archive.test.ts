@@ -1,7 +1,7 @@
 import { deflateRawSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { archiveMembers } from '../../../node/tool-test/archive.js';
-import { ContentFault } from '../../../node/tool-test/produced.js';
+import { archiveMembers } from '../../../node/commands/tool-test/archive.js';
+import { ContentFault } from '../../../node/commands/tool-test/produced.js';
 import { tarOf, zipOf } from './archives.js';
 
 const named = (bytes: Buffer) =>

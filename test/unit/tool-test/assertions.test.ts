@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { assertionNames, checkAssertions } from '../../../node/tool-test/assertions.js';
-import { ProducedFile } from '../../../node/tool-test/produced.js';
+import { assertionNames, checkAssertions } from '../../../node/commands/tool-test/assertions.js';
+import { ProducedFile } from '../../../node/commands/tool-test/produced.js';
 import type { Assertion } from '../../../node/toolbox/wrapper/test-case.js';
 import { tarOf, zipOf } from './archives.js';
 

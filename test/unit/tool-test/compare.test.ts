@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
-import { type Comparison, checkSums, compareFiles } from '../../../node/tool-test/compare.js';
-import { ProducedFile } from '../../../node/tool-test/produced.js';
+import { type Comparison, checkSums, compareFiles } from '../../../node/commands/tool-test/compare.js';
+import { ProducedFile } from '../../../node/commands/tool-test/produced.js';
 
 const PLAIN: Comparison = {
   compare: 'diff',

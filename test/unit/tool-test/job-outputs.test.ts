@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { JobOutputs } from '../../../node/tool-test/job-outputs.js';
+import { JobOutputs } from '../../../node/commands/tool-test/job-outputs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 
 const records: Record<string, object> = {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { diffLines } from '../../../node/tool-test/line-diff.js';
+import { diffLines } from '../../../node/commands/tool-test/line-diff.js';
 
 const lines = (text: string) => text.split(' ').filter((one) => one !== '');
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { isBam } from '../../../node/tool-test/sam.js';
+import { isBam } from '../../../node/commands/tool-test/sam.js';
 
 describe('which datatypes are compared as SAM', () => {
   it.each([

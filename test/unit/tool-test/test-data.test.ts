@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { TestData } from '../../../node/tool-test/test-data.js';
-import { placeTestTables, testTableFiles } from '../../../node/tool-test/test-tables.js';
+import { TestData } from '../../../node/commands/tool-test/test-data.js';
+import { placeTestTables, testTableFiles } from '../../../node/commands/tool-test/test-tables.js';
 import { createDataTables } from '../../../node/toolbox/data-tables/data-tables.js';
 
 let root: string;

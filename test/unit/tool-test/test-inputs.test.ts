@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { planInputs, settle } from '../../../node/tool-test/test-inputs.js';
+import { planInputs, settle } from '../../../node/commands/tool-test/test-inputs.js';
 import { loaded } from '../../../node/toolbox/loaded.js';
 import { temporaryFolder, toolboxOf } from '../toolbox/run-tool.js';
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { findAll, parseOutputXml, xmlText } from '../../../node/tool-test/xml-path.js';
+import { findAll, parseOutputXml, xmlText } from '../../../node/commands/tool-test/xml-path.js';
 
 const DOCUMENT = `<?xml version="1.0"?>
 <!DOCTYPE library [<!ELEMENT library ANY>]>

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDataTables } from '../../../node/toolbox/data-tables/data-tables.js';
 import type { ToolContext } from '../../../node/toolbox/tool.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { fakeContext, id } from './fake-context.js';
 import { temporaryFolder, toolboxOf } from './run-tool.js';
 

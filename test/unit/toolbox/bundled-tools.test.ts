@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { lintPaths } from '../../../node/tool-admin/lint-report.js';
-import { TestData } from '../../../node/tool-test/test-data.js';
-import { planInputs } from '../../../node/tool-test/test-inputs.js';
+import { lintPaths } from '../../../node/commands/tool-admin/lint-report.js';
+import { TestData } from '../../../node/commands/tool-test/test-data.js';
+import { planInputs } from '../../../node/commands/tool-test/test-inputs.js';
 import { loaded } from '../../../node/toolbox/loaded.js';
 import { OPERATION_IDS } from '../../../node/toolbox/operation-ids.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { id } from './fake-context.js';
 import { runTool, testToolbox } from './run-tool.js';

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Toolbox, ToolContext } from '../../../node/toolbox/tool.js';
-import type { JsonObject, JsonValue } from '../../../protocol/log/entry.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { fakeContext, id } from './fake-context.js';
 import { temporaryFolder, testToolbox, toolboxOf } from './run-tool.js';
 

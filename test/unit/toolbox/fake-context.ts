@@ -2,7 +2,7 @@
 
 import type { ToolContext, ToolDataset } from '../../../node/toolbox/tool.js';
 import type { Content } from '../../../protocol/account/entries.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 
 export interface FakeDataset {
   id: string;

@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { helpHtml } from '../../../node/toolbox/help/help.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { fakeContext, HISTORY, id } from './fake-context.js';
 import { testToolbox } from './run-tool.js';
 

@@ -6,14 +6,14 @@
 import { mkdir, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { collectOutputs } from '../../../node/jobs/collect.js';
-import { discover } from '../../../node/jobs/discover.js';
-import { readProvided } from '../../../node/jobs/provided-metadata.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
+import { collectOutputs } from '../../../node/jobs/outputs/collect.js';
+import { discover } from '../../../node/jobs/outputs/discover.js';
+import { readProvided } from '../../../node/jobs/outputs/provided-metadata.js';
 import { runPaths } from '../../../node/jobs/run-spec.js';
 import type { DiscoverRule } from '../../../node/toolbox/tool.js';
 import { parseXml } from '../../../node/toolbox/wrapper/wrapper-xml.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import {
   contextOf,
   errorsOf,

@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { installOffline } from '../../../node/tool-admin/toolbox-offline.js';
+import { installOffline } from '../../../node/commands/tool-admin/toolbox-offline.js';
 import { createDataTables } from '../../../node/toolbox/data-tables/data-tables.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { temporaryFolder } from './run-tool.js';
 
 const tool = (id: string, inside: string, inputs = '') =>

@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { listText, listTools } from '../../../node/tool-admin/tool-list.js';
-import { describeShown, shownText } from '../../../node/tool-admin/tool-show.js';
-import { openToolbox } from '../../../node/tool-admin/toolbox-offline.js';
+import { listText, listTools } from '../../../node/commands/tool-admin/tool-list.js';
+import { describeShown, shownText } from '../../../node/commands/tool-admin/tool-show.js';
+import { openToolbox } from '../../../node/commands/tool-admin/toolbox-offline.js';
 import { environmentName } from '../../../node/toolbox/requirements/conda.js';
 import { ImageNames, wantedImage, wantedText } from '../../../node/toolbox/requirements/image-names.js';
 import { ProgramStock } from '../../../node/toolbox/requirements/program-stock.js';
@@ -16,7 +16,7 @@ import {
   RequirementResolver,
 } from '../../../node/toolbox/requirements/requirements.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 let bin: string;

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { givenOf, inside, repeatsIn } from '../../../node/toolbox/parameters/parameters.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { fakeContext, id } from './fake-context.js';
 import { temporaryFolder, testToolbox, toolboxOf } from './run-tool.js';
 

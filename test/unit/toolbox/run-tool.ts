@@ -3,11 +3,11 @@ import { execFile } from 'node:child_process';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import type { Toolbox } from '../../../node/toolbox/tool.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
-import type { JsonObject } from '../../../protocol/log/entry.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { type FakeDataset, fakeContext, id } from './fake-context.js';
 
 export interface Ran {

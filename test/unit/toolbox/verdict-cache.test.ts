@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto';
 import { mkdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join, relative } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
 import { SourceLibrary } from '../../../node/toolbox/wrapper/sources.js';
 import { programFiles, VerdictCache } from '../../../node/toolbox/wrapper/verdict-cache.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { runTool, temporaryFolder } from './run-tool.js';
 
 let folder: Awaited<ReturnType<typeof temporaryFolder>>;

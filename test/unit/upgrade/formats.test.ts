@@ -3,20 +3,20 @@ import fs, { cpSync, existsSync, readFileSync, rmSync, statSync, writeFileSync }
 import { syncBuiltinESMExports } from 'node:module';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { coordinatorMigrations } from '../../../coordinator/migrations.js';
-import { NODE_MIGRATIONS } from '../../../node/migrations.js';
+import { coordinatorMigrations } from '../../../coordinator/app/migrations.js';
+import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
 import { DataFolder, FOLDER_FORMAT } from '../../../protocol/runtime/data-folder.js';
-import { keptCopies } from '../../../protocol/runtime/formats/kept-copy.js';
-import { type Migration, pendingOf } from '../../../protocol/runtime/formats/migration.js';
-import { formatsOf } from '../../../protocol/runtime/formats/store-format.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { keptCopies } from '../../../protocol/runtime/store/migrations/kept-copy.js';
+import { type Migration, pendingOf } from '../../../protocol/runtime/store/migrations/migration.js';
+import { formatsOf } from '../../../protocol/runtime/store/migrations/store-format.js';
 import {
   type UpgradeDeps,
   undoFromCopy,
   undoUpgrade,
   upgradeFolder,
-} from '../../../protocol/runtime/formats/upgrade.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
-import { levelStores, openStore, type StoreOp, type Stores } from '../../../protocol/runtime/store.js';
+} from '../../../protocol/runtime/store/migrations/upgrade.js';
+import { levelStores, openStore, type StoreOp, type Stores } from '../../../protocol/runtime/store/store.js';
 import { issueGuestLease } from '../../../protocol/trust/guest-lease.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { folderHash } from '../../support/folder-hash.js';

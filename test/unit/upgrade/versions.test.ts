@@ -1,8 +1,8 @@
 /** Which versions share a network, and who is told to upgrade when they cannot. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { peersBehindText } from '../../../bin/peers-behind.js';
-import { versionRefusal } from '../../../coordinator/versions.js';
-import { behindText } from '../../../node/version-text.js';
+import { peersBehindText } from '../../../bin/shared-commands/peers-behind.js';
+import { versionRefusal } from '../../../coordinator/members/versions.js';
+import { behindText } from '../../../node/status/version-text.js';
 import { packageVersion } from '../../../protocol/runtime/package.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import {

@@ -3,10 +3,10 @@ import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFile
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { entryKey, LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
-import type { Runner } from '../../../protocol/usage/engine.js';
-import { workOn } from '../../../protocol/usage/engine-work.js';
-import { batchesOf } from '../../../protocol/usage/layout.js';
-import { COLLECT_AFTER_MS, MERGE_AFTER_MS, mergeInMs } from '../../../protocol/usage/usage.js';
+import type { Runner } from '../../../protocol/ops/usage/engine.js';
+import { workOn } from '../../../protocol/ops/usage/engine-work.js';
+import { batchesOf } from '../../../protocol/ops/usage/layout.js';
+import { COLLECT_AFTER_MS, MERGE_AFTER_MS, mergeInMs } from '../../../protocol/ops/usage/usage.js';
 import { eventually } from '../../support/stand-alone.js';
 import { hex, openTestLog, removeTestLogs } from '../log/fixture.js';
 import { DAY, ended, idAt, NOW, ran, rowsIn, submitted, usageOn, write } from './world.js';

@@ -2,13 +2,20 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { csvLines, jsonLine, reportLines, tableLines } from '../../../bin/usage-text.js';
-import { answerOf } from '../../../protocol/usage/answers.js';
-import { QUERY_LIMITS } from '../../../protocol/usage/engine.js';
-import { UsageFiles } from '../../../protocol/usage/files.js';
-import { reportList, reportQuery } from '../../../protocol/usage/named-reports.js';
-import type { Cell, ReportInfo } from '../../../protocol/usage/report.js';
-import { type Change, columnsOf, dayOf, TABLE_NAMES, TABLES, USAGE_FORMAT } from '../../../protocol/usage/tables.js';
+import { csvLines, jsonLine, reportLines, tableLines } from '../../../bin/shared-commands/usage-text.js';
+import { answerOf } from '../../../protocol/ops/usage/answers.js';
+import { QUERY_LIMITS } from '../../../protocol/ops/usage/engine.js';
+import { UsageFiles } from '../../../protocol/ops/usage/files.js';
+import { reportList, reportQuery } from '../../../protocol/ops/usage/named-reports.js';
+import type { Cell, ReportInfo } from '../../../protocol/ops/usage/report.js';
+import {
+  type Change,
+  columnsOf,
+  dayOf,
+  TABLE_NAMES,
+  TABLES,
+  USAGE_FORMAT,
+} from '../../../protocol/ops/usage/tables.js';
 import { scratchFolder } from '../../support/processes.js';
 import { cell, expectSection, table, textOf } from '../docs/markdown.js';
 import { DAY, engine, NOW, rowsIn } from './world.js';

@@ -1,17 +1,17 @@
 /** Which rows the entries of a log give. */
 import { afterAll, describe, expect, it } from 'vitest';
 import { takingAlong } from '../../../node/accounts/taking-along.js';
-import { uuidOf } from '../../../node/datasets/uuid.js';
-import { importJob } from '../../../node/histories/store/import-job.js';
-import { keptJobs } from '../../../node/histories/store/kept-jobs.js';
-import { innerId, jobId } from '../../../node/invocations/progress.js';
+import { importJob } from '../../../node/data/model-store/import-job.js';
+import { keptJobs } from '../../../node/data/model-store/kept-jobs.js';
+import { uuidOf } from '../../../node/formats/uuid.js';
+import { type EndFacts, type ToolEnd, toolEnd } from '../../../node/jobs/handler/tool-end.js';
+import { judge } from '../../../node/jobs/outputs/verdict.js';
 import type { RunSpec } from '../../../node/jobs/run-spec.js';
-import { type EndFacts, type ToolEnd, toolEnd } from '../../../node/jobs/tool-end.js';
-import { judge } from '../../../node/jobs/verdict.js';
 import { readGa } from '../../../node/workflows/ga.js';
+import { innerId, jobId } from '../../../node/workflows/invocations/progress.js';
 import { draftsOfVersion } from '../../../node/workflows/versions.js';
-import type { Draft } from '../../../protocol/log/entry.js';
-import { failureOf } from '../../../protocol/usage/rows.js';
+import type { Draft } from '../../../protocol/account/entry.js';
+import { failureOf } from '../../../protocol/ops/usage/rows.js';
 import {
   ACCOUNT,
   copy,

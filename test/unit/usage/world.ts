@@ -1,15 +1,15 @@
 /** Usage tables over a real log and store, with DuckDB in this process, and entries as nodes write them. */
 import { dirname } from 'node:path';
 import { onTestFinished } from 'vitest';
-import type { Draft, JsonObject } from '../../../protocol/log/entry.js';
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import { answerOf } from '../../../protocol/ops/usage/answers.js';
+import { Engine, QUERY_LIMITS } from '../../../protocol/ops/usage/engine.js';
+import { workOn } from '../../../protocol/ops/usage/engine-work.js';
+import type { Cell } from '../../../protocol/ops/usage/report.js';
+import { Usage, type UsageDeps, type UsageOptions } from '../../../protocol/ops/usage/usage.js';
 import { DataFolder } from '../../../protocol/runtime/data-folder.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { answerOf } from '../../../protocol/usage/answers.js';
-import { Engine, QUERY_LIMITS } from '../../../protocol/usage/engine.js';
-import { workOn } from '../../../protocol/usage/engine-work.js';
-import type { Cell } from '../../../protocol/usage/report.js';
-import { Usage, type UsageDeps, type UsageOptions } from '../../../protocol/usage/usage.js';
 import { derivedId, ID_EPOCH_MS } from '../../../protocol/wire/ids.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { ACCOUNT, datasetCreated, HISTORY, holding, jobEnded, type TestLog } from '../log/fixture.js';

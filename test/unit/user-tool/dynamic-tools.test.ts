@@ -1,10 +1,10 @@
 /** Tools that administrators add for everybody on a node. */
 import { afterEach, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
 import { DynamicTools } from '../../../node/toolbox/user-tool/dynamic-tools.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { MemoryStore } from '../../support/memory-store.js';
 import { closeTestApis, openTestApi } from '../api/data-api.js';
 import { hereIsolate } from './here-isolate.js';

@@ -2,12 +2,12 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, describe, expect, it } from 'vitest';
-import { createDatatypes } from '../../../node/datasets/datatype-registry.js';
-import { prepareRun } from '../../../node/jobs/prepared-run.js';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
+import { prepareRun } from '../../../node/jobs/dispatch/prepared-run.js';
 import { RequirementResolver } from '../../../node/toolbox/requirements/requirements.js';
 import { createToolbox } from '../../../node/toolbox/toolbox.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { closeTestApis, openTestApi } from '../api/data-api.js';
 import { temporaryFolder } from '../toolbox/run-tool.js';
 import { hereIsolate } from './here-isolate.js';

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { readPlugin, shows } from '../../../node/visualizations/plugin-xml.js';
+import { readPlugin, shows } from '../../../node/data/visualizations/plugin-xml.js';
 
 const XML = `<?xml version="1.0"?>
 <!DOCTYPE visualization SYSTEM "../../visualization.dtd">

@@ -1,7 +1,7 @@
 /** Which genome the genome browser begins with. */
 import { describe, expect, it } from 'vitest';
-import type { DatasetFacts } from '../../../node/datasets/facts.js';
-import { closedSettings, type GenomeSource, needsNobody, startOf } from '../../../node/visualizations/start.js';
+import type { DatasetFacts } from '../../../node/data/datasets/facts.js';
+import { closedSettings, type GenomeSource, needsNobody, startOf } from '../../../node/data/visualizations/start.js';
 
 const facts = (id: string, extension: string, more: Partial<DatasetFacts> = {}): DatasetFacts =>
   ({

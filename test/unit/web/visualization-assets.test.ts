@@ -5,13 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { Visualizations } from '../../../node/visualizations/visualizations.js';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { Visualizations } from '../../../node/data/visualizations/visualizations.js';
 import {
   fetchVisualizations,
   type VisualizationPin,
   visualizationErrors,
-} from '../../../protocol/runtime/visualization-assets.js';
+} from '../../../node/remote/assets/visualization-assets.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { tar } from '../../support/tar.js';
 

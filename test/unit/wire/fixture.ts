@@ -1,7 +1,7 @@
 /** A store in memory and a clock that tests turn by hand. */
 import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
 import type { Random } from '../../../protocol/runtime/random.js';
-import type { Range, Store, StoreOp } from '../../../protocol/runtime/store.js';
+import type { Range, Store, StoreOp } from '../../../protocol/runtime/store/store.js';
 
 export class MemoryStore implements Store {
   /** Set: the next commits wait for it. */

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import type { ByteStream } from '../../../protocol/runtime/host.js';
+import type { ByteStream } from '../../../protocol/runtime/p2p/host.js';
 import { encodeFrame, FrameReader, readExactly } from '../../../protocol/wire/bulk.js';
 
 /** A stream that only reads, in pieces of the given sizes. */

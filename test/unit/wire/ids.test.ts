@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { silentLogger } from '../../../protocol/runtime/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { derivedId, entityIdSchema, IdSource } from '../../../protocol/wire/ids.js';
 import { deferred, HandClock, MemoryStore, seededRandom, settled } from './fixture.js';
 import { partsOfId } from './parts-of-id.js';

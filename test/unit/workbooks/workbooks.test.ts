@@ -1,19 +1,19 @@
 import { expect, it } from 'vitest';
-import type { SheetColumn } from '../../../node/datasets/sample-sheet-columns.js';
-import { targetOf } from '../../../node/workbooks/column-titles.js';
+import type { SheetColumn } from '../../../node/data/collections/sample-sheet-columns.js';
+import { targetOf } from '../../../node/data/workbooks/column-titles.js';
 import {
   type FetchCollectionType,
   fetchTemplate,
   parsedFetchWorkbook,
-} from '../../../node/workbooks/fetch-workbook.js';
+} from '../../../node/data/workbooks/fetch-workbook.js';
 import {
   elementsTemplate,
   parsedElements,
   parsedSampleSheet,
   sampleSheetTemplate,
-} from '../../../node/workbooks/sample-sheet-workbook.js';
-import { type Cell, readSpreadsheet, type Spreadsheet } from '../../../node/workbooks/spreadsheet.js';
-import { type Template, writeTemplate } from '../../../node/workbooks/template.js';
+} from '../../../node/data/workbooks/sample-sheet-workbook.js';
+import { type Cell, readSpreadsheet, type Spreadsheet } from '../../../node/data/workbooks/spreadsheet.js';
+import { type Template, writeTemplate } from '../../../node/data/workbooks/template.js';
 import { textsInZip } from '../../support/zip.js';
 import { zipOf } from '../tool-test/archives.js';
 

@@ -5,7 +5,7 @@ import { readGa, writeGa } from '../../../node/workflows/ga.js';
 import { definitionOf, draftsOfVersion, versionsOf } from '../../../node/workflows/versions.js';
 import { Workflows, type WorkflowsDeps } from '../../../node/workflows/workflows.js';
 import { entrySchemas } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject } from '../../../protocol/log/entry.js';
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import { fold } from '../../../protocol/log/fold.js';
 import { hybridTime } from '../../../protocol/log/hybrid-clock.js';
 import { FoldedView } from '../../../protocol/log/view.js';

@@ -1,7 +1,7 @@
 <script setup lang="ts">
 /** A named report as a plot, with its table beside it. What the report says about its plot decides how it is drawn. */
 import { computed, ref } from 'vue';
-import type { Cell, ReportInfo, Table } from '../../../../protocol/usage/report.js';
+import type { Cell, ReportInfo, Table } from '../../../../protocol/ops/usage/report.js';
 import { useAnswer } from '../asking.js';
 import BarPlot from '../parts/bar-plot.vue';
 import LinePlot from '../parts/line-plot.vue';

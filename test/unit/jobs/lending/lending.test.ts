@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { ELSEWHERE_GRACE_MS } from '../../../../node/jobs/elsewhere.js';
+import { ELSEWHERE_GRACE_MS } from '../../../../node/jobs/handover/remote-runs.js';
 import { FETCH_MS_MIN, RENEW_MS } from '../../../../node/jobs/lending/lender.js';
 import { FakeExecutor } from '../fakes.js';
 import { fromConf } from '../routing/support.js';

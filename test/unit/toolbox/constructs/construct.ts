@@ -5,12 +5,12 @@
 import { execFile } from 'node:child_process';
 import { lstat, mkdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { createDatatypes } from '../../../../node/datasets/datatype-registry.js';
-import { collectOutputs } from '../../../../node/jobs/collect.js';
-import { type Discovered, discover } from '../../../../node/jobs/discover.js';
-import { readProvided } from '../../../../node/jobs/provided-metadata.js';
+import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import { collectOutputs } from '../../../../node/jobs/outputs/collect.js';
+import { type Discovered, discover } from '../../../../node/jobs/outputs/discover.js';
+import { readProvided } from '../../../../node/jobs/outputs/provided-metadata.js';
+import { judge, type Verdict } from '../../../../node/jobs/outputs/verdict.js';
 import { type RunOutput, type RunOutputResult, runPaths } from '../../../../node/jobs/run-spec.js';
-import { judge, type Verdict } from '../../../../node/jobs/verdict.js';
 import type {
   Expansion,
   PlannedCollection,
@@ -21,7 +21,7 @@ import type {
   ToolContext,
   ToolProblem,
 } from '../../../../node/toolbox/tool.js';
-import type { JsonObject } from '../../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { type FakeDataset, fakeContext, id } from '../fake-context.js';
 import { temporaryFolder, toolboxOf } from '../run-tool.js';
 

@@ -1,6 +1,6 @@
 /** What a tool makes: what is said before it runs, and what is found afterwards. The numbers are how many real tools use it. */
 import { describe, expect, it } from 'vitest';
-import type { JsonObject } from '../../../../protocol/log/entry.js';
+import type { JsonObject } from '../../../../protocol/account/entry.js';
 import { id } from '../fake-context.js';
 import { contextOf, hda, hdca, problemsOf, run, tables, type World, withTool } from './construct.js';
 

@@ -1,0 +1,145 @@
+/** `galaxy-node workflow …`: a file of a workflow, run on the running node or only looked at. */
+
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import type { Command } from 'commander';
+import type { ToolsFound } from '../../node/commands/workflows.js';
+import type { NodeOptions } from '../../node/options.js';
+import { installHint } from '../../node/toolbox/shed/names.js';
+import type { WorkflowDefinition } from '../../node/workflows/definition.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { printable } from '../../protocol/runtime/errors.js';
+import { counted, inBytes } from '../../protocol/runtime/text/amounts.js';
+import { collected } from '../cli/arguments.js';
+import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { progressBar } from '../cli/progress.js';
+import { runCommand, runInterruptible } from '../cli/run.js';
+import { workflowCommandErrors } from './workflow/errors.js';
+import type { Disk } from './workflow/inputs.js';
+import type { WorkflowRun } from './workflow/run.js';
+
+interface RunFlags extends CommonFlags {
+  input: string[];
+  output?: string;
+  user?: string;
+  history?: string;
+}
+
+export function addWorkflowCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
+  const workflow = program
+    .command('workflow')
+    .description('Run a workflow from its file, or see what it needs.')
+    .addHelpText('after', '\nExample:\n  $ galaxy-node workflow check variants.ga\n');
+
+  dataFlags(workflow.command('run'))
+    .description('Run a workflow on the running node, wait for it, and write its outputs.')
+    .argument('<file>', 'a workflow as Galaxy exports it: .ga, or YAML of format 2')
+    .option(
+      '--input <name=value>',
+      'a file, or the value of a parameter; repeated, or a folder, for a collection',
+      collected,
+      [],
+    )
+    .option('--output <folder>', 'where its outputs are written: a new folder, or an empty one')
+    .option('--user <email>', 'whose history it runs in; not needed when there is one user')
+    .option('--history <name>', 'name of the new history (by default that of the workflow)')
+    .addHelpText(
+      'after',
+      `
+Ctrl+C cancels it. Exit codes: 0 every job ended well, 1 one did not, or the workflow could not be run.
+
+Example:
+  $ galaxy-node workflow run variants.ga --input reads=sample.fastq.gz --input genome=phage.fa --output results
+`,
+    )
+    .action((file: string, flags: RunFlags) =>
+      runInterruptible(
+        async (signal) => {
+          const { folder } = optionsOf(flags);
+          const definition = await read(file);
+          const { planInputs } = await import('./workflow/inputs.js');
+          const inputs = planInputs(definition, flags.input, disk);
+          const say = (line: string) => process.stderr.write(`${printable(line)}\n`);
+          const { missing, changes } = await toolsThere(folder, definition);
+          if (missing.length > 0)
+            throw workflowCommandErrors('tools-missing', { tools: missing.join(', '), install: installHint(missing) });
+          for (const change of changes) say(change);
+          const { runWorkflow } = await import('./workflow/run.js');
+          const { output, user, history } = flags;
+          const telling = { say, bar: (title: string, unit: 'bytes' | 'steps') => progressBar(printable(title), unit) };
+          const run = await runWorkflow(folder, { definition, inputs, output, user, history }, telling, signal);
+          printResult(flags, run, () => runText(run));
+          return run.ok ? 0 : 1;
+        },
+        {
+          json: flags.json ?? false,
+          interrupted: 'Interrupted; what had begun is cancelled, and what it made is in its history.',
+        },
+      ),
+    );
+
+  dataFlags(workflow.command('check'))
+    .description('What a workflow takes and gives, and which of its tools the running node lacks.')
+    .argument('<file>', 'a workflow as Galaxy exports it: .ga, or YAML of format 2')
+    .addHelpText(
+      'after',
+      '\nExit code 1 when tools are missing.\n\nExample:\n  $ galaxy-node workflow check variants.ga\n',
+    )
+    .action((file: string, flags: CommonFlags) =>
+      runCommand(async () => {
+        const { folder } = optionsOf(flags);
+        const definition = await read(file);
+        const { needsOf, needsText } = await import('./workflow/needs.js');
+        const needs = { ...needsOf(definition), ...(await toolsThere(folder, definition)) };
+        printResult(flags, needs, () => needsText(needs).map(printable));
+        return needs.missing.length > 0 ? 1 : 0;
+      }, flags),
+    );
+}
+
+export const disk: Disk = {
+  kindOf(path) {
+    const found = statSync(path, { throwIfNoEntry: false });
+    return found && (found.isDirectory() ? 'folder' : 'file');
+  },
+  list: (folder) => readdirSync(folder).sort(),
+};
+
+/** Errors: `workflow-command/no-file`, `workflow-command/too-large`, and those of `readWorkflow`. */
+async function read(path: string): Promise<WorkflowDefinition> {
+  if (disk.kindOf(path) !== 'file') throw workflowCommandErrors('no-file', { path });
+  const [{ readWorkflow }, { WORKFLOW_BYTES_MAX }] = await Promise.all([
+    import('../../node/workflows/read.js'),
+    import('../../node/workflows/versions.js'),
+  ]);
+  if (statSync(path).size > WORKFLOW_BYTES_MAX) throw workflowCommandErrors('too-large', { path });
+  return readWorkflow(readFileSync(path, 'utf8'));
+}
+
+/** Tools that a user wrote are hers, and found out about when it runs. */
+async function toolsThere(folder: string, definition: WorkflowDefinition): Promise<ToolsFound> {
+  const [{ toolsIn }, { TOOLS_ASKED_MAX }] = await Promise.all([
+    import('./workflow/needs.js'),
+    import('../../node/commands/workflows.js'),
+  ]);
+  const tools = toolsIn(definition);
+  const all: ToolsFound = { missing: [], changes: [] };
+  // Also without any: that the node runs is known before anything else is done.
+  for (let at = 0; at === 0 || at < tools.length; at += TOOLS_ASKED_MAX) {
+    const asked = { tools: tools.slice(at, at + TOOLS_ASKED_MAX) };
+    const { missing, changes } = (await callControl(folder, 'tools-there', asked)) as ToolsFound;
+    all.missing.push(...missing);
+    all.changes.push(...changes);
+  }
+  return all;
+}
+
+function runText({ ok, url, outputs, values, problems, state }: WorkflowRun): string[] {
+  const files = outputs.map(({ output, file, bytes, state: made }) =>
+    file === undefined ? `${output}: not written, it is ${made}` : `${file} (${inBytes(bytes ?? 0)})`,
+  );
+  const words = Object.entries(values).map(([name, value]) => `${name}: ${JSON.stringify(value)}`);
+  const end = ok ? 'All steps ended well' : `It did not end well (${state})`;
+  const lines = [`${end}: ${url}`, ...problems, ...files, ...words];
+  if (ok && outputs.length > 0) lines.push(`${counted(outputs.length, 'file')} written.`);
+  return lines.map(printable);
+}

@@ -1,0 +1,174 @@
+/**
+ * From `--input NAME=VALUE` to what is uploaded and sent, with everything checked before anything is. Pure: what the disk
+ * has is asked of `Disk`.
+ */
+import { basename, join } from 'node:path';
+import { isInput } from '../../../node/workflows/check.js';
+import type { WorkflowDefinition, WorkflowStep } from '../../../node/workflows/definition.js';
+import { inputRules } from '../../../node/workflows/invocations/input-rules.js';
+import { checkedValue } from '../../../node/workflows/invocations/input-value.js';
+import type { JsonValue } from '../../../protocol/account/entry.js';
+import { workflowCommandErrors } from './errors.js';
+
+export interface Disk {
+  kindOf(path: string): 'file' | 'folder' | undefined;
+  /** Names of what is in a folder, in order. */
+  list(folder: string): string[];
+}
+
+export interface PlannedElement {
+  name: string;
+  /** A file, or what is in it when it is a collection itself. */
+  of: string | PlannedElement[];
+}
+
+/** `step`: the index of the input's step. */
+export type PlannedInput =
+  | { step: number; kind: 'value'; value: JsonValue }
+  | { step: number; kind: 'file'; path: string }
+  | { step: number; kind: 'collection'; name: string; type: string; elements: PlannedElement[] };
+
+interface Input {
+  index: number;
+  step: WorkflowStep;
+  name: string;
+}
+
+/** Collections that are made of files here. */
+const COLLECTION_TYPES = ['list', 'paired', 'list:paired'];
+const NAMES_SHOWN_MAX = 50;
+
+/** Errors: `workflow-command/…`, and `invocations/cannot-run` for a value of the wrong type. */
+export function planInputs(definition: WorkflowDefinition, given: readonly string[], disk: Disk): PlannedInput[] {
+  const inputs = inputsOf(definition);
+  const values = new Map<Input, string[]>();
+  for (const text of given) {
+    const { input, value } = named(inputs, text);
+    values.set(input, [...(values.get(input) ?? []), value]);
+  }
+  const missing = inputs.filter((input) => !values.has(input) && isNeeded(input.step));
+  if (missing.length > 0) throw workflowCommandErrors('missing-inputs', { names: namesOf(missing) });
+  return [...values].map(([input, texts]) => planned(input, texts, disk));
+}
+
+export function inputsOf({ steps }: WorkflowDefinition): Input[] {
+  return steps.flatMap((step, index) =>
+    isInput(step.type) ? [{ index, step, name: step.label ?? String(index + 1) }] : [],
+  );
+}
+
+export function isNeeded(step: WorkflowStep): boolean {
+  const { optional, default: otherwise } = inputRules(step);
+  return !optional && otherwise === undefined;
+}
+
+export function collectionTypeOf({ state }: WorkflowStep): string {
+  const types = String(state.collection_type ?? 'list').split(',');
+  return types.find((type) => COLLECTION_TYPES.includes(type)) ?? (types[0] as string);
+}
+
+/** By its label, which may hold a `=`, or by the number of its step. */
+function named(inputs: readonly Input[], text: string): { input: Input; value: string } {
+  const byLabel = inputs
+    .filter(({ step }) => step.label !== undefined && text.startsWith(`${step.label}=`))
+    .sort((a, b) => b.name.length - a.name.length);
+  const input = byLabel[0] ?? inputs.find(({ index }) => text.startsWith(`${index + 1}=`));
+  if (input) {
+    const key = byLabel.length > 0 ? input.name : String(input.index + 1);
+    return { input, value: text.slice(key.length + 1) };
+  }
+  const at = text.indexOf('=');
+  const names = inputs.length > 0 ? namesOf(inputs) : 'no inputs';
+  if (at <= 0) throw workflowCommandErrors('no-name', { text, names });
+  throw workflowCommandErrors('unknown-input', { name: text.slice(0, at), names });
+}
+
+function namesOf(inputs: readonly Input[]): string {
+  const names = inputs.slice(0, NAMES_SHOWN_MAX).map(({ name }) => `"${name}"`);
+  return inputs.length > NAMES_SHOWN_MAX ? `${names.join(', ')}, …` : names.join(', ');
+}
+
+function planned({ index, step, name }: Input, texts: string[], disk: Disk): PlannedInput {
+  const wrong = (reason: string) => workflowCommandErrors('bad-input', { name, reason });
+  if (step.type === 'parameter_input') {
+    const value = texts.length > 1 ? texts : (texts[0] as string);
+    return { step: index, kind: 'value', value: checkedValue(value, inputRules(step), `"${name}"`) };
+  }
+  const isCollection = step.type === 'data_collection_input';
+  const paths = texts.flatMap((path) => {
+    const kind = disk.kindOf(path);
+    if (kind === undefined) throw workflowCommandErrors('no-file', { path });
+    if (kind === 'file') return [path];
+    if (!isCollection) throw wrong('takes one file, and no folder');
+    const files = disk.list(path).filter((one) => !one.startsWith('.') && disk.kindOf(join(path, one)) === 'file');
+    if (files.length === 0) throw wrong(`got the folder ${path}, in which there is no file`);
+    return files.map((one) => join(path, one));
+  });
+  if (!isCollection) {
+    if (paths.length > 1) throw wrong('takes one file');
+    return { step: index, kind: 'file', path: paths[0] as string };
+  }
+  const type = collectionTypeOf(step);
+  return { step: index, kind: 'collection', name, type, elements: elementsOf(type, paths, wrong) };
+}
+
+function elementsOf(type: string, paths: readonly string[], wrong: (reason: string) => Error): PlannedElement[] {
+  if (type === 'list') {
+    const names = elementNames(paths.map((path) => basename(path)));
+    return unique(
+      paths.map((path, at) => ({ name: names[at] as string, of: path })),
+      wrong,
+    );
+  }
+  if (!COLLECTION_TYPES.includes(type)) {
+    throw wrong(`takes a collection of the type ${type}, which is not made of files here`);
+  }
+  if (type === 'paired') {
+    if (paths.length !== 2) throw wrong('takes a pair: two files, forward and reverse');
+    return pair(paths[0] as string, paths[1] as string);
+  }
+  if (paths.length % 2 !== 0) throw wrong(`takes pairs, and got ${paths.length} files`);
+  const pairs = Array.from({ length: paths.length / 2 }, (_, at): PlannedElement => {
+    const [forward, reverse] = [paths[2 * at] as string, paths[2 * at + 1] as string];
+    const name = pairName(stem(basename(forward)), stem(basename(reverse)));
+    if (name === undefined) {
+      throw wrong(`takes pairs, forward and reverse in turn: ${forward} and ${reverse} are none by their names`);
+    }
+    return { name, of: pair(forward, reverse) };
+  });
+  return unique(pairs, wrong);
+}
+
+function pair(forward: string, reverse: string): PlannedElement[] {
+  return [
+    { name: 'forward', of: forward },
+    { name: 'reverse', of: reverse },
+  ];
+}
+
+/** What two names that differ in one character have before it: `sample_R1` and `sample_R2` are `sample`. */
+function pairName(forward: string, reverse: string): string | undefined {
+  const at = Array.from(forward).findIndex((one, index) => one !== reverse[index]);
+  const isPair = at > 0 && forward.slice(at + 1) === reverse.slice(at + 1);
+  if (!isPair || !/^(12|fr)$/i.test(`${forward[at]}${reverse[at]}`)) return undefined;
+  return forward.slice(0, at).replace(/(?:[._-](?:read|r)?)?$/i, '') || undefined;
+}
+
+/** Without what says their type, as long as that leaves them apart. */
+function elementNames(files: readonly string[]): string[] {
+  const short = files.map(stem);
+  return new Set(short).size === short.length ? short : [...files];
+}
+
+function stem(file: string): string {
+  return file.replace(/(?<=.)\.(?:gz|bz2|xz|zip)$/i, '').replace(/(?<=.)\.[A-Za-z]\w{0,15}$/, '');
+}
+
+function unique(elements: PlannedElement[], wrong: (reason: string) => Error): PlannedElement[] {
+  const names = new Set<string>();
+  for (const { name } of elements) {
+    if (names.has(name)) throw wrong(`got two files that are called ${name}`);
+    names.add(name);
+  }
+  return elements;
+}

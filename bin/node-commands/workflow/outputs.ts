@@ -1,0 +1,87 @@
+/** The outputs of an invocation as files: by their labels, collections as folders. No name leads out of the folder. */
+import { mkdirSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { FreePaths, fileName } from '../../../node/data/datasets/archive-paths.js';
+import { isInput } from '../../../node/workflows/check.js';
+import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
+import type { ApiClient } from '../api-client.js';
+import type { InvocationAnswer } from './progress.js';
+
+export interface SavedOutput {
+  output: string;
+  id: string;
+  state: string;
+  extension: string;
+  /** Undefined: it was not written, because it is not well. */
+  file?: string;
+  bytes?: number;
+}
+
+interface Element {
+  element_identifier: string;
+  object: { id: string; state?: string; file_ext?: string; elements?: Element[] } | null;
+}
+
+/** A single output may be large, and the way is short. */
+const SAVE_MS = 12 * 3_600_000;
+const WHOLE = new Set(['ok', 'empty']);
+/** What a step that was left out has in the place of its outputs. */
+const NULL_TYPE = 'expression.json';
+
+/** What the workflow's author marked; where nothing is marked, what each step made. */
+export function outputsOf(
+  { steps }: WorkflowDefinition,
+  invocation: InvocationAnswer,
+): { name: string; id: string; isCollection: boolean }[] {
+  const list = (of: Pick<InvocationAnswer, 'outputs' | 'output_collections'>, prefix = '') => [
+    ...Object.entries(of.outputs).map(([name, { id }]) => ({ name: prefix + name, id, isCollection: false })),
+    ...Object.entries(of.output_collections).map(([name, { id }]) => ({ name: prefix + name, id, isCollection: true })),
+  ];
+  if (steps.some(({ type, outputs }) => !isInput(type) && outputs.length > 0)) return list(invocation);
+  return invocation.steps.flatMap((step) => {
+    const found = steps[step.order_index];
+    return found?.type === 'tool' ? list(step, `${step.order_index + 1} ${found.label ?? ''} `.replace('  ', ' ')) : [];
+  });
+}
+
+export async function saveOutputs(
+  client: ApiClient,
+  wanted: ReturnType<typeof outputsOf>,
+  folder: string,
+  tell: (done: number, total: number, name: string) => void,
+  signal: AbortSignal,
+): Promise<SavedOutput[]> {
+  const paths = new FreePaths();
+  const saved: SavedOutput[] = [];
+  const save = async (output: string, above: string, name: string, id: string, state: string, extension: string) => {
+    signal.throwIfAborted();
+    const isLeftOut = extension === NULL_TYPE && (await client.dataset(id)).misc_blurb === 'skipped';
+    if (isLeftOut || !WHOLE.has(state)) {
+      return saved.push({ output, id, state: isLeftOut ? 'skipped' : state, extension });
+    }
+    const plain = fileName(name);
+    const ending = plain.toLowerCase().endsWith(`.${extension.toLowerCase()}`) ? '' : `.${fileName(extension)}`;
+    const file = join(folder, paths.free(above, plain, ending));
+    mkdirSync(dirname(file), { recursive: true });
+    await client.save(id, file, SAVE_MS, signal);
+    return saved.push({ output, id, state, extension, file, bytes: statSync(file).size });
+  };
+  const visit = async (output: string, above: string, elements: readonly Element[]): Promise<void> => {
+    for (const { element_identifier: name, object } of elements) {
+      if (object === null) continue;
+      if (object.elements) await visit(output, `${above}${fileName(name)}/`, object.elements);
+      else await save(output, above, name, object.id, object.state ?? '', object.file_ext ?? 'data');
+    }
+  };
+  for (const [at, { name, id, isCollection }] of wanted.entries()) {
+    tell(at, wanted.length, name);
+    if (isCollection) {
+      const { elements } = await client.api<{ elements: Element[] }>(`/api/dataset_collections/${id}`);
+      await visit(name, `${fileName(name)}/`, elements);
+    } else {
+      const { state, extension } = await client.dataset(id);
+      await save(name, '', name, id, state, extension);
+    }
+  }
+  return saved;
+}

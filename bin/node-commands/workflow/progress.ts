@@ -1,0 +1,82 @@
+/** What the API says of an invocation, as one answer to "how far is it?". Pure. */
+import { isInput, nameOfStep } from '../../../node/workflows/check.js';
+import type { WorkflowDefinition } from '../../../node/workflows/definition.js';
+
+export interface InvocationAnswer {
+  id: string;
+  state: string;
+  history_id: string;
+  steps: {
+    order_index: number;
+    state: string;
+    action: boolean | null;
+    job_id: string | null;
+    implicit_collection_jobs_id: string | null;
+    subworkflow_invocation_id: string | null;
+    jobs?: { id: string; state: string; tool_id: string }[];
+    outputs: Record<string, { id: string }>;
+    output_collections: Record<string, { id: string }>;
+  }[];
+  outputs: Record<string, { id: string }>;
+  output_collections: Record<string, { id: string }>;
+  output_values: Record<string, unknown>;
+  messages: { reason: string; workflow_step_id?: unknown; details?: string | null; output_name?: string }[];
+}
+
+export interface StepJobs {
+  id: string;
+  states: Record<string, number>;
+}
+
+export interface Progress {
+  isOver: boolean;
+  isWell: boolean;
+  done: number;
+  total: number;
+  /** The step that is being worked on; undefined when it is over. */
+  at: string | undefined;
+  /** Pauses that wait for a person. */
+  waiting: string[];
+}
+
+/** In these a job goes on by itself; a paused one waits for somebody to mend its inputs. */
+const OPEN = new Set(['new', 'resubmitted', 'upload', 'waiting', 'queued', 'running', 'stop', 'deleting']);
+const WELL = new Set(['ok', 'skipped']);
+const ENDED = new Set(['scheduled', 'completed', 'cancelled', 'failed']);
+
+export function progressOf(
+  { steps: definitions }: WorkflowDefinition,
+  { state, steps }: Pick<InvocationAnswer, 'state' | 'steps'>,
+  jobs: readonly StepJobs[],
+): Progress {
+  const isOpen = ({ states }: StepJobs) => Object.entries(states).some(([one, count]) => count > 0 && OPEN.has(one));
+  const open = new Set(jobs.filter(isOpen).map(({ id }) => id));
+  const known = new Map(steps.map((step) => [step.order_index, step]));
+  const work = definitions.flatMap((step, index) => (isInput(step.type) ? [] : [{ step, index }]));
+  const undone = work.filter(({ index }) => {
+    const found = known.get(index);
+    if (found === undefined || found.state === 'new') return !ENDED.has(state);
+    return open.has(found.implicit_collection_jobs_id ?? found.job_id ?? '');
+  });
+  const isOver = ENDED.has(state) && open.size === 0;
+  const first = undone[0];
+  const isWell = jobs.every(({ states }) => Object.keys(states).every((one) => WELL.has(one) || !states[one]));
+  return {
+    isOver,
+    isWell: isOver && isWell && (state === 'scheduled' || state === 'completed'),
+    done: isOver ? work.length : work.length - undone.length,
+    total: work.length,
+    at: isOver ? undefined : first ? nameOfStep(first.index, first.step) : 'the steps of a workflow in it',
+    waiting: work
+      .filter(({ step, index }) => step.type === 'pause' && known.get(index)?.state === 'new')
+      .map(({ step, index }) => nameOfStep(index, step)),
+  };
+}
+
+/** Why an invocation stopped. */
+export function reasonsOf({ messages }: Pick<InvocationAnswer, 'messages'>): string[] {
+  return messages.map(({ reason, workflow_step_id: step, details, output_name: output }) => {
+    const place = typeof step === 'number' ? `step ${step + 1}: ` : '';
+    return `${place}${reason.replaceAll('_', ' ')}${output ? ` "${output}"` : ''}${details ? `: ${details}` : ''}`;
+  });
+}

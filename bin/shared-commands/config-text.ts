@@ -1,0 +1,59 @@
+/** What `config show` prints. Everything but the values is a YAML comment, so the output is a configuration file. Pure. */
+import {
+  describeOption,
+  environmentName,
+  type OptionSpecs,
+  type Origin,
+} from '../../protocol/runtime/config/config.js';
+import type { InForce } from '../../protocol/runtime/config/live-options.js';
+import { withoutUrlCredentials } from '../../protocol/runtime/logging/redaction.js';
+
+export interface ConfigView {
+  specs: OptionSpecs;
+  prefix: string;
+  kind: string;
+  isRunning: boolean;
+  state: InForce;
+}
+
+const ORIGINS: Record<Exclude<Origin, 'environment'>, string> = {
+  default: 'default',
+  file: 'from the file',
+  flag: 'from a flag',
+  'run time': 'set at run time',
+};
+
+export function shownAsYaml({ specs, prefix, kind, isRunning, state }: ConfigView, withOrigins: boolean): string {
+  const lines: string[] = [];
+  if (isRunning) lines.push(`# In force in the running ${kind}. Its file: ${JSON.stringify(state.file)}`, '');
+  if (state.problem !== null) lines.push(`# REFUSED: ${state.problem}`, '');
+  for (const [name, spec] of Object.entries(specs)) {
+    const known = state.options[name];
+    // A process of an older version has fewer options.
+    if (known === undefined) continue;
+    const { value, origin, next, overruled } = known;
+    const text = (one: unknown) => (spec.secret && one !== null ? '(set, not shown)' : jsonOf(one));
+    lines.push(...describeOption(spec).map((line) => `# ${line}`));
+    if (next !== undefined) {
+      lines.push(`# DIFFERS: after a ${spec.live ? 'reload' : 'restart'} it is ${text(next.value)}`);
+    }
+    const from = origin === 'environment' ? `from ${environmentName(prefix, name)}` : ORIGINS[origin];
+    const note = isRunning || withOrigins ? `  # ${from}${overruled ? '; the file has another value' : ''}` : '';
+    const isHidden = text(value) !== JSON.stringify(value);
+    lines.push(`${isHidden ? '# ' : ''}${name}: ${text(value)}${note}`, '');
+  }
+  return lines.join('\n');
+}
+
+/** Option → value; with `withOrigins`, all that is known of each. Secrets are left out of both. */
+export function shownAsJson({ specs, isRunning, state }: ConfigView, withOrigins: boolean): object {
+  const entries = Object.entries(state.options)
+    .filter(([name]) => specs[name] !== undefined && !specs[name].secret)
+    .map(([name, known]) => [name, withOrigins ? { ...known, live: specs[name]?.live === true } : known.value]);
+  const options = JSON.parse(jsonOf(Object.fromEntries(entries))) as object;
+  return withOrigins ? { running: isRunning, file: state.file, problem: state.problem, options } : options;
+}
+
+function jsonOf(value: unknown): string {
+  return JSON.stringify(value, (_key, one: unknown) => (typeof one === 'string' ? withoutUrlCredentials(one) : one));
+}

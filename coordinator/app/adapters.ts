@@ -1,0 +1,149 @@
+/**
+ * The doors around the coordinator's core: users' way in (http/, dashboard/) and the nodes' (peers/). Part of the composition
+ * root (coordinator.ts). They start after every part of the core, and stop before it.
+ */
+
+import type { Reports } from '../../protocol/ops/usage/report.js';
+import type { Lifecycle, Part } from '../../protocol/runtime/lifecycle.js';
+import { Places, TunnelAgent } from '../../protocol/wire/http-tunnel.js';
+import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
+import { dashboardPages } from '../dashboard/pages.js';
+import { Gateway } from '../http/gateway.js';
+import { type HttpDeps, HttpDoor, type HttpOptions } from '../http/server.js';
+import { serveDeletion } from '../peers/deletion.js';
+import { serveDirectory } from '../peers/directory.js';
+import { relayChanges, relayHeartbeats } from '../peers/gossip.js';
+import { serveHandover } from '../peers/handover.js';
+import { serveLobby } from '../peers/lobby.js';
+import { serveMembers } from '../peers/members.js';
+import { Registrations } from '../peers/registration.js';
+import { waitingFor } from '../repository/log-gaps.js';
+import type { CoordinatorCore } from './core.js';
+import { createOperatorPage, type OperatorPage } from './operator-page.js';
+import { type DoorFacts, peerListing, statusOf } from './status.js';
+
+const WAITING_PER_NODE_MAX = 1024;
+
+export type CreateDoor = (deps: HttpDeps, options: HttpOptions) => Part & { readonly address: string | undefined };
+
+export interface DoorsDeps {
+  core: CoordinatorCore;
+  /** The doors and the hosts are added to it. */
+  lifecycle: Lifecycle;
+  createDoor?: CreateDoor | undefined;
+  monitor?: HttpDeps['monitor'];
+  /** What the operator's page lists and draws. */
+  reports?: Reports | undefined;
+}
+
+export interface CoordinatorDoors extends DoorFacts {
+  http: ReturnType<CreateDoor>;
+  registrations: Registrations;
+  page: OperatorPage;
+}
+
+export function createDoors(deps: DoorsDeps): CoordinatorDoors {
+  const { core, lifecycle, createDoor = (...given) => new HttpDoor(...given) } = deps;
+  const { options, key, log, clock, random, trustedProxies, host, lobby } = core;
+  const { members, directory, registry, homes, sessions, terms, heads, reports, reachability } = core;
+  const network = options.networkName;
+
+  const agent = new TunnelAgent({ host, clock }, { streamsPerPeerMax: options['gateway.streamsPerNodeMax'] });
+  const places = new Places({ placesMax: options['gateway.streamsPerNodeMax'], waitingMax: WAITING_PER_NODE_MAX });
+  const networkUrl = (): string => options.publicUrl?.replace(/\/$/, '') ?? door.address ?? `http://${options.listen}`;
+  const facts: DoorFacts = { networkUrl, problemOf: (peer, audience) => registrations.problemOf(peer, audience) };
+  const page = createOperatorPage({ core, facts, lifecycle, reports: deps.reports });
+  const gateway = new Gateway(
+    {
+      agent,
+      places,
+      clock,
+      log,
+      sessions,
+      directory,
+      homes,
+      registry,
+      locate: core.locationOf,
+      ways: page.ways,
+    },
+    core.live.follow(() => ({
+      networkUrl,
+      trustedProxies,
+      streamsPerClientMax: options['gateway.streamsPerClientMax'],
+    })),
+  );
+  const door = createDoor(
+    {
+      monitor: deps.monitor,
+      gateway,
+      sessions,
+      registry,
+      random,
+      clock,
+      status: () => statusOf(core, facts, 'public'),
+      pages: dashboardPages({ listing: () => peerListing(core, facts, 'public'), more: page.mount }),
+    },
+    { listen: options.listen, trustedProxies },
+  );
+  const registrations = new Registrations(
+    { host, terms, registry, members, directory, reachability, heads, reports, signer: key, clock, log },
+    core.live.follow(() => ({
+      network,
+      versionMin: OLDEST_PEER_VERSION,
+      requireReachableUrl: options.requireReachableUrl,
+      redialMs: options['liveness.redialMs'],
+      networkUrl,
+    })),
+  );
+
+  lifecycle.add('calls', { start: () => serveCalls(core, networkUrl) });
+  lifecycle.add('registrations', registrations);
+  // The address of users first: what nodes are told in their welcome names its port.
+  lifecycle.add('http', door);
+  lifecycle.add('network', host);
+  lifecycle.add('gossip', {
+    start: async () => {
+      relayHeartbeats({ host, members, clock }, { network });
+      relayChanges({ host, members, clock }, { network });
+    },
+  });
+  lifecycle.add('lobby', lobby);
+  // Stopped before the hosts under them, so that nobody takes the end for a crash.
+  lifecycle.add('doors', {
+    stop: async () => {
+      await door.stop?.();
+      agent.destroy();
+      await registrations.stop();
+    },
+  });
+
+  return { ...facts, http: door, registrations, page };
+}
+
+/** What members, and strangers in the lobby, may ask. */
+async function serveCalls(core: CoordinatorCore, networkUrl: () => string): Promise<void> {
+  const { log, clock, host, lobby, members, invitations, reachability, networkKey } = core;
+  const { directory, registry, homes, sessions, signIn, reminders, repository, judges, drains } = core;
+  const network = core.options.networkName;
+  await serveMembers({ host, members, clock, log });
+  const logs = () => repository.accounts;
+  await serveDirectory({
+    host,
+    directory,
+    registry,
+    homes,
+    sessions,
+    signIn,
+    reminders,
+    waiting: (account, except) => waitingFor(core, account, except),
+    logs,
+    clock,
+    log,
+  });
+  await serveDeletion({ host, judges, clock, log });
+  await serveHandover({ host, drains, homes, directory, registry, clock, log });
+  await serveLobby(
+    { lobby, host, invitations, members, reachability, clock, log },
+    { network, networkKey: () => networkKey.hex, networkUrl },
+  );
+}

@@ -1,0 +1,44 @@
+/** Where the coordinator's metrics come from. The root (coordinator.ts) calls it after the core is built, before it starts. */
+import { declareDisk } from '../../protocol/ops/monitor/disk-metrics.js';
+import { declareHost } from '../../protocol/ops/monitor/host-metrics.js';
+import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { CoordinatorCore } from './core.js';
+import { declareNodes } from './node-metrics.js';
+
+type Sources = Pick<
+  CoordinatorCore,
+  'folder' | 'host' | 'registry' | 'directory' | 'repository' | 'rebuild' | 'scrub' | 'deletion'
+>;
+
+/** What it returns starts after the repository. */
+export function declareCoordinator(metrics: Metrics, core: Sources): Part {
+  const { folder, host, directory, repository, rebuild, scrub, deletion } = core;
+  const disk = declareDisk(metrics, { folders: { data: folder.path }, blobs: () => repository.blobs, scrub, deletion });
+  declareHost(metrics, () => host.figures?.());
+  declareNodes(metrics, core);
+  const moves = metrics.counter('galaxy_network_account_moves_total', 'Accounts that were given another home.');
+  directory.onRehomed(({ from, to }) => {
+    if (from !== to) moves.inc();
+  });
+  metrics.gauge(
+    'galaxy_repository_accepting',
+    '1 while the repository has room and its bucket, if it has one, works.',
+    () => {
+      const { freeBytes, problem } = repository.usage();
+      return Number(freeBytes > 0 && problem === null);
+    },
+  );
+  const rebuilding = metrics.once(() => rebuild.status());
+  metrics.gauge(
+    'galaxy_repository_missing_files',
+    'Files that the repository has lost and still has to fetch from nodes.',
+    () => rebuilding()?.filesLeft ?? 0,
+  );
+  metrics.gauge(
+    'galaxy_repository_unavailable_files',
+    'Lost files that no reachable node has.',
+    () => rebuilding()?.filesNowhere ?? 0,
+  );
+  return disk;
+}

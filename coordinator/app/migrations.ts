@@ -1,0 +1,21 @@
+/** The migrations of a coordinator's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
+import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
+import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
+import type { Migration } from '../../protocol/runtime/store/migrations/migration.js';
+import type { CoordinatorOptions } from '../options.js';
+
+export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'repository.s3.endpoint'>): Migration[] {
+  const inBucket =
+    'the files of the repository are in a bucket, which the older version cannot read (remove the repository.s3 options, ' +
+    'start the coordinator, and wait until it has fetched them from the nodes)';
+  return [
+    {
+      to: 2,
+      versionBefore: '0.1.0',
+      forward: [indexAccounts],
+      back: [writeOutSmallBlobs, dropAccountIndexes],
+      filesAway: async () => (options['repository.s3.endpoint'] === null ? [] : [inBucket]),
+      obstacles: logObstacles,
+    },
+  ];
+}

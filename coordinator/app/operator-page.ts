@@ -1,0 +1,165 @@
+/** The operator's page, put together: what watches the network (watch/) and its door (dashboard/). Part of the composition root. */
+
+import { faultCall } from '../../protocol/calls/fault.js';
+import type { Reports } from '../../protocol/ops/usage/report.js';
+import type { Cancel } from '../../protocol/runtime/clock.js';
+import type { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
+import { inBytes } from '../../protocol/runtime/text/amounts.js';
+import { call } from '../../protocol/wire/rpc.js';
+import { Feed, type FeedDeps } from '../dashboard/feed.js';
+import { PAGE_PATH, refuseRootWorkers } from '../dashboard/guard.js';
+import { addRefusal, addSite, OwnListener } from '../dashboard/site.js';
+import type { HttpDeps } from '../http/server.js';
+import { NetworkHolders } from '../peers/holders.js';
+import { Chronicle } from '../watch/chronicle.js';
+import { DrainWatch } from '../watch/drain-watch.js';
+import { dashboardErrors } from '../watch/errors.js';
+import { EventLog } from '../watch/event-log.js';
+import { GameDay } from '../watch/game-day.js';
+import { LoadHistory } from '../watch/load-history.js';
+import { OperatorSessions } from '../watch/operator-sessions.js';
+import { ReceiptBook } from '../watch/receipt-book.js';
+import { explainRouting } from '../watch/routing-view.js';
+import { Ways } from '../watch/ways.js';
+import type { CoordinatorCore } from './core.js';
+import { invite, revoke } from './operator.js';
+import { type DoorFacts, peerListing } from './status.js';
+
+/** What a game day allows beyond the thresholds of the options. */
+const SLACK_MS = { notice: 1000, rehome: 10_000, catchUp: 60_000, repair: 5 * 60_000 };
+
+export interface OperatorAccess {
+  /** A link that signs in once. Error: `dashboard/off`. */
+  link(): { url: string; expiresAt: number };
+  /** Ends every session, and says how many there were. */
+  signOutAll(): Promise<number>;
+}
+
+export interface OperatorPage extends OperatorAccess {
+  /** Adds its routes to the network's address. */
+  mount: HttpDeps['pages'];
+  ways: Ways;
+  feed: Feed;
+  gameDay: GameDay;
+}
+
+export interface OperatorPageDeps {
+  core: CoordinatorCore;
+  facts: DoorFacts;
+  lifecycle: Lifecycle;
+  /** Without them the page says that there are none. */
+  reports: Reports | undefined;
+}
+
+export function createOperatorPage({ core, facts, lifecycle, reports }: OperatorPageDeps): OperatorPage {
+  const { options, clock, random, log, registry, invitations } = core;
+  const isOn = options['dashboard.enabled'];
+  const listen = isOn ? options['dashboard.listen'] : null;
+  // Nothing here is a promise to a node, so it makes no mark in the coordinator's lineage.
+  const store = { iterate: core.store.iterate, get: core.store.get, commit: core.lineage.uncounted.commit };
+  const events = new EventLog({ store, clock, log });
+  const sessions = new OperatorSessions({ store, clock, random });
+  const ways = new Ways(clock);
+  const loads = new LoadHistory();
+  const drains = new DrainWatch(core);
+  const gameDay = createGameDay(core, events);
+  const feed = new Feed({ look: () => lookAt(core, facts, events), ways: () => ways.list(), clock });
+  const url = (): string =>
+    own === undefined ? facts.networkUrl() : (options['dashboard.publicUrl']?.replace(/\/$/, '') ?? own.address ?? '');
+  const site: Parameters<typeof addSite>[1] = {
+    ...{ sessions, feed, events, loads, drains, gameDay, reports, registry, invitations, clock, log },
+    receipts: new ReceiptBook({ store, coordinator: core.key.peerId }),
+    invite: (invitation) => invite(core, invitation),
+    revoke: (who, reason) => revoke(core, who, reason),
+    explain: (address) => explainRouting(core, address),
+    isSecure: () => url().startsWith('https:'),
+    isOwnOrigin: listen !== null,
+  };
+  const own = listen === null ? undefined : new OwnListener(site, { listen });
+
+  if (isOn) {
+    let release: Cancel | undefined;
+    lifecycle.add('events', events);
+    lifecycle.add('chronicle', new Chronicle({ ...core, events }));
+    lifecycle.add('load history', {
+      start: async () => {
+        release = registry.onChange(({ record, load, routable }) => {
+          if (routable && load !== undefined) loads.add(record.peerId, load, clock.now());
+        });
+      },
+      stop: async () => release?.(),
+    });
+    lifecycle.add('operator sessions', sessions);
+    lifecycle.add('drain watch', drains);
+    lifecycle.add('game day', gameDay);
+    lifecycle.add('feed', feed);
+    if (own !== undefined) lifecycle.add("operator's listener", own);
+  }
+
+  return {
+    ways,
+    feed,
+    gameDay,
+    mount: (app) => {
+      if (!isOn || own !== undefined) return addRefusal(app, isOn ? 'elsewhere' : 'off');
+      refuseRootWorkers(app);
+      addSite(app, site);
+    },
+    link: () => {
+      if (!isOn) throw dashboardErrors('off');
+      const { secret, expiresAt } = sessions.newLink();
+      return { url: `${url()}${PAGE_PATH}/#sign-in=${secret}`, expiresAt };
+    },
+    signOutAll: async () => {
+      if (!isOn) throw dashboardErrors('off');
+      const count = await sessions.endAll();
+      events.add({ kind: 'operator', tone: 'plain', text: 'Every operator was signed out', nodes: [] });
+      return count;
+    },
+  };
+}
+
+function lookAt(core: CoordinatorCore, facts: DoorFacts, events: EventLog): ReturnType<FeedDeps['look']> {
+  const { network, peers, repository, notice, rebuild } = peerListing(core, facts, 'operator');
+  const notices = [
+    notice,
+    repository.problem && `The repository takes nothing new: ${repository.problem}`,
+    rebuild && `The repository is fetching from the nodes what it lost. It holds ${inBytes(repository.bytes)}.`,
+  ];
+  return {
+    nodes: peers,
+    summary: {
+      network,
+      version: packageVersion(),
+      repository: { bytes: repository.bytes, freeBytes: Number(repository.freeBytes.toPrecision(4)) },
+      notices: notices.filter((text) => typeof text === 'string'),
+      isGameDay: core.options['dashboard.gameDay'],
+      lastEvent: events.lastId,
+    },
+  };
+}
+
+function createGameDay(core: CoordinatorCore, events: EventLog): GameDay {
+  const { options, key, host, registry, directory, homes, repository, clock, log } = core;
+  return new GameDay(
+    {
+      ...{ registry, directory, homes, events, clock, log },
+      queries: new NetworkHolders({ host, repository, clock }),
+      needed: () => repository.accounts.needs.all(),
+      repository: key.peerId,
+      inflict: async (node, fault, signal) => (await call(host, node, faultCall, { fault }, signal)).isAgreed,
+    },
+    core.live.follow(() => ({
+      isAllowed: options['dashboard.gameDay'],
+      copies: options.copies,
+      startGraceMs: options['liveness.startGraceMs'],
+      limits: {
+        noticeMs: options['liveness.silentMs'] + SLACK_MS.notice,
+        rehomeMs: options['liveness.deadMs'] + SLACK_MS.rehome,
+        catchUpMs: SLACK_MS.catchUp,
+        repairMs: options['liveness.graceMinutes'] * 60_000 + SLACK_MS.repair,
+      },
+    })),
+  );
+}

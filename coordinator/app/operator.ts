@@ -1,0 +1,60 @@
+/** The operator's commands that change the network. `Coordinator` (coordinator.ts) says what each promises. */
+import { DAY_MS } from '../../protocol/deletion/verdict.js';
+import { issueRevocation } from '../../protocol/trust/revocation.js';
+import { coordinatorErrors } from '../errors.js';
+import { parseLocation } from '../members/location.js';
+import type { CoordinatorCore } from './core.js';
+
+export function invite(
+  { options, invitations, lobby }: Pick<CoordinatorCore, 'options' | 'invitations' | 'lobby'>,
+  { name, at, days }: { name: string; at?: string; days?: number },
+): Promise<{ line: string; expiresAt: number }> {
+  return invitations.create({
+    name,
+    location: at === undefined ? null : parseLocation(at),
+    lifeMs: (days ?? options.invitationDays) * DAY_MS,
+    lobby: lobby.addresses(),
+  });
+}
+
+export async function revoke(
+  core: Pick<CoordinatorCore, 'options' | 'key' | 'clock' | 'store' | 'counters' | 'members' | 'registry'>,
+  who: string,
+  reason: string,
+): Promise<{ peerId: string; name: string }> {
+  const { key, clock, store, counters, members, registry } = core;
+  const network = core.options.networkName;
+  const { peerId, name } = registry.find(who).record;
+  if (members.revocationOf(peerId) === undefined) {
+    const { number, op } = counters.nextRevocation();
+    await store.commit([op]);
+    await members.merge([issueRevocation(key, { network, number, peerId, name, reason }, clock.now())]);
+  }
+  return { peerId, name };
+}
+
+export async function rehome(
+  { registry, directory, homes }: Pick<CoordinatorCore, 'registry' | 'directory' | 'homes'>,
+  who: { login: string } | { from: string },
+  to: string,
+): Promise<{ moved: number; to: string }> {
+  const target = registry.find(to);
+  const { peerId, name, state } = target.record;
+  if (!target.routable || state !== 'serving') {
+    const reason = target.routable ? `it is ${state}` : target.presenceReason;
+    throw coordinatorErrors('takes-nobody', { name, reason });
+  }
+  if (target.awayUntil !== undefined)
+    throw coordinatorErrors('takes-nobody', { name, reason: 'it goes away for a while' });
+  const accounts = 'from' in who ? directory.homedAt(registry.find(who.from).record.peerId) : [who.login];
+  let moved = 0;
+  for await (const login of accounts) {
+    const account = 'from' in who ? await directory.byId(login) : await directory.find(login);
+    if (account === undefined) throw coordinatorErrors('no-such-user', { login });
+    const preferring = await directory.prefer(account.account, peerId);
+    if (preferring.home === peerId) continue;
+    await homes.move(preferring, peerId, 'an operator said so');
+    moved += 1;
+  }
+  return { moved, to: name };
+}

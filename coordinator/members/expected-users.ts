@@ -1,0 +1,36 @@
+/** Users who were sent to a node and have not come yet: the node does not know of them, and routing counts them as load. */
+import type { Clock } from '../../protocol/runtime/clock.js';
+
+/** Who did not come within this is not counted any more. */
+const EXPECTED_MS = 30_000;
+const EXPECTED_MAX = 10_000;
+
+export class ExpectedUsers {
+  /** Account → when it was sent, and how many waiting jobs it counts for. */
+  private readonly sent = new Map<string, { at: number; weight: number }>();
+  private weights = 0;
+
+  constructor(private readonly clock: Pick<Clock, 'monotonic'>) {}
+
+  /** Each counts by her weight. */
+  get size(): number {
+    return this.weights;
+  }
+
+  add(account: string, weight = this.sent.get(account)?.weight ?? 1): void {
+    this.arrived(account);
+    if (this.sent.size >= EXPECTED_MAX) return;
+    this.sent.set(account, { at: this.clock.monotonic(), weight });
+    this.weights += weight;
+  }
+
+  arrived(account: string): void {
+    this.weights -= this.sent.get(account)?.weight ?? 0;
+    this.sent.delete(account);
+  }
+
+  forgetOld(): void {
+    const now = this.clock.monotonic();
+    for (const [account, { at }] of this.sent) if (now - at > EXPECTED_MS) this.arrived(account);
+  }
+}

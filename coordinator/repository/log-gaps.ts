@@ -1,0 +1,36 @@
+/** How much of an account's log the repository has, and which changes nodes have announced that it lacks. */
+import type { Account } from '../directory/directory.js';
+import type { Registry } from '../members/registry.js';
+import type { Heads } from './heads.js';
+import type { Repository } from './repository.js';
+
+export interface LogGapsDeps {
+  heads: Pick<Heads, 'missing'>;
+  registry: Pick<Registry, 'get'>;
+  repository: Pick<Repository, 'accounts'>;
+}
+
+const WAITING_MAX = 64;
+
+/** Nothing was heard of a home that has not registered since this process started. */
+export async function missingOf(
+  { heads, registry, repository }: LogGapsDeps,
+  { account, home }: Account,
+): Promise<number | undefined> {
+  if ((registry.get(home)?.presence ?? 'away') === 'away') return undefined;
+  const missing = heads.missing(account, await repository.accounts.vector(account));
+  return [...missing].reduce((sum, [peer, { changes }]) => sum + (registry.get(peer)?.routable ? 0 : changes), 0);
+}
+
+export async function logEntries({ repository }: Pick<LogGapsDeps, 'repository'>, account: string): Promise<number> {
+  return Object.values(await repository.accounts.vector(account)).reduce((sum, { seq }) => sum + seq, 0);
+}
+
+/** The nodes, but for `except`, that have changes of the account which the repository lacks. */
+export async function waitingFor({ heads, registry, repository }: LogGapsDeps, account: string, except: string) {
+  const missing = heads.missing(account, await repository.accounts.vector(account));
+  missing.delete(except);
+  return [...missing]
+    .map(([peer, lacks]) => ({ name: registry.get(peer)?.record.name ?? peer, ...lacks }))
+    .slice(0, WAITING_MAX);
+}

@@ -1,0 +1,194 @@
+/**
+ * The main repository: a blob store and an account log without users of its own. It takes every account's entries and
+ * blobs from their homes, and is one holder in a failure domain of its own: preferred, never required.
+ */
+
+import type { BlobAccess } from '../../protocol/blobs/access.js';
+import type { BlobStore } from '../../protocol/blobs/blob.js';
+import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
+import type { FastLane } from '../../protocol/blobs/fast-lane.js';
+import type { Bucket } from '../../protocol/blobs/offsite.js';
+import { serveBlobs } from '../../protocol/blobs/serve.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import { type LogExchangePolicy, serveLog } from '../../protocol/log/exchange.js';
+import { MEMORY_BYTES, viewRecordsIn } from '../../protocol/log/memory-bound.js';
+import { parseSegmentKey } from '../../protocol/log/namespaces.js';
+import { whyNotOrigin } from '../../protocol/log/origin.js';
+import { createSegmentTrust } from '../../protocol/log/segment-trust.js';
+import { openAccountLog } from '../../protocol/log/store-account-log.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import type { Random } from '../../protocol/runtime/random.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
+import { checkSegmentLease } from '../../protocol/trust/guest-lease.js';
+import type { Signer } from '../../protocol/trust/identity.js';
+import type { Lease } from '../../protocol/trust/lease.js';
+import type { MemberList } from '../../protocol/trust/members.js';
+import type { Directory } from '../directory/directory.js';
+import type { Registry } from '../members/registry.js';
+import type { Forwarding } from './forwarding.js';
+import type { Heads } from './heads.js';
+
+export interface RepositoryDeps {
+  store: Store;
+  clock: Clock;
+  random: Random;
+  log: Logger;
+  signer: Signer;
+  host: Pick<Host, 'handle'>;
+  fastLane?: Pick<FastLane, 'serve'>;
+  openBlobs: typeof openBlobStore;
+  /** Undefined: the files are in the folder. */
+  bucket?: Bucket | undefined;
+  members: Pick<MemberList, 'admits'>;
+  directory: Pick<Directory, 'homeOf' | 'byId' | 'holds'>;
+  forwarding?: Pick<Forwarding, 'mark'>;
+  heads?: Pick<Heads, 'isToldBy'>;
+  registry: Pick<Registry, 'get'>;
+}
+
+export interface RepositoryOptions {
+  /** Where the blobs are. */
+  folder: string;
+  /** With a bucket: how much stays in the folder. */
+  cacheBytes: number;
+  storeFolder: string;
+  /** For the accounts that are in memory. */
+  memoryBytes?: number;
+  /** Another one after a restore. */
+  storeId: () => string;
+  capacityBytes: number | null;
+  minFreeBytes: number;
+}
+
+export class Repository implements Part {
+  private opened: { blobs: BlobStore; accounts: AccountLog } | undefined;
+
+  constructor(
+    private readonly deps: RepositoryDeps,
+    private readonly options: RepositoryOptions,
+  ) {}
+
+  get blobs(): BlobStore {
+    return this.parts.blobs;
+  }
+
+  get accounts(): AccountLog {
+    return this.parts.accounts;
+  }
+
+  async start(): Promise<void> {
+    const { store, clock, random, log, signer, host, openBlobs, bucket, directory, forwarding, heads } = this.deps;
+    const { storeFolder, memoryBytes = MEMORY_BYTES } = this.options;
+    const blobs = await openBlobs({ store, clock, random, log, bucket }, this.options);
+    const accounts = await openAccountLog(
+      {
+        store,
+        clock,
+        random,
+        log,
+        // Home of nobody: it writes no entry of its own.
+        leases: { current: () => undefined },
+        trust: createSegmentTrust({ signer, coordinator: () => signer.peerId }),
+        withReceived: (key, node) => {
+          // A copy of the home's folder writes under the home's lease as well, and the home has none of that.
+          const isAtHome = directory.holds(node, key) && (heads?.isToldBy(node, key) ?? true);
+          return isAtHome ? [] : (forwarding?.mark(key.account, 'entries') ?? []);
+        },
+      },
+      { folder: storeFolder, viewRecordsMax: viewRecordsIn(memoryBytes) },
+    );
+    await blobs.start?.();
+    await accounts.start?.();
+    this.opened = { blobs, accounts };
+    const { options } = this;
+    // Asked for with each answer.
+    const named = {
+      get storeId(): string {
+        return options.storeId();
+      },
+    };
+    await serveLog({
+      host,
+      log: accounts,
+      store,
+      clock,
+      logger: log,
+      policy: this.logPolicy(),
+      get storeId(): string {
+        return named.storeId;
+      },
+    });
+    await serveBlobs({ host, fastLane: this.deps.fastLane, blobs, access: this.blobAccess(), clock, log }, named);
+  }
+
+  async stop(): Promise<void> {
+    await this.opened?.accounts.stop?.();
+    await this.opened?.blobs.stop?.();
+    this.opened = undefined;
+  }
+
+  /** `problem`: why nothing new is taken now; null: it is. */
+  usage(): { blobs: number; bytes: number; freeBytes: number; problem: string | null } {
+    const usage = this.opened?.blobs.usage() ?? { blobs: 0, bytes: 0, freeBytes: 0 };
+    return { ...usage, problem: this.opened?.blobs.problem?.() ?? null };
+  }
+
+  /** The newest of the coordinator's leases under which anybody wrote to the account, as far as it is here. */
+  async newestLease(account: string): Promise<Lease | undefined> {
+    const [newest] = Object.keys(await this.accounts.vector(account))
+      .sort()
+      .reverse();
+    const key = newest === undefined ? undefined : parseSegmentKey(newest);
+    if (key === undefined || key.epoch === 0) return undefined;
+    const run = await this.accounts.read(key, 1, 1);
+    return run && checkSegmentLease(run.lease, { coordinator: this.deps.signer.peerId }).lease;
+  }
+
+  /**
+   * Of entries of epoch 0 that another member than `node` has. Who made an account that the directory does not know is in the
+   * leases of its log.
+   */
+  async whyNotStored({ account, node }: { account: string; node: string }): Promise<string | undefined> {
+    const known = (await this.deps.directory.byId(account)) ?? (await this.newestLease(account));
+    return whyNotOrigin({ node, pusher: '' }, known);
+  }
+
+  /** An account's log goes to its home and to those who follow that home. Entries come from any member: they are signed. */
+  private logPolicy(): LogExchangePolicy {
+    const { directory, registry } = this.deps;
+    return {
+      mayRead: (peer, account) => {
+        const home = directory.homeOf(account);
+        if (home === peer) return undefined;
+        const partners = home === undefined ? [] : (registry.get(home)?.logPartners ?? []);
+        return partners.includes(peer) ? undefined : "it is neither the account's home nor follows it";
+      },
+      // A leaver brings its accounts' logs here, and to do so asks how far they are; it gets no entry.
+      mayCompare: (peer) =>
+        registry.get(peer)?.record.state === 'draining' ? this.refusal(peer) : 'it is not leaving the network',
+      mayPush: (peer) => this.refusal(peer),
+      mayStore: async (peer, { account, node }) => whyNotOrigin({ node, pusher: peer }, await directory.byId(account)),
+    };
+  }
+
+  /** Which account a blob belongs to is in the logs; until it is indexed here, every member is trusted with an id it knows. */
+  private blobAccess(): BlobAccess {
+    const verdict = (peer: string) => {
+      const reason = this.refusal(peer);
+      return reason === undefined ? ({ allowed: true } as const) : ({ allowed: false, reason } as const);
+    };
+    return { mayServe: verdict, mayHold: verdict };
+  }
+
+  private refusal(peer: string): string | undefined {
+    return this.deps.members.admits(peer, this.deps.clock.now()) ? undefined : 'it is not a member';
+  }
+
+  private get parts(): { blobs: BlobStore; accounts: AccountLog } {
+    if (this.opened === undefined) throw new Error('the repository is not started');
+    return this.opened;
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Identities at OpenID Connect providers that open an account. The owner's log has them; the directory knows a hash of each
+ * beside those of API keys, so that every node finds the account. A hash that was taken back is so for ever, so an identity
+ * that is linked again gets its next one.
+ */
+import { createHash } from 'node:crypto';
+import type { IdentityRecord } from '../../../protocol/account/kinds/identity.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Directory } from '../directory.js';
+import { accountErrors } from '../errors.js';
+
+export interface Identity {
+  provider: string;
+  issuer: string;
+  subject: string;
+  email: string;
+}
+
+const LINKS_MAX = 16;
+/** No API key is as long, so nobody can show one that has the hash of an identity. */
+const PREFIX = 'an identity, not a key '.padEnd(1024, '-');
+
+export class Identities {
+  constructor(
+    private readonly deps: {
+      accountLog: Pick<AccountLog, 'append' | 'view'>;
+      directory: Pick<Directory, 'putKey' | 'byKeyHash'>;
+      ids: { next(): string };
+      clock: Clock;
+    },
+  ) {}
+
+  /** Whose it is, wherever that account is at home. */
+  async accountOf(identity: Pick<Identity, 'issuer' | 'subject'>): Promise<string | undefined> {
+    for (let link = 0; link < LINKS_MAX; link += 1) {
+      const found = await this.deps.directory.byKeyHash(hashOf(identity, link));
+      // Its next hash is only taken when this one was taken back.
+      if (found !== 'revoked') return found?.account;
+    }
+    return undefined;
+  }
+
+  /** Whether it opens the account by the log's word, which counts. */
+  async opens(account: string, identity: Pick<Identity, 'issuer' | 'subject'>): Promise<boolean> {
+    const hashes = new Set(Array.from({ length: LINKS_MAX }, (_, link) => hashOf(identity, link)));
+    return linkedTo(await this.deps.accountLog.view(account)).some(({ hash }) => hashes.has(hash));
+  }
+
+  /** Errors: `accounts/identity-taken`, `accounts/identity-worn`. */
+  async link(account: string, identity: Identity): Promise<void> {
+    const owner = await this.accountOf(identity);
+    if (owner === account && (await this.opens(account, identity))) return;
+    if (owner !== undefined && owner !== account) throw accountErrors('identity-taken');
+    const { provider, issuer, email } = identity;
+    for (let link = 0; link < LINKS_MAX; link += 1) {
+      const hash = hashOf(identity, link);
+      try {
+        await this.deps.directory.putKey({ account, hash, revoked: false });
+      } catch (error) {
+        if (isDomainError(error, 'directory/key-revoked')) continue;
+        throw error;
+      }
+      const payload = { id: this.deps.ids.next(), provider, issuer, hash, email, createdAt: this.deps.clock.now() };
+      await this.deps.accountLog.append(account, () => [{ type: 'identity.linked', payload }]);
+      return;
+    }
+    throw accountErrors('identity-worn', { max: LINKS_MAX });
+  }
+
+  /** Left out, `provider` is every one. Said to the directory first: what is interrupted can be asked for again. */
+  async unlink(account: string, provider?: string): Promise<number> {
+    const all = linkedTo(await this.deps.accountLog.view(account));
+    const links = provider === undefined ? all : all.filter((one) => one.provider === provider);
+    for (const { id, hash } of links) {
+      await this.deps.directory.putKey({ account, hash, revoked: true });
+      await this.deps.accountLog.append(account, () => [{ type: 'identity.unlinked', payload: { id } }]);
+    }
+    return links.length;
+  }
+}
+
+export function linkedTo(view: AccountView): IdentityRecord[] {
+  return [...view.list('identity')].filter(({ revoked }) => !revoked);
+}
+
+function hashOf({ issuer, subject }: Pick<Identity, 'issuer' | 'subject'>, link: number): string {
+  return createHash('sha256')
+    .update(`${PREFIX}${JSON.stringify([issuer, subject, link])}`)
+    .digest('hex');
+}

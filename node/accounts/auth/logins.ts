@@ -1,0 +1,106 @@
+/**
+ * Whether a password is that of whoever gives it. The directory's word counts; while it is away, of accounts at home here
+ * the word of their own log.
+ */
+import type { AccountLog, Applied, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { Guesses } from '../../../protocol/runtime/waiting/guesses.js';
+import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import type { Signer } from '../../../protocol/trust/identity.js';
+import type { Directory, DirectoryAccount, VerifiedSignIn } from '../directory.js';
+import { accountErrors } from '../errors.js';
+import { HomedNames } from '../homed-names.js';
+import { Attempts } from './attempts.js';
+import { type Hasher, type PasswordOptions, Passwords } from './passwords.js';
+
+/** Checks, and new hashes, that are handed on at a time. Both together fit the line of `Passwords`, and the directory's. */
+const AT_ONCE_MAX = 16;
+const WAITING_MAX = 1024;
+const WAIT_MS = 60_000;
+
+export interface LoginsDeps {
+  directory: Pick<Directory, 'signIn'>;
+  accountLog: AccountLog;
+  leases: LeaseSource;
+  signer: Signer;
+  clock: Clock;
+  hasher?: Hasher | undefined;
+}
+
+export class Logins {
+  private readonly passwords: Passwords;
+  private readonly attempts: Attempts;
+  private readonly guesses: Guesses;
+  private readonly newHashes = new Limit(AT_ONCE_MAX, { max: WAITING_MAX / 2, full: () => accountErrors('busy') });
+  readonly homed: HomedNames;
+
+  constructor(
+    private readonly deps: LoginsDeps,
+    hashing: PasswordOptions,
+  ) {
+    this.passwords = new Passwords(hashing, deps.hasher);
+    this.attempts = new Attempts(deps);
+    this.guesses = new Guesses(deps, {
+      atOnceMax: AT_ONCE_MAX,
+      waitingMax: WAITING_MAX,
+      waitingPerKeyMax: WAITING_MAX / 2,
+      waitMs: WAIT_MS,
+      busy: () => accountErrors('busy'),
+      spent: () => accountErrors('too-many-attempts'),
+    });
+    this.homed = new HomedNames(deps);
+  }
+
+  applied(entries: Applied['entries']): void {
+    this.homed.applied(entries);
+  }
+
+  /** Errors: `accounts/busy`. */
+  hash(password: string): Promise<string> {
+    return this.newHashes.run(() => this.passwords.hash(password));
+  }
+
+  /** Errors: `accounts/wrong-login`, `accounts/too-many-attempts`, `accounts/busy`, `directory/away`. */
+  check({ login, password, from }: { login: string; password: string; from: string }): Promise<VerifiedSignIn> {
+    return this.counted(login, from, () => this.verified(login, password));
+  }
+
+  /** Who is signed in already says it again. Errors: `accounts/wrong-password`, `accounts/too-many-attempts`, `accounts/busy`. */
+  confirm({ account, passwordHash }: DirectoryAccount, password: string): Promise<void> {
+    return this.counted(account, `account ${account}`, async () => {
+      if (!(await this.passwords.verify(passwordHash, password))) throw accountErrors('wrong-password');
+    });
+  }
+
+  private counted<T>(login: string, from: string, check: () => Promise<T>): Promise<T> {
+    return this.guesses.run(this.attempts.allowances(login, from), async () => {
+      try {
+        const found = await check();
+        this.attempts.succeeded(login, from);
+        return found;
+      } catch (error) {
+        // A directory that is busy or away has said nothing of the password.
+        const isWrong = isDomainError(error, 'accounts/wrong-login') || isDomainError(error, 'accounts/wrong-password');
+        if (isWrong) this.attempts.failed(login, from);
+        throw error;
+      }
+    });
+  }
+
+  private async verified(login: string, password: string): Promise<VerifiedSignIn> {
+    try {
+      return await this.deps.directory.signIn(login, password, this.passwords);
+    } catch (error) {
+      if (isDomainError(error, 'directory/wrong-password')) throw accountErrors('wrong-login', {}, { cause: error });
+      if (isDomainError(error, 'directory/busy')) throw accountErrors('busy', {}, { cause: error });
+      const record = isDomainError(error, 'directory/away') ? await this.homed.find(login) : undefined;
+      if (record === undefined) throw error;
+      if (!(await this.passwords.verify(record.passwordHash, password))) throw accountErrors('wrong-login');
+      const { id, email, username, passwordHash } = record;
+      const lease = this.deps.leases.current(id);
+      const home = this.deps.signer.peerId;
+      return { account: { account: id, email, username, passwordHash, home, epoch: lease?.epoch ?? 0 } };
+    }
+  }
+}

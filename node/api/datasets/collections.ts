@@ -1,0 +1,276 @@
+/** /api/dataset_collections */
+
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { sampleSheet } from '../../../protocol/account/entries.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { ElementFacts } from '../../data/collections/collections.js';
+import { ELEMENTS_MAX, type NewElement, RANKS_MAX } from '../../data/collections/new-collection.js';
+import { checkedSheet } from '../../data/collections/sample-sheet.js';
+import { columnDefinitions } from '../../data/collections/sample-sheet-columns.js';
+import type { CollectionFacts } from '../../data/datasets/facts.js';
+import type { OwnedFolder } from '../../data/libraries/libraries.js';
+import { requireHistory } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { LongList } from '../http/long-json.js';
+import { paging } from '../http/queries.js';
+import { tagTexts } from '../http/tag-texts.js';
+import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { collectionElement, collectionSummary } from '../serializers/collection.js';
+import { longCollection } from '../serializers/long-collection.js';
+
+interface ElementBody {
+  name: string;
+  src: 'hda' | 'hdca' | 'ldda' | 'new_collection';
+  id?: string | null | undefined;
+  collection_type?: string | null | undefined;
+  element_identifiers?: ElementBody[] | null | undefined;
+}
+
+/** `depth`: levels that may be within. A schema that calls itself would follow a request as deep as it likes. */
+function elementSchema(depth: number): z.ZodType<ElementBody> {
+  return z.object({
+    name: z.string().max(1024),
+    src: z.enum(['hda', 'hdca', 'ldda', 'new_collection']),
+    id: entityId.nullish(),
+    collection_type: z.string().max(255).nullish(),
+    element_identifiers: (depth > 0
+      ? z.array(elementSchema(depth - 1)).max(ELEMENTS_MAX)
+      : z.array(z.never()).max(0)
+    ).nullish(),
+  });
+}
+
+export const newCollection = z.object({
+  name: z.string().max(1024).nullish(),
+  collection_type: z.string().min(1).max(255),
+  element_identifiers: z.array(elementSchema(RANKS_MAX - 1)).max(ELEMENTS_MAX),
+  history_id: entityId.optional(),
+  copy_elements: flag.optional(),
+  hide_source_items: flag.optional(),
+  tags: tagTexts.optional(),
+  column_definitions: columnDefinitions.nullish(),
+  rows: sampleSheet.shape.rows.nullish(),
+});
+
+/** Scripts may leave the name out. */
+const UNNAMED = 'Unnamed collection';
+
+const showQuery = z.object({ view: z.enum(['collection', 'element', 'element-reference']).optional() });
+const contentsQuery = z.object(paging);
+
+type Making = 'histories' | 'collections' | 'libraries';
+type Uses = Making | 'toolbox';
+
+export const collectionRoutes: Routes<Uses> = (app, deps) => {
+  const { collections } = deps;
+  const readable = (request: FastifyRequest) => readableCollection(deps, request);
+
+  app.post('/api/dataset_collections', async (request) =>
+    createCollection(deps, requireHistory(request), parse(newCollection, request.body)),
+  );
+
+  app.get('/api/dataset_collections/:id', async (request) => {
+    const wanted = parse(showQuery, request.query);
+    const { view, facts } = await readable(request);
+    return wanted.view === 'collection' ? collectionSummary(facts) : longCollection(collections, view, facts);
+  });
+
+  app.put('/api/dataset_collections/:id', async (request) =>
+    updateCollection(deps, requireHistory(request), entityIdParam(request.params), request.body),
+  );
+
+  // The second id is that of an inner collection, or of the collection itself.
+  app.get('/api/dataset_collections/:id/contents/:parent', async (request) => {
+    const { limit, offset = 0 } = parse(contentsQuery, request.query);
+    const { view, facts: whole } = await readable(request);
+    const outer = whole.id;
+    const parent = entityIdParam(request.params, 'parent');
+    const facts = parent === outer ? whole : collections.within(view, outer, parent);
+    // What is in inner ones is asked for when somebody opens them.
+    const elements = collections.eachElement(view, facts, offset, limit === undefined ? undefined : offset + limit);
+    return new LongList(elements, (one) => collectionElement(one, outer, facts.record.sheet));
+  });
+
+  app.get('/api/dataset_collections/:id/attributes', async (request) => {
+    const { id, extensions, tags, genomeBuilds } = (await readable(request)).facts;
+    return {
+      dbkey: genomeBuilds[0] ?? '?',
+      extension: extensions[0] ?? 'auto',
+      model_class: 'HistoryDatasetCollectionAssociation',
+      dbkeys: genomeBuilds,
+      extensions,
+      tags: [...tags],
+      obj_id: id,
+    };
+  });
+
+  // Those that all elements can be converted by.
+  app.get('/api/dataset_collections/:id/suitable_converters', async (request) => {
+    const { extensions } = await collections.read(requireHistory(request).view, entityIdParam(request.params));
+    const [first = [], ...others] = extensions.map((extension) =>
+      (deps.toolbox.convertersOf?.(extension) ?? []).map((one) => ({ ...one, extension })),
+    );
+    return first
+      .filter(({ to, tool }) => others.every((list) => list.some((one) => one.to === to && one.tool === tool)))
+      .map(({ to, tool, extension }) => ({
+        tool_id: tool,
+        name: deps.toolbox.tool(tool)?.name ?? tool,
+        original_type: extension,
+        target_type: to,
+      }));
+  });
+
+  app.get('/api/dataset_collection_element/:id', async (request) => {
+    const { view } = requireHistory(request);
+    const found = collections.element(view, entityIdParam(request.params));
+    return collectionElement(found.element, found.outer);
+  });
+};
+
+const collectionChange = z.object({
+  name: z.string().min(1).max(1024).nullish(),
+  tags: tagTexts.nullish(),
+  deleted: flag.nullish(),
+  visible: flag.nullish(),
+});
+
+/** Errors: those of `Collections.update`. */
+export async function updateCollection(
+  { collections }: Pick<ApiDeps, 'collections'>,
+  { account, view }: ReturnType<typeof requireHistory>,
+  id: string,
+  body: unknown,
+) {
+  const said = Object.entries(parse(collectionChange, body)).filter(([, value]) => value != null);
+  const facts = await collections.update(account, id, Object.fromEntries(said));
+  return longCollection(collections, view, facts);
+}
+
+/** One of the caller's, or of a history that she may read. Errors: `histories/not-accessible`, those of `Collections.get`. */
+export async function readableCollection(
+  { histories, collections }: Pick<ApiDeps, 'histories' | 'collections'>,
+  request: FastifyRequest,
+): Promise<{ view: AccountView; facts: CollectionFacts }> {
+  const id = entityIdParam(request.params);
+  const view = (await histories.items.collectionHolder(request.caller, id)) ?? requireHistory(request).view;
+  return { view, facts: await collections.read(view, id) };
+}
+
+export async function createCollection(
+  deps: Pick<ApiDeps, Making>,
+  caller: ReturnType<typeof requireHistory>,
+  body: z.output<typeof newCollection>,
+) {
+  const { histories, collections, libraries } = deps;
+  const history = await histories.target(caller.view, body.history_id);
+  const copies = new Map<string, string>();
+  for (const id of datasetsNamed(body.element_identifiers, 'ldda')) {
+    const place = await libraries.dataset(caller, id);
+    const [copy] = await libraries.copyDatasets(caller, place, [place.dataset], history.id);
+    if (copy) copies.set(id, copy.id);
+  }
+  const facts = await collections.create(caller.account, {
+    history: history.id,
+    ...described(body, copies),
+    // Galaxy copies by default; BioBlend and the client tell elements by their ids, and so say what they want.
+    copyElements: body.copy_elements ?? false,
+    hideSource: body.hide_source_items ?? false,
+    ...(body.tags ? { tags: body.tags } : {}),
+  });
+  return longCollection(collections, caller.view, facts);
+}
+
+/** Galaxy keeps it beside the datasets of a folder and lists it nowhere; whoever made it is told its id. */
+export async function createLibraryCollection(
+  { collections, libraries, datasets }: Pick<ApiDeps, 'collections' | 'libraries' | 'datasets'>,
+  caller: ReturnType<typeof requireHistory>,
+  place: OwnedFolder,
+  body: z.output<typeof newCollection>,
+) {
+  const copies = new Map<string, string>();
+  const copy = async (id: string, view: AccountView) => {
+    const [made] = await libraries.addCopies(place, [{ view, record: datasets.get(view, id).record }], '');
+    if (made) copies.set(id, made.id);
+  };
+  // The library is its owner's, and an id would name a collection of hers: what the caller means is written out.
+  const inner = (id: string) => {
+    const facts = collections.get(caller.view, id);
+    return { type: facts.record.collectionType, elements: collections.elements(caller.view, facts) };
+  };
+  const elements = body.element_identifiers.map((one) => writtenOut(one, inner));
+  for (const id of datasetsNamed(elements, 'hda')) await copy(id, caller.view);
+  for (const id of datasetsNamed(elements, 'ldda')) {
+    const { view } = await libraries.dataset(caller, id);
+    if (view.account === place.view.account) copies.set(id, id);
+    else await copy(id, view);
+  }
+  const named = described({ ...body, element_identifiers: elements }, copies);
+  const wanted = { history: place.folder.id, ...named, copyElements: false, hideSource: false };
+  const facts = await collections.create(place.view.account, wanted);
+  return longCollection(collections, place.view, facts);
+}
+
+function described(body: z.output<typeof newCollection>, copies: ReadonlyMap<string, string>) {
+  return {
+    name: body.name || UNNAMED,
+    type: body.collection_type,
+    elements: body.element_identifiers.map((one) => newElement(one, copies)),
+    sheet: checkedSheet(
+      body.collection_type,
+      { columns: body.column_definitions, rows: body.rows },
+      body.element_identifiers.map(({ name }) => name),
+    ),
+  };
+}
+
+/** Every collection that is named by its id as what is in it. */
+function writtenOut(
+  one: ElementBody,
+  inner: (id: string) => { type: string; elements: readonly ElementFacts[] },
+): ElementBody {
+  const { name, src, id, element_identifiers: elements } = one;
+  if (src === 'new_collection')
+    return { ...one, element_identifiers: elements?.map((each) => writtenOut(each, inner)) };
+  if (src !== 'hdca' || !id) return one;
+  const nested = (type: string, list: readonly ElementFacts[]): Omit<ElementBody, 'name'> => ({
+    src: 'new_collection',
+    collection_type: type,
+    element_identifiers: list.map(({ identifier, dataset, collection, elements = [] }) => ({
+      name: identifier,
+      ...(dataset ? { src: 'hda', id: dataset.id } : nested(collection?.record.collectionType ?? '', elements)),
+    })),
+  });
+  const { type, elements: within } = inner(id);
+  return { name, ...nested(type, within) };
+}
+
+function datasetsNamed(elements: readonly ElementBody[], from: 'hda' | 'ldda'): string[] {
+  const found = elements.flatMap(({ src, id, element_identifiers: inner }) => [
+    ...(src === from && id ? [id] : []),
+    ...datasetsNamed(inner ?? [], from),
+  ]);
+  return [...new Set(found)];
+}
+
+/** `copies`: what stands in the place of a dataset. */
+function newElement(
+  { name, src, id, collection_type: type, element_identifiers: inner }: ElementBody,
+  copies: ReadonlyMap<string, string>,
+): NewElement {
+  const missing = (field: string) =>
+    apiErrors('bad-parameter', { parameter: `element_identifiers ("${name}")`, reason: `needs its ${field}` });
+  switch (src) {
+    case 'hda':
+    case 'ldda':
+      if (!id) throw missing('id');
+      return { identifier: name, dataset: copies.get(id) ?? id };
+    case 'hdca':
+      if (!id) throw missing('id');
+      return { identifier: name, collection: id };
+    case 'new_collection':
+      if (!inner) throw missing('element_identifiers');
+      return { identifier: name, elements: inner.map((one) => newElement(one, copies)), type: type ?? undefined };
+  }
+}

@@ -1,0 +1,247 @@
+/** /api/datasets */
+
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { HASH_NAMES } from '../../../protocol/account/entries.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { HashFunction } from '../../data/datasets/checksums.js';
+import type { ContentsQuery } from '../../data/datasets/contents.js';
+import type { DatasetChange } from '../../data/datasets/datasets.js';
+import type { DatasetFacts } from '../../data/datasets/facts.js';
+import { RowReader } from '../../data/datasets/row-reader.js';
+import { TERMINAL } from '../../jobs/job.js';
+import { requireHistory } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { LongList } from '../http/long-json.js';
+import { filters, paging, shape } from '../http/queries.js';
+import { tagTexts } from '../http/tag-texts.js';
+import { sendText } from '../http/text.js';
+import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { classNameOf } from '../libraries/library-datasets.js';
+import { itemSummary } from '../serializers/collection.js';
+import { datasetDetailed } from '../serializers/dataset.js';
+import { extraFiles, hashesOf, inheritanceChain, storageDetails } from '../serializers/dataset-details.js';
+import { jobMetrics, parametersDisplay, stateOf } from '../serializers/job.js';
+import { chooseKeys } from '../serializers/keys.js';
+import { copiedDataset } from '../serializers/library.js';
+import { longCollection } from '../serializers/long-collection.js';
+import { rawData } from './raw-data.js';
+
+const listQuery = z.object({ ...filters, ...paging, ...shape, history_id: entityId.optional() });
+
+const showQuery = z.object({
+  ...shape,
+  hda_ldda: z.enum(['hda', 'ldda']).optional(),
+  data_type: z.string().max(100).optional(),
+});
+
+/** What a client may change of a dataset, by any of Galaxy's names for it. */
+export const datasetChange = z.object({
+  name: z.string().min(1).max(1024).nullish(),
+  annotation: z.string().max(65_535).nullish(),
+  info: z.string().max(4096).nullish(),
+  misc_info: z.string().max(4096).nullish(),
+  tags: tagTexts.nullish(),
+  deleted: flag.optional(),
+  purged: flag.optional(),
+  visible: flag.optional(),
+  genome_build: z.string().max(255).nullish(),
+  dbkey: z.string().max(255).nullish(),
+  metadata_dbkey: z.string().max(255).nullish(),
+  datatype: z.string().max(255).nullish(),
+  file_ext: z.string().max(255).nullish(),
+  extension: z.string().max(255).nullish(),
+});
+
+const deletion = z.object({ purge: flag.optional() });
+const batchDeletion = z.object({
+  datasets: z.array(z.object({ id: entityId, src: z.enum(['hda', 'ldda']) })).max(1000),
+  purge: flag.optional(),
+});
+
+const hashRequest = z.object({
+  hash_function: z
+    .enum(['MD5', 'SHA-1', 'SHA-256', 'SHA-512'])
+    .transform((name) => (Object.keys(HASH_NAMES) as HashFunction[]).find((one) => HASH_NAMES[one] === name))
+    .nullish(),
+  extra_files_path: z.string().max(4096).nullish(),
+});
+
+const TEXT_BYTES_MAX = 1_000_000;
+/** A small file's checksum is known when its request is answered; others are asked after at /api/tasks. */
+const CHECKSUM_WAIT_MS = 2_000;
+
+type Uses = 'histories' | 'libraries' | 'checksums' | 'jobs' | 'datasets' | 'collections' | 'datatypes' | 'toolbox';
+
+export const datasetRoutes: Routes<Uses> = (app, deps) => {
+  const { histories, libraries, datasets, collections, datatypes } = deps;
+  const rows = new RowReader();
+
+  const facts = async (request: FastifyRequest) => {
+    const id = entityIdParam(request.params);
+    const view = datasets.held(await histories.holderOf(request.caller, id), id);
+    return { view, facts: datasets.get(view, id) };
+  };
+
+  app.get('/api/datasets', async (request) => {
+    const { view, account } = requireHistory(request);
+    const query = parse(listQuery, request.query);
+    const wanted: ContentsQuery = {
+      ...(query.q ? { q: query.q } : {}),
+      ...(query.qv ? { qv: query.qv } : {}),
+      limit: query.limit ?? 500,
+      offset: query.offset ?? 0,
+      order: query.order ?? 'create_time-dsc',
+    };
+    const history = query.history_id === undefined ? undefined : histories.own(view, query.history_id);
+    await histories.catchUp(view, history ? [history] : view.list('history'));
+    const found = await datasets.longPage(view, history?.id, wanted);
+    return new LongList(found.items, (item) => {
+      const detailed = () =>
+        item.kind === 'dataset' ? datasetDetailed(item, datatypes, account) : longCollection(collections, view, item);
+      return chooseKeys(itemSummary(item), detailed, query, 'summary');
+    });
+  });
+
+  app.delete('/api/datasets', async (request) => {
+    const { account } = requireHistory(request);
+    const body = parse(batchDeletion, request.body);
+    const own = body.datasets.filter(({ src }) => src === 'hda').map(({ id }) => id);
+    const result = await datasets.deleteAll(account, own, { purge: body.purge ?? false });
+    // An id of a library is no id of a history, even where the two read alike.
+    const others = body.datasets.filter(({ src }) => src !== 'hda');
+    return {
+      success_count: result.successes,
+      errors: [
+        ...result.errors.map(({ item, message }) => ({ dataset: { id: item.id, src: 'hda' }, error_message: message })),
+        ...others.map((dataset) => ({ dataset, error_message: 'There are no library datasets on this node.' })),
+      ],
+    };
+  });
+
+  app.get('/api/datasets/:id', async (request, reply) => {
+    const query = parse(showQuery, request.query);
+    if (query.hda_ldda === 'ldda') {
+      const place = await libraries.dataset(request.caller, entityIdParam(request.params));
+      const found = datasets.facts(place.view, place.dataset);
+      return copiedDataset(place, found, classNameOf(deps, found));
+    }
+    const { view, facts: found } = await facts(request);
+    if (query.data_type === 'raw_data') return rawData(deps, rows, view, found, request);
+    if (query.data_type === 'state') return sendText(reply, dataState(found.state));
+    if (query.data_type === 'in_use_state') return isInUse(view, found.id, deps.jobs);
+    if (query.data_type !== undefined) {
+      throw apiErrors('not-implemented', { method: 'GET', path: `datasets with data_type=${query.data_type}` });
+    }
+    return chooseKeys(itemSummary(found), () => datasetDetailed(found, datatypes, view.account), query, 'detailed');
+  });
+
+  app.put('/api/datasets/:id', async (request) => {
+    const { account } = requireHistory(request);
+    return updateDataset(deps, account, entityIdParam(request.params), parse(datasetChange, request.body));
+  });
+
+  app.delete('/api/datasets/:id', async (request, reply) => {
+    const { account } = requireHistory(request);
+    const purge = parse(deletion, request.query).purge ?? parse(deletion, request.body).purge ?? false;
+    const removed = await datasets.delete(account, entityIdParam(request.params), { purge });
+    return reply.code(200).send(datasetDetailed(removed, datatypes, account));
+  });
+
+  app.get('/api/datasets/:id/storage', async (request) => storageDetails((await facts(request)).facts));
+
+  app.get('/api/datasets/:id/metrics', async (request) => {
+    const { job } = (await facts(request)).facts;
+    return job === undefined ? [] : jobMetrics(job);
+  });
+
+  app.get('/api/datasets/:id/parameters_display', async (request) => {
+    const { view, facts: found } = await facts(request);
+    return parametersDisplay(view, found.job, deps.toolbox);
+  });
+
+  app.get('/api/datasets/:id/inheritance_chain', async (request) => {
+    const { view, facts: found } = await facts(request);
+    return inheritanceChain(view, found);
+  });
+
+  app.get('/api/datasets/:id/get_content_as_text', async (request) => {
+    const { view, facts: found } = await facts(request);
+    const { text, truncated } = await datasets.text(view, found.id, TEXT_BYTES_MAX);
+    return { item_data: text, truncated, item_url: `/datasets/${found.id}/display` };
+  });
+
+  app.get('/api/datasets/:id/extra_files', async (request) => extraFiles((await facts(request)).facts));
+
+  app.get('/api/datasets/:id/hash', async (request) => {
+    const { facts: found } = await facts(request);
+    const files = found.content?.files ?? [];
+    return [
+      ...files.map(({ path, blob }) => ({ hash_function: 'CID', hash_value: blob, extra_files_path: path || null })),
+      ...hashesOf(found),
+    ];
+  });
+
+  app.put('/api/datasets/:id/hash', async (request) => {
+    requireHistory(request);
+    const { hash_function: name, extra_files_path: path } = parse(hashRequest, request.body);
+    const { view, facts: found } = await facts(request);
+    const wish = { algorithm: name ?? 'md5', ...(path ? { path } : {}) };
+    const task = await deps.checksums.ask(view, found, wish, CHECKSUM_WAIT_MS);
+    return { id: task.id, ignored: false, name: 'compute_dataset_hash', queue: '' };
+  });
+
+  // Its collection, when Galaxy's client follows an element.
+  app.get('/api/datasets/:id/collections', async (request) => {
+    const { view, facts: found } = await facts(request);
+    const holding = await collections.holding(view, found.id);
+    // Who may read one dataset is not shown what lies beside it.
+    const shown = holding.filter(({ record }) => histories.items.mayReadAround(request.caller, view, record));
+    return new LongList(shown, (collection) => longCollection(collections, view, collection));
+  });
+};
+
+/** Whether there is something to look at, as visualisations ask it. */
+function dataState(state: DatasetFacts['state']): string {
+  if (state === 'ok') return 'data';
+  if (state === 'error' || state === 'failed_metadata') return 'error';
+  return ['empty', 'discarded'].includes(state) ? 'no data' : 'pending';
+}
+
+/** Whether a job that has not ended reads it. */
+function isInUse(view: AccountView, id: string, jobs: Pick<ApiDeps['jobs'], 'local'>): boolean {
+  for (const record of view.openJobs()) {
+    const isDone = TERMINAL.has(stateOf({ record, local: jobs.local(record.id) }));
+    if (!isDone && Object.values(record.inputs).some((list) => list.some((one) => one.id === id))) return true;
+  }
+  return false;
+}
+
+export async function updateDataset(
+  { datasets, datatypes }: Pick<ApiDeps, 'datasets' | 'datatypes'>,
+  account: string,
+  id: string,
+  change: z.output<typeof datasetChange>,
+) {
+  const updated = change.purged
+    ? await datasets.delete(account, id, { purge: true })
+    : await datasets.update(account, id, coreChange(change));
+  return datasetDetailed(updated, datatypes, account);
+}
+
+function coreChange(change: z.output<typeof datasetChange>): DatasetChange {
+  const extension = change.datatype ?? change.file_ext ?? change.extension;
+  const genomeBuild = change.genome_build ?? change.dbkey ?? change.metadata_dbkey;
+  const info = change.info ?? change.misc_info;
+  return {
+    ...(change.name ? { name: change.name } : {}),
+    ...(change.annotation === undefined ? {} : { annotation: change.annotation }),
+    ...(change.tags ? { tags: change.tags } : {}),
+    ...(change.deleted === undefined ? {} : { deleted: change.deleted }),
+    ...(change.visible === undefined ? {} : { visible: change.visible }),
+    ...(info == null ? {} : { info }),
+    ...(genomeBuild == null ? {} : { genomeBuild }),
+    ...(extension == null ? {} : { extension }),
+  };
+}

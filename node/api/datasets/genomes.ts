@@ -1,0 +1,112 @@
+/**
+ * /api/genomes: names of genome builds to mark data with: UCSC's common assemblies, and what the user added; a dataset may
+ * be marked with any other by the API. Sequences are there of what the administrator has installed.
+ */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { buildsOf } from '../../data/datasets/genome-builds.js';
+import { BASES_MAX, indexOfFasta, installedFasta, readSequence } from '../../toolbox/data-tables/genome-sequence.js';
+import { requireAccount } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { parse, whole } from '../http/validation.js';
+import { closedSignal } from './display.js';
+
+const BUILDS: readonly (readonly [string, string])[] = [
+  ['hs1', 'Human Jan. 2022 (T2T CHM13v2.0/hs1)'],
+  ['hg38', 'Human Dec. 2013 (GRCh38/hg38)'],
+  ['hg19', 'Human Feb. 2009 (GRCh37/hg19)'],
+  ['mm39', 'Mouse June 2020 (GRCm39/mm39)'],
+  ['mm10', 'Mouse Dec. 2011 (GRCm38/mm10)'],
+  ['rn7', 'Rat Nov. 2020 (mRatBN7.2/rn7)'],
+  ['rn6', 'Rat Jul. 2014 (RGSC 6.0/rn6)'],
+  ['danRer11', 'Zebrafish May 2017 (GRCz11/danRer11)'],
+  ['galGal6', 'Chicken Mar. 2018 (GRCg6a/galGal6)'],
+  ['xenTro10', 'X. tropicalis Nov. 2019 (UCB_Xtro_10.0/xenTro10)'],
+  ['dm6', 'D. melanogaster Aug. 2014 (BDGP Release 6 + ISO1 MT/dm6)'],
+  ['ce11', 'C. elegans Feb. 2013 (WBcel235/ce11)'],
+  ['sacCer3', 'S. cerevisiae Apr. 2011 (SacCer_Apr2011/sacCer3)'],
+  ['wuhCor1', 'SARS-CoV-2 Jan. 2020 (NC_045512.2/wuhCor1)'],
+];
+
+/** What a person reads, and the name; her own first. */
+export function genomeBuilds(view: AccountView | undefined): [label: string, build: string][] {
+  const own = view ? buildsOf(view) : [];
+  return [
+    ['unspecified (?)', '?'],
+    ...own.map(({ key, name }): [string, string] => [`${name} (${key}) [Custom]`, key]),
+    ...BUILDS.map(([build, name]): [string, string] => [`${name} (${build})`, build]),
+  ];
+}
+
+const genomeQuery = z.object({
+  num: whole({ min: 1, max: 100_000 }).nullish(),
+  chrom: z.string().max(1024).nullish(),
+});
+
+const PLAIN = 'text/plain; charset=utf-8';
+const indexQuery = z.object({ type: z.literal('fasta_indexes').default('fasta_indexes') });
+const position = whole({ min: 0, max: Number.MAX_SAFE_INTEGER });
+const sequenceQuery = z.object({
+  chrom: z.string().min(1).max(1024),
+  low: position.default(0),
+  high: position.optional(),
+});
+
+export const genomeRoutes: Routes<'genomeBuilds' | 'tables'> = (app, { genomeBuilds: own, tables }) => {
+  const installed = (request: FastifyRequest) => {
+    requireAccount(request);
+    const { id } = request.params as { id: string };
+    const fasta = installedFasta(tables, id);
+    if (fasta === undefined) throw apiErrors('no-such', { what: 'genome with sequences', id });
+    return { id, fasta };
+  };
+  /** A line of the table may name what is not there. */
+  const missing = (id: string) => (cause: unknown) => {
+    throw apiErrors('no-such', { what: 'file with the sequences of the genome', id }, { cause });
+  };
+
+  app.get('/api/genomes/:id/indexes', async (request, reply) => {
+    const { id, fasta } = installed(request);
+    parse(indexQuery, request.query);
+    return reply.type(PLAIN).send(await indexOfFasta(fasta).catch(missing(id)));
+  });
+
+  app.get('/api/genomes/:id/sequences', async (request, reply) => {
+    const { id, fasta } = installed(request);
+    const { chrom, low, high = low + BASES_MAX } = parse(sequenceQuery, request.query);
+    if (high < low || high - low > BASES_MAX) {
+      throw apiErrors('bad-parameter', { parameter: 'high', reason: `must be at most ${BASES_MAX} bases after low` });
+    }
+    const sequence = await readSequence(fasta, chrom, { low, high }).catch(missing(id));
+    if (sequence === undefined) throw apiErrors('no-such', { what: `sequence of ${id}`, id: chrom });
+    return reply.type(PLAIN).send(sequence);
+  });
+
+  app.get('/api/genomes', async ({ caller }) => genomeBuilds(caller.view));
+
+  // What a genome browser asks: chromosomes from one on, so many at a time.
+  app.get('/api/genomes/:id', async ({ caller: { view }, params, query }, reply) => {
+    const { id } = params as { id: string };
+    const build = view && buildsOf(view).find(({ key }) => key === id);
+    if (view === undefined || build === undefined) throw apiErrors('no-such', { what: 'genome with sequences', id });
+    const { num, chrom } = parse(genomeQuery, query);
+    const all = await own.chromosomes(view.account, build, closedSignal(reply));
+    const first = chrom
+      ? Math.max(
+          0,
+          all.findIndex((one) => one.chrom === chrom),
+        )
+      : 0;
+    const shown = all.slice(first, num ? first + num : undefined);
+    return {
+      id,
+      reference: false,
+      chrom_info: shown,
+      prev_chroms: first > 0,
+      next_chroms: first + shown.length < all.length,
+      start_index: first,
+    };
+  });
+};

@@ -1,0 +1,91 @@
+/**
+ * The forms with which Galaxy's client asks who may read datasets: those of a history that will be made in it, and those of
+ * histories that a user will make.
+ */
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { requireAccount } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, parse } from '../http/validation.js';
+import { choosableRoles } from '../users/roles.js';
+import { ownOrAny } from '../users/users.js';
+
+const one = <S extends z.ZodType>(schema: S) => z.union([z.array(schema).max(100), schema.transform((id) => [id])]);
+const permissionsForm = z.object({
+  DATASET_MANAGE_PERMISSIONS: one(entityId).nullish(),
+  DATASET_ACCESS: one(entityId).nullish(),
+});
+const named = z.object({ id: entityId });
+
+export const permissionFormRoutes: Routes<'histories' | 'accounts'> = (app, { histories, accounts }) => {
+  app.get('/history/permissions', async (request) => {
+    const caller = requireAccount(request);
+    const record = await histories.changeable(caller, parse(named, request.query).id);
+    return {
+      title: `Change default dataset permissions for history '${record.name}'`,
+      submit_title: 'Save Permissions',
+      inputs: permissionInputs(accounts, caller.view, { access: record.newAccess }),
+    };
+  });
+  app.put('/history/permissions', async (request) => {
+    const caller = requireAccount(request);
+    const { id, name } = await histories.changeable(caller, parse(named, request.query).id);
+    await histories.update(caller.account, id, { newAccess: chosenRoles(accounts, caller.view, request.body).access });
+    return { message: `Default history '${name}' dataset permissions have been changed.` };
+  });
+
+  app.get('/api/users/:id/permissions/inputs', async (request) => {
+    const view = await accounts.viewOf(ownOrAny(request));
+    return { inputs: permissionInputs(accounts, view, { access: view.get('account', view.account)?.newAccess }) };
+  });
+  app.put('/api/users/:id/permissions/inputs', async (request) => {
+    const view = await accounts.viewOf(ownOrAny(request));
+    await accounts.setNewAccess(view.account, chosenRoles(accounts, view, request.body).access);
+    return { message: 'Permissions have been saved.' };
+  });
+};
+
+/** The two lists of the form; `view`: of who chooses. */
+export function permissionInputs(
+  accounts: ApiDeps['accounts'],
+  view: AccountView,
+  { access, manage }: { access?: readonly string[] | undefined; manage?: readonly string[] | undefined },
+) {
+  const options = choosableRoles(accounts, view).map(({ id, name }): [string, string] => [name, id]);
+  const input = (name: string, label: string, help: string, value: readonly string[]) => ({
+    type: 'select' as const,
+    multiple: true,
+    optional: true,
+    name,
+    label,
+    help,
+    options,
+    value: [...value],
+  });
+  return [
+    input(
+      'DATASET_MANAGE_PERMISSIONS',
+      'manage permissions',
+      'Users with one of these roles may say who can read a dataset.',
+      manage?.length ? manage : [view.account],
+    ),
+    input(
+      'DATASET_ACCESS',
+      'access',
+      'Users with all of these roles can read a dataset. None: everybody.',
+      access ?? [],
+    ),
+  ];
+}
+
+/** Errors: `api/bad-parameter` for a role that is none of those offered. */
+export function chosenRoles(accounts: ApiDeps['accounts'], view: AccountView, form: unknown) {
+  const { DATASET_ACCESS: access, DATASET_MANAGE_PERMISSIONS: manage } = parse(permissionsForm, form);
+  const known = new Set(choosableRoles(accounts, view).map(({ id }) => id));
+  for (const role of [...(access ?? []), ...(manage ?? [])]) {
+    if (known.has(role)) continue;
+    throw apiErrors('bad-parameter', { parameter: `The role ${role}`, reason: 'is none that you can choose' });
+  }
+  return { access: access ?? [], manage: manage ?? [view.account] };
+}

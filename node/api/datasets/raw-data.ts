@@ -1,0 +1,81 @@
+/** `GET /api/datasets/ID?data_type=raw_data&provider=…`: rows of a dataset, for visualisations and scripts. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { JsonValue } from '../../../protocol/account/entry.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { PROVIDERS, rowShaper } from '../../data/datasets/data-providers.js';
+import type { DatasetFacts } from '../../data/datasets/facts.js';
+import { type RowReader, rowErrors } from '../../data/datasets/row-reader.js';
+import type { ApiDeps } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { flag, parse } from '../http/validation.js';
+
+const COLUMNS_MAX = 10_000;
+const list = z
+  .string()
+  .max(100_000)
+  .transform((text) => (text === '' ? [] : text.split(',').map((part) => part.trim())));
+const columns = list
+  .transform((parts) => parts.map(Number))
+  .pipe(z.array(z.number().int().min(0).max(1_000_000)).max(COLUMNS_MAX));
+const texts = list.pipe(z.array(z.string().max(1000)).max(COLUMNS_MAX));
+const count = z.coerce.number().int().min(0).max(Number.MAX_SAFE_INTEGER);
+
+const rawQuery = z.object({
+  provider: z.enum(PROVIDERS).default('dataset-column'),
+  offset: count.default(0),
+  limit: count.optional(),
+  // So spelt in Galaxy.
+  indeces: columns.optional(),
+  column_count: count.max(COLUMNS_MAX).optional(),
+  column_types: texts.optional(),
+  column_names: texts.optional(),
+  deliminator: z.string().min(1).max(1).optional(),
+  parse_columns: flag.default(true),
+  comment_char: z.string().max(10).default('#'),
+  provide_blank: flag.default(false),
+});
+
+/** Not offered: see data-providers.ts. */
+const REFUSED = ['filters', 'regex_list'] as const;
+
+export async function rawData(
+  { datasets }: Pick<ApiDeps, 'datasets'>,
+  rows: RowReader,
+  view: AccountView,
+  facts: DatasetFacts,
+  request: FastifyRequest,
+): Promise<{ data: JsonValue[] }> {
+  for (const parameter of REFUSED) {
+    if ((request.query as Record<string, unknown>)[parameter] === undefined) continue;
+    throw apiErrors('bad-parameter', { parameter, reason: 'is not offered here: filter the dataset with a tool' });
+  }
+  const query = parse(rawQuery, request.query);
+  const open = await datasets.open(view, facts.id);
+  const { name } = facts.record;
+  if (!/^(text\/|application\/(json|xml))/.test(open.mimetype)) {
+    throw rowErrors('no-text', { name, extension: facts.extension });
+  }
+  const shape = rowShaper(query.provider, facts.metadata, {
+    indices: query.indeces,
+    count: query.column_count,
+    types: query.column_types,
+    names: query.column_names,
+    delimiter: query.deliminator,
+    parsed: query.parse_columns,
+  });
+  if (shape === undefined) {
+    throw apiErrors('bad-parameter', {
+      parameter: 'provider',
+      reason: `"${query.provider}" needs columns for chromosome, start and end, which "${name}" does not have`,
+    });
+  }
+  const lines = await rows.read(open, {
+    offset: query.offset,
+    limit: query.limit,
+    comment: query.comment_char,
+    blankLines: query.provide_blank,
+  });
+  const isWhole = query.indeces === undefined && query.offset === 0;
+  return { data: lines.map((line, index) => shape(line, isWhole && index === 0)) };
+}

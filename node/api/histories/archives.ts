@@ -1,0 +1,123 @@
+/** Collections, and whole histories, as one file to download. */
+import { Readable } from 'node:stream';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import { type ArchivedDataset, collectionPaths, historyPaths } from '../../data/datasets/archive-paths.js';
+import type { ContentsQuery } from '../../data/datasets/contents.js';
+import { type ZipMember, zipOf } from '../../formats/archives/zip-writer.js';
+import { readableCollection } from '../datasets/collections.js';
+import { attachment, closedSignal } from '../datasets/display.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { filters, paging } from '../http/queries.js';
+import { entityIdParam, flag, parse } from '../http/validation.js';
+
+type Uses = 'histories' | 'datasets' | 'collections';
+
+const archiveQuery = z.object({
+  ...filters,
+  ...paging,
+  filename: z.string().max(255).optional(),
+  format: z.enum(['zip', 'tgz']).optional(),
+  dry_run: flag.optional(),
+});
+
+export const archiveRoutes: Routes<Uses> = (app, deps) => {
+  const { histories, datasets } = deps;
+
+  const download = async (request: FastifyRequest, reply: FastifyReply, view: AccountView, history?: string) =>
+    sendCollection(deps, request, reply, view, entityIdParam(request.params), history);
+
+  app.get('/api/dataset_collections/:id/download', async (request, reply) =>
+    download(request, reply, (await readableCollection(deps, request)).view),
+  );
+  for (const path of ['dataset_collections', 'contents/dataset_collections']) {
+    app.get(`/api/histories/:history/${path}/:id/download`, async (request, reply) => {
+      const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
+      return download(request, reply, view, record.id);
+    });
+  }
+
+  for (const path of ['', '/:filename.:format']) {
+    app.get(`/api/histories/:history/contents/archive${path}`, async (request, reply) => {
+      const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
+      const said = parse(archiveQuery, { ...(request.query as object), ...namesIn(request) });
+      if (said.format === 'tgz') throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip' });
+      await histories.catchUp(view, [record]);
+      const { items } = await datasets.longPage(view, record.id, wanted(said));
+      const name = said.filename || record.name;
+      const files: ArchivedDataset[] = [];
+      const paths = historyPaths(view, items, (id) => datasets.get(view, id), name);
+      await new Slices('listing an archive').each(paths, (some) => {
+        for (const file of readable(deps, request, view, some)) files.push(file);
+      });
+      return (said.dry_run ?? true) ? files.map(({ path: at }) => at) : sendZip(deps, reply, view, files, name);
+    });
+  }
+};
+
+/** Errors: those of `Collections.get`. */
+export function sendCollection(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+  reply: FastifyReply,
+  view: AccountView,
+  id: string,
+  history?: string,
+): unknown {
+  const item = deps.collections.get(view, id, history);
+  const files = collectionPaths(view, item, (dataset) => deps.datasets.get(view, dataset));
+  return sendZip(deps, reply, view, readable(deps, request, view, files), `${item.hid} ${item.record.name}`);
+}
+
+/** Whoever reads a history does not thereby read what is restricted in it. */
+function readable(
+  { histories, datasets }: Pick<ApiDeps, Uses>,
+  { caller }: Pick<FastifyRequest, 'caller'>,
+  view: AccountView,
+  files: readonly ArchivedDataset[],
+): ArchivedDataset[] {
+  return files.filter(({ id }) => histories.items.mayRead(caller, view, datasets.get(view, id).record));
+}
+
+function namesIn({ params }: FastifyRequest): object {
+  const { filename, format } = params as { filename?: string; format?: string };
+  return { ...(filename === undefined ? {} : { filename }), ...(format === undefined ? {} : { format }) };
+}
+
+/** What was deleted is left out unless a filter speaks of it. */
+function wanted({ q = [], qv = [], order, limit, offset }: z.output<typeof archiveQuery>): ContentsQuery {
+  const speaks = (field: string) => q.some((name) => name === field || name.startsWith(`${field}-`));
+  return {
+    q,
+    qv,
+    ...(speaks('deleted') ? {} : { deleted: false }),
+    ...(speaks('visible') ? {} : { visible: true }),
+    ...(order ? { order } : {}),
+    ...(limit === undefined ? {} : { limit }),
+    ...(offset === undefined ? {} : { offset }),
+  };
+}
+
+/** Its length is not known before it has been sent. */
+export function sendZip(
+  { datasets }: Pick<ApiDeps, 'datasets'>,
+  reply: FastifyReply,
+  view: AccountView,
+  files: readonly ArchivedDataset[],
+  name: string,
+): unknown {
+  const signal = closedSignal(reply);
+  const members = files.map(
+    ({ id, path }): ZipMember => ({
+      path,
+      size: datasets.get(view, id).size,
+      open: async () => (await datasets.open(view, id, { signal })).stream(),
+    }),
+  );
+  reply.type('application/zip').header('content-disposition', attachment(`${name}.zip`));
+  reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
+  return reply.send(Readable.from(zipOf(members), { objectMode: false, highWaterMark: 256 * 1024 }));
+}

@@ -1,0 +1,90 @@
+/** Single datasets and collections as archives: taken away, and brought into a history that is there. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { historyMembers } from '../../data/model-store/export.js';
+import { exportName, type Wanted } from '../../data/model-store/exports.js';
+import { closedSignal } from '../datasets/display.js';
+import { requireAccount, requireHistory } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { shape } from '../http/queries.js';
+import { entityIdParam, parse, whole } from '../http/validation.js';
+import { answerItem } from './contents.js';
+import { type ImportUses, storeBody, storeNamed } from './history-import.js';
+import { archiveAsked, prepared, refuseWriting, sendArchive } from './store-download.js';
+
+type Uses = ImportUses | 'datasets' | 'collections' | 'datatypes';
+type Item = Wanted & { of: 'item' };
+
+const exportsQuery = z.object({
+  limit: whole({ min: 1, max: 10_000 }).nullish(),
+  days: whole({ min: 0, max: 10_000 }).nullish(),
+});
+
+const KINDS = { datasets: 'dataset', dataset_collections: 'collection' } as const;
+
+export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
+  const { histories, datasets, collections } = deps;
+
+  app.post('/api/histories/:history/contents_from_store', async (request, reply) => {
+    const caller = requireHistory(request);
+    const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
+    const said = parse(storeBody, request.body);
+    const wanted = parse(z.object(shape), request.query);
+    const store = await storeNamed(deps, caller, said, closedSignal(reply));
+    const made = await histories.imports.into(caller.account, history.id, store, {
+      node: deps.identity.peerId,
+      discarded: said.discarded_data ?? undefined,
+    });
+    const items = [
+      ...made.datasets.map((id) => datasets.get(caller.view, id)).filter(({ visible }) => visible),
+      ...made.collections.map((id) => collections.get(caller.view, id)),
+    ];
+    return items.map((item) => answerItem(deps, caller.view, item, wanted, true));
+  });
+
+  // It lists what was written to file sources, and these are only read.
+  app.get('/api/exports', async (request) => {
+    requireAccount(request);
+    parse(exportsQuery, request.query);
+    return [];
+  });
+
+  for (const [path, kind] of Object.entries(KINDS)) {
+    const one = `/api/histories/:history/contents/${path}/:id`;
+    const own = (request: FastifyRequest) => {
+      const { view } = requireHistory(request);
+      const history = histories.own(view, entityIdParam(request.params, 'history'));
+      const id = entityIdParam(request.params);
+      return kind === 'dataset' ? datasets.get(view, id, history.id) : collections.get(view, id, history.id);
+    };
+
+    app.post(`${one}/prepare_store_download`, async (request) => {
+      const { id } = own(request);
+      return prepared(exportName({ of: 'item', kind, id, ...archiveAsked(request.body) }));
+    });
+
+    app.post(`${one}/write_store`, async (request) => {
+      own(request);
+      return refuseWriting(request.body);
+    });
+  }
+};
+
+/** Errors: those of `Datasets.get` and `Collections.get`. */
+export function sendItem(
+  deps: Pick<ApiDeps, 'histories' | 'datasets' | 'collections' | 'datatypes' | 'clock'>,
+  reply: FastifyReply,
+  view: AccountView,
+  wanted: Item,
+): unknown {
+  const { histories, datasets, collections } = deps;
+  const item = wanted.kind === 'dataset' ? datasets.get(view, wanted.id) : collections.get(view, wanted.id);
+  const history = histories.own(view, item.record.history);
+  // What is asked for by its id is wanted, however its history shows it.
+  const options = { includeFiles: wanted.includeFiles, includeDeleted: true, includeHidden: true };
+  const members = historyMembers(view, history, [item], (id) => datasets.get(view, id), options);
+  const { name } = item.record;
+  const description = `The Galaxy ${wanted.kind} "${name}"`;
+  return sendArchive(deps, reply, view, { name, description, format: wanted.format, members });
+}

@@ -1,0 +1,145 @@
+/** Items of one history into others: /dataset/copy_datasets, a page, and the same for programs. */
+import type { FastifyReply } from 'fastify';
+import { z } from 'zod';
+import type { HistoryRecord } from '../../../protocol/account/records.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import type { ItemRef } from '../../data/datasets/bulk.js';
+import { requireAccount } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { sendFormPage, several } from '../http/form-page.js';
+import { entityId, entityIdParam, parse } from '../http/validation.js';
+import { type CopyPage, copyPage } from './copy-datasets-page.js';
+
+type Uses = 'histories' | 'datasets' | 'collections';
+type Caller = ReturnType<typeof requireAccount>;
+
+/** A long history shows its newest. */
+const SHOWN_MAX = 1000;
+const TARGETS_MAX = 100;
+
+const shownQuery = z.object({ source_history: entityId.optional() });
+const form = z.object({
+  source_history: entityId,
+  source_content_ids: several(
+    z.string().regex(/^(dataset|collection)\|[0-9a-f]{16}$/, 'must be dataset|ID or collection|ID'),
+    SHOWN_MAX,
+  ),
+  target_history_ids: several(entityId, TARGETS_MAX),
+  new_history_name: z.string().trim().max(255).optional(),
+});
+
+const copyBody = z.object({
+  source_content: z
+    .array(z.object({ id: entityId, type: z.enum(['dataset', 'hda', 'dataset_collection', 'hdca', 'collection']) }))
+    .max(SHOWN_MAX),
+  target_history_ids: z.array(entityId).max(TARGETS_MAX).nullish(),
+  target_history_name: z.string().trim().max(255).nullish(),
+});
+
+export const copyDatasetsRoutes: Routes<Uses> = (app, deps) => {
+  app.get('/dataset/copy_datasets', async (request, reply) => {
+    const caller = requireAccount(request);
+    return show(deps, caller, reply, parse(shownQuery, request.query).source_history);
+  });
+
+  app.post('/dataset/copy_datasets', async (request, reply) => {
+    const caller = requireAccount(request);
+    const body = parse(form, request.body);
+    return show(deps, caller, reply, body.source_history, await copyAll(deps, caller, body));
+  });
+
+  app.post('/api/histories/:id/copy_contents', async (request) => {
+    const caller = requireAccount(request);
+    const { id: source } = await deps.histories.changeable(caller, entityIdParam(request.params));
+    const body = parse(copyBody, request.body);
+    const items = body.source_content.map(({ id, type }): ItemRef => {
+      const kind = /collection|hdca/.test(type) ? 'collection' : 'dataset';
+      return { kind, id: (kind === 'dataset' ? deps.datasets : deps.collections).get(caller.view, id, source).id };
+    });
+    const targets = body.target_history_ids ?? [];
+    const copied = await copyItems(deps, caller, { items, targets, name: body.target_history_name });
+    return { history_ids: copied.map(({ id }) => id) };
+  });
+};
+
+async function copyAll(
+  deps: Pick<ApiDeps, Uses>,
+  caller: Caller,
+  body: z.output<typeof form>,
+): Promise<NonNullable<CopyPage['message']>> {
+  const { source_content_ids: chosen, target_history_ids: targets, new_history_name: name } = body;
+  if (chosen.length === 0) return { text: 'Choose what is to be copied.', isError: true };
+  if (targets.length === 0 && !name) return { text: 'Choose a history to copy into.', isError: true };
+  const items = chosen.map((text): ItemRef => {
+    const [kind, id = ''] = text.split('|');
+    return { kind: kind === 'dataset' ? 'dataset' : 'collection', id };
+  });
+  const progress = { copied: 0 };
+  try {
+    const histories = await copyItems(deps, caller, { items, targets, name }, progress);
+    return { text: `Copied into: ${histories.map((target) => target.name).join(', ')}.`, isError: false };
+  } catch (error) {
+    if (!isDomainError(error)) throw error;
+    return { text: `${progress.copied} were copied. ${describeError(error)}`, isError: true };
+  }
+}
+
+interface Copying {
+  items: readonly ItemRef[];
+  targets: readonly string[];
+  /** A new history besides. */
+  name?: string | null | undefined;
+}
+
+/** The histories that it was copied into. Errors: `api/bad-parameter`, and those of what is read, made and copied. */
+async function copyItems(
+  { histories, datasets, collections }: Pick<ApiDeps, Uses>,
+  { account, view }: Pick<Caller, 'account' | 'view'>,
+  { items, targets: chosen, name }: Copying,
+  progress = { copied: 0 },
+): Promise<HistoryRecord[]> {
+  if (items.length === 0) throw apiErrors('bad-parameter', { parameter: 'What is to be copied', reason: 'is missing' });
+  if (chosen.length === 0 && !name) {
+    throw apiErrors('bad-parameter', { parameter: 'The history to copy into', reason: 'is missing' });
+  }
+  // Each is looked at before the first copy is made.
+  for (const { kind, id } of items) kind === 'dataset' ? datasets.get(view, id) : collections.record(view, id);
+  const targets = await Promise.all(chosen.map((id) => histories.target(view, id)));
+  if (name) targets.push(await histories.create(account, { name }));
+  for (const { id: history } of targets) {
+    for (const { kind, id } of items) {
+      if (kind === 'dataset') await datasets.copy(account, view, id, history);
+      else await collections.copy(account, id, { history, copyElements: true });
+      progress.copied += 1;
+    }
+  }
+  return targets;
+}
+
+async function show(
+  { histories, datasets }: Pick<ApiDeps, Uses>,
+  { view }: Caller,
+  reply: FastifyReply,
+  source: string | undefined,
+  message?: CopyPage['message'],
+): Promise<unknown> {
+  const history = source === undefined ? await histories.current(view.account) : histories.own(view, source);
+  const { id } = history;
+  await histories.catchUp(view, [history]);
+  const query = { deleted: false, visible: true, order: 'hid-dsc' };
+  const { items, total } = datasets.list(view, id, { ...query, limit: SHOWN_MAX });
+  const page = copyPage({
+    source: id,
+    histories: histories.list(view, {}).histories,
+    items: items.map(({ kind, id: item, hid, record }) => ({
+      value: `${kind}|${item}`,
+      hid,
+      name: record.name,
+      isCollection: kind === 'collection',
+    })),
+    isCut: total > items.length,
+    ...(message ? { message } : {}),
+  });
+  return sendFormPage(reply, page);
+}

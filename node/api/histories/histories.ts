@@ -1,0 +1,273 @@
+/** /api/histories */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
+import type { HistoryChange, HistoryQuery } from '../../data/histories/histories.js';
+import { asksForSize } from '../../data/histories/selection.js';
+import type { OwnedHistory } from '../../data/sharing/owners.js';
+import { closedSignal } from '../datasets/display.js';
+import { requireAccount, requireAdmin, requireHistory } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { readForm } from '../http/form-body.js';
+import { filters, paging, purgeFlag, shape } from '../http/queries.js';
+import { tagTexts } from '../http/tag-texts.js';
+import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { historyDetailed, historySummary, historyWithoutIds } from '../serializers/history.js';
+import { wantsIds } from '../serializers/history-answer.js';
+import { chooseKeys, type Wanted } from '../serializers/keys.js';
+import { type ImportUses, importArchive, requireSource, storeBody } from './history-import.js';
+import { historyReply } from './history-reply.js';
+
+const listQuery = z.object({
+  ...filters,
+  ...paging,
+  ...shape,
+  all: flag.optional(),
+  deleted: flag.optional(),
+  search: z.string().max(1000).optional(),
+  sort_by: z.enum(['create_time', 'name', 'update_time', 'username']).optional(),
+  sort_desc: flag.optional(),
+  show_own: flag.optional(),
+  show_published: flag.optional(),
+  show_shared: flag.optional(),
+  show_archived: flag.optional(),
+});
+
+const name = z.string().trim().max(255);
+const annotation = z.string().max(65_535).nullable();
+
+const creation = z.object({
+  name: name.nullish(),
+  history_id: entityId.nullish(),
+  all_datasets: flag.nullish(),
+});
+
+const change = z.object({
+  name: name.min(1).optional(),
+  annotation: annotation.optional(),
+  tags: tagTexts.nullish(),
+  deleted: flag.optional(),
+  purged: flag.optional(),
+  published: flag.optional(),
+  importable: flag.optional(),
+  archived: flag.optional(),
+  genome_build: z.string().max(255).optional(),
+});
+
+const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: flag.optional() });
+
+export const historyRoutes: Routes<ImportUses> = (app, deps) => {
+  const { histories } = deps;
+  const answer = historyReply(histories);
+  const shaped = async (found: readonly OwnedHistory[], wanted: Wanted) => {
+    await histories.catchUpAll(found);
+    const detailed = wantsIds(wanted, 'summary') ? historyDetailed : historyWithoutIds;
+    return found.map(({ view, record: { id } }) => {
+      const record = histories.own(view, id);
+      const stats = histories.stats(view, record);
+      const summary = { ...historySummary(record, stats), username: ownerName(view) };
+      return chooseKeys(summary, () => detailed(view, record, stats), wanted, 'summary');
+    });
+  };
+  const allDetailed = (view: AccountView, records: readonly HistoryRecord[]) =>
+    shaped(
+      records.map((record) => ({ account: view.account, view, record })),
+      { view: 'detailed' },
+    );
+
+  const listFor = async (request: FastifyRequest, query: z.output<typeof listQuery>, wanted: HistoryQuery) => {
+    if (query.all) {
+      requireAdmin(request);
+      return histories.everyones(wanted);
+    }
+    if (query.show_published) return histories.published(wanted, request.caller);
+    const { view } = request.caller;
+    if (view === undefined) return { histories: [], total: 0 };
+    // As in Galaxy, a visitor has one history.
+    if (request.caller.via === 'visitor') {
+      const record = histories.pickCurrent(view);
+      return record ? { histories: [{ account: view.account, view, record }], total: 1 } : { histories: [], total: 0 };
+    }
+    if (query.show_shared && !query.show_own) return histories.sharedWith(view.account, wanted);
+    return own(histories, view, wanted);
+  };
+
+  app.get('/api/histories', async (request, reply) => {
+    const query = parse(listQuery, request.query);
+    const wanted = coreQuery(query);
+    const found = await listFor(request, query, wanted);
+    reply.header('total_matches', found.total);
+    return shaped(found.histories, query);
+  });
+
+  app.get('/api/histories/published', async (request, reply) => {
+    const query = parse(listQuery, request.query);
+    const found = await histories.published(coreQuery(query), request.caller);
+    reply.header('total_matches', found.total);
+    return shaped(found.histories, query);
+  });
+
+  app.get('/api/histories/shared_with_me', async (request, reply) => {
+    const { account } = requireAccount(request);
+    const query = parse(listQuery, request.query);
+    const found = await histories.sharedWith(account, coreQuery(query));
+    reply.header('total_matches', found.total);
+    return shaped(found.histories, query);
+  });
+
+  app.get('/api/histories/deleted', async (request) => {
+    const { view } = requireAccount(request);
+    const query = parse(listQuery, request.query);
+    const found = await own(histories, view, { ...coreQuery(query), deleted: true });
+    return shaped(found.histories, query);
+  });
+
+  app.get('/api/histories/archived', async (request) => {
+    const { view } = requireAccount(request);
+    const query = parse(listQuery, request.query);
+    const wanted = coreQuery(query);
+    const archivedOnly = { ...wanted, q: [...(wanted.q ?? []), 'archived'], qv: [...(wanted.qv ?? []), 'true'] };
+    return shaped((await own(histories, view, archivedOnly)).histories, query);
+  });
+
+  // The client asks this on its sign-in page too.
+  app.get('/api/histories/count', async ({ caller }) => (caller.view === undefined ? 0 : histories.count(caller.view)));
+
+  app.get('/api/histories/most_recently_used', async (request, reply) => {
+    const { view } = request.caller;
+    const record = view && histories.mostRecent(view);
+    return view && record ? answer(reply, view, record) : null;
+  });
+
+  app.post('/api/histories', async (request, reply) => {
+    const caller = requireHistory(request);
+    const form = request.isMultipart() ? await readForm(request, deps.uploads) : undefined;
+    const fields = form?.fields ?? ((request.body ?? {}) as Record<string, unknown>);
+    if (form?.files.size || fields.archive_source || fields.archive_file) {
+      requireAccount(request);
+      return importArchive(deps, caller, { fields, files: form?.files ?? new Map() }, closedSignal(reply));
+    }
+    const body = parse(creation, fields);
+    if (!body.history_id) requireAccount(request);
+    const record = body.history_id
+      ? await histories.copy(caller.account, await histories.readable(caller, body.history_id), {
+          name: body.name ?? undefined,
+          includeDeleted: body.all_datasets ?? true,
+        })
+      : await histories.create(caller.account, { name: body.name ?? undefined });
+    if (caller.via === 'visitor') await histories.setCurrent(caller.account, record.id);
+    return answer(reply, caller.view, record);
+  });
+
+  const fromStore = async (request: FastifyRequest, reply: FastifyReply) => {
+    const caller = requireAccount(request);
+    const fields = parse(storeBody, request.body);
+    requireSource(fields);
+    return importArchive(deps, caller, { fields, files: new Map() }, closedSignal(reply));
+  };
+  app.post('/api/histories/from_store', async (request, reply) => {
+    const { history_id: id } = await fromStore(request, reply);
+    const { view } = requireAccount(request);
+    return answer(reply, view, histories.own(view, id));
+  });
+  // Who asks this way waits for a task; it has ended when it is told of.
+  app.post('/api/histories/from_store_async', async (request, reply) => {
+    const { id } = await fromStore(request, reply);
+    return { id, ignored: false, name: 'import_model_store', queue: '' };
+  });
+
+  app.put('/api/histories/batch/delete', async (request) => {
+    const { account, view } = requireAccount(request);
+    const { ids, purge } = parse(batch, request.body);
+    const records = await histories.deleteAll(account, ids, { purge: purge ?? false });
+    return allDetailed(view, records);
+  });
+
+  app.put('/api/histories/batch/undelete', async (request) => {
+    const { account, view } = requireAccount(request);
+    const records = await histories.undeleteAll(account, parse(batch, request.body).ids);
+    return allDetailed(view, records);
+  });
+
+  app.post('/api/histories/deleted/:id/undelete', async (request, reply) => {
+    const caller = requireAccount(request);
+    const { id } = await histories.changeable(caller, entityIdParam(request.params));
+    return answer(reply, caller.view, await histories.undelete(caller.account, id));
+  });
+
+  app.get('/api/histories/:id', async (request, reply) => {
+    const query = parse(z.object(shape), request.query);
+    const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
+    return answer(reply, view, record, query);
+  });
+
+  app.put('/api/histories/:id', async (request, reply) => {
+    const caller = requireHistory(request);
+    const { id } = await histories.changeable(caller, entityIdParam(request.params));
+    const body = parse(change, request.body);
+    // Nobody could find it by a name.
+    if (body.published || body.importable) requireAccount(request);
+    const record = body.purged
+      ? await histories.delete(caller.account, id, { purge: true })
+      : await histories.update(caller.account, id, coreChange(body));
+    return answer(reply, caller.view, record);
+  });
+
+  app.delete('/api/histories/:id', async (request, reply) => {
+    const caller = requireHistory(request);
+    const { id } = await histories.changeable(caller, entityIdParam(request.params));
+    const purge = parse(purgeFlag, request.query).purge ?? parse(purgeFlag, request.body).purge ?? false;
+    return answer(reply, caller.view, await histories.delete(caller.account, id, { purge }));
+  });
+
+  app.post('/api/histories/:id/archive', async (request, reply) => {
+    const caller = requireAccount(request);
+    const { id } = await histories.changeable(caller, entityIdParam(request.params));
+    return answer(reply, caller.view, await histories.archive(caller.account, id));
+  });
+
+  app.put('/api/histories/:id/archive/restore', async (request, reply) => {
+    const caller = requireAccount(request);
+    const { id } = await histories.changeable(caller, entityIdParam(request.params));
+    return answer(reply, caller.view, await histories.restoreArchived(caller.account, id));
+  });
+
+  app.put('/api/histories/:id/set_as_current', async (request, reply) => {
+    const { account, view } = requireHistory(request);
+    return answer(reply, view, await histories.setCurrent(account, entityIdParam(request.params)));
+  });
+};
+
+async function own(
+  histories: ApiDeps['histories'],
+  view: AccountView,
+  query: HistoryQuery,
+): Promise<{ histories: OwnedHistory[]; total: number }> {
+  if (asksForSize(query)) await histories.catchUp(view, view.list('history'));
+  const { histories: records, total } = histories.list(view, query);
+  return { histories: records.map((record) => ({ account: view.account, view, record })), total };
+}
+
+function ownerName(view: AccountView): string | null {
+  return view.get('account', view.account)?.username || null;
+}
+
+function coreQuery(query: z.output<typeof listQuery>): HistoryQuery {
+  const { q, qv, deleted, limit, offset, search, sort_by, sort_desc } = query;
+  const sorted = sort_by === undefined ? undefined : `${sort_by}-${(sort_desc ?? true) ? 'dsc' : 'asc'}`;
+  const order = query.order ?? sorted;
+  return {
+    ...(q ? { q } : {}),
+    ...(qv ? { qv } : {}),
+    ...(deleted === undefined ? {} : { deleted }),
+    ...(limit === undefined ? {} : { limit }),
+    ...(offset === undefined ? {} : { offset }),
+    ...(search === undefined ? {} : { search }),
+    ...(order === undefined ? {} : { order }),
+  };
+}
+
+function coreChange(body: z.output<typeof change>): HistoryChange {
+  const { purged: _, genome_build: genomeBuild, tags: given, ...rest } = body;
+  return { ...rest, ...(given ? { tags: given } : {}), ...(genomeBuild === undefined ? {} : { genomeBuild }) };
+}

@@ -1,0 +1,73 @@
+/** /api/histories/{id}/graph: what came of what, for who draws it. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import { z } from 'zod';
+import { type GraphNode, historyGraph, type NodeRef } from '../../data/histories/graph.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, entityIdParam, flag, parse, whole } from '../http/validation.js';
+import { toolOf } from '../serializers/job.js';
+
+type Schemas = components['schemas'];
+
+const NODES_MAX = 1000;
+
+const query = z.object({
+  limit: whole({ min: 1, max: 1_000_000_000 })
+    .transform((limit) => Math.min(limit, NODES_MAX))
+    .default(500),
+  include_deleted: flag.default(false),
+  seed_src: z.enum(['hda', 'hdca', 'tool_request']).optional(),
+  seed_id: entityId.optional(),
+  direction: z.enum(['backward', 'forward', 'both']).default('both'),
+  depth: whole({ min: 1, max: 20 }).default(5),
+  seed_scope_src: z.enum(['hda', 'hdca']).optional(),
+  seed_scope_id: entityId.optional(),
+});
+
+export const historyGraphRoutes: Routes<'histories' | 'datasets' | 'toolbox'> = (app, deps) => {
+  const { histories, datasets, toolbox } = deps;
+
+  app.get('/api/histories/:id/graph', async ({ caller, params, query: said }) => {
+    const { view, record } = await histories.readable(caller, entityIdParam(params));
+    const wish = parse(query, said);
+    const seed = pair('seed', wish.seed_src, wish.seed_id);
+    const around = pair('seed_scope', wish.seed_scope_src, wish.seed_scope_id);
+    const graph = await historyGraph(view, await datasets.allItems(view, record.id), {
+      maySee: (item) => item.kind === 'collection' || histories.items.mayRead(caller, view, item.record),
+      limit: wish.limit,
+      includeDeleted: wish.include_deleted,
+      around,
+      ...(seed ? { seed: { ...seed, direction: wish.direction, depth: wish.depth } } : {}),
+    });
+    if (graph.isSeedThere === false) {
+      throw apiErrors('bad-parameter', { parameter: 'seed_id', reason: 'names nothing in this graph' });
+    }
+    return {
+      nodes: graph.nodes.map((node) => shown(toolbox, node)),
+      edges: graph.edges,
+      truncated: {
+        item_count_capped: graph.isCapped,
+        scope_type: around ? 'seed_centered' : 'recent',
+        seed_in_scope: graph.isSeedThere ?? null,
+      },
+    } satisfies Schemas['HistoryGraphResponse'];
+  });
+};
+
+function pair(name: string, src: NodeRef['src'] | undefined, id: string | undefined): NodeRef | undefined {
+  if (src !== undefined && id !== undefined) return { src, id };
+  if (src === undefined && id === undefined) return undefined;
+  throw apiErrors('bad-parameter', { parameter: `${name}_${src ? 'id' : 'src'}`, reason: 'is missing' });
+}
+
+function shown(toolbox: ApiDeps['toolbox'], node: GraphNode): Schemas['GraphNode'] {
+  if ('job' in node) {
+    return { ...node.ref, tool_id: node.job.tool, tool_name: toolOf(toolbox, node.job)?.name ?? null };
+  }
+  const { item } = node;
+  const { hid, deleted, visible, state } = item;
+  const all = { ...node.ref, name: item.record.name, hid, deleted, visible };
+  return item.kind === 'dataset'
+    ? { ...all, state, extension: item.extension }
+    : { ...all, state: item.population.is, collection_type: item.record.collectionType };
+}

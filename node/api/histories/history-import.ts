@@ -1,0 +1,143 @@
+/** Archives of Galaxy that a user sends, or has sent before, or names by a URL, and what one of a history becomes. */
+import { z } from 'zod';
+import { randomHex } from '../../../protocol/runtime/random.js';
+import { isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.js';
+import { readSource } from '../../data/file-sources/sources.js';
+import { type ReadStore, readStore, storeFrom } from '../../data/model-store/read.js';
+import type { UploadedFile } from '../../data/uploads/uploads.js';
+import { download } from '../../remote/download.js';
+import type { requireAccount } from '../http/auth.js';
+import type { ApiDeps } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { type FormBody, jsonField, releaseAll } from '../http/form-body.js';
+import { parse } from '../http/validation.js';
+import { jobSummary } from '../serializers/job.js';
+import { uploadReference } from '../uploads/fetch-request.js';
+import { type PlannedSource, refusePrivate, urlSource } from '../uploads/upload-source.js';
+
+export type ImportUses =
+  | 'accounts'
+  | 'histories'
+  | 'uploads'
+  | 'blobs'
+  | 'options'
+  | 'clock'
+  | 'random'
+  | 'identity'
+  | 'jobs';
+
+const SOURCE_CHARS_MAX = 16 * 1024 ** 2;
+const source = z.string().max(SOURCE_CHARS_MAX).nullish();
+
+/** What endpoints take that make something from a store; each takes more. */
+export const storeBody = z.looseObject({
+  store_content_uri: z.string().min(1).max(SOURCE_CHARS_MAX).nullish(),
+  store_dict: z.record(z.string(), z.unknown()).nullish(),
+  model_store_format: z.string().max(50).nullish(),
+  discarded_data: z.enum(['forbid', 'allow', 'force']).nullish(),
+});
+export type StoreBody = z.output<typeof storeBody>;
+
+/** What a client names as a store. Errors: as `storeGiven`. */
+export function storeNamed(
+  deps: Pick<ApiDeps, ImportUses>,
+  caller: { account: string },
+  body: StoreBody,
+  signal: AbortSignal,
+): Promise<ReadStore> {
+  requireSource(body);
+  return storeGiven(deps, caller, { fields: body, files: new Map() }, signal);
+}
+
+export function requireSource({ store_content_uri: uri, store_dict: content }: StoreBody): void {
+  if (!uri && !content) {
+    throw apiErrors('bad-parameter', { parameter: 'store_content_uri', reason: 'is missing, and store_dict too' });
+  }
+}
+
+/** Answers when the history is there. */
+export async function importArchive(
+  deps: Pick<ApiDeps, ImportUses>,
+  caller: ReturnType<typeof requireAccount>,
+  given: FormBody,
+  signal: AbortSignal,
+) {
+  const { account, view } = caller;
+  const store = await storeGiven(deps, caller, given, signal);
+  const job = randomHex(deps.random, 8);
+  const { discarded_data: discarded } = parse(storeBody.pick({ discarded_data: true }), given.fields);
+  const history = await deps.histories.imports.asHistory(account, store, {
+    ...{ job, node: deps.identity.peerId },
+    discarded: discarded ?? undefined,
+  });
+  const record = view.get('job', job);
+  return {
+    ...(record ? jobSummary({ view, record, local: deps.jobs.local(job) }) : { id: job }),
+    history_id: history.id,
+    message: `The history "${history.name}" was imported.`,
+  };
+}
+
+/** Read whole, with its files in the blob store, when there is room for them. Errors: those of `readStore`, and of quotas. */
+export async function storeGiven(
+  deps: Pick<ApiDeps, ImportUses>,
+  { account }: { account: string },
+  { fields, files }: FormBody,
+  signal: AbortSignal,
+): Promise<ReadStore> {
+  try {
+    await deps.accounts.usage.requireRoom(account);
+    const said = parse(storeBody.pick({ store_dict: true }), fields).store_dict;
+    if (said && !fields.store_content_uri) return storeFrom(said);
+    const file = files.get('archive_file') ?? (await other(deps, account, fields, signal));
+    files.set('archive_file', file);
+    const store = await readStore(file.path, deps.blobs, { bytesMax: deps.options['uploads.sizeMaxBytes'] });
+    await deps.accounts.usage.requireRoom(account, sizeOf(store));
+    return store;
+  } finally {
+    await releaseAll(files.values());
+  }
+}
+
+function sizeOf({ files }: ReadStore): number {
+  return Array.from(files.values()).reduce((sum, { size }) => sum + size, 0);
+}
+
+async function other(
+  deps: Pick<ApiDeps, ImportUses>,
+  account: string,
+  fields: Record<string, unknown>,
+  signal: AbortSignal,
+): Promise<UploadedFile> {
+  const { uploads, options, clock } = deps;
+  const sent = fields['archive_file|file_data'] ?? fields.archive_file;
+  if (sent) {
+    const { session_id: session, name } = parse(uploadReference, jsonField(sent, 'archive_file'));
+    return uploads.claim(account, session, name ?? undefined);
+  }
+  const uri = parse(source, fields.archive_source ?? fields.store_content_uri);
+  if (!uri) throw apiErrors('bad-parameter', { parameter: 'archive_file', reason: 'is missing' });
+  const planned = urlSource(uri);
+  if (planned.kind !== 'url') return uploads.receive('history', bytesOf(planned));
+  const privateHosts = options['uploads.privateHosts'];
+  refusePrivate(planned, privateHosts);
+  const limits = { bytesMax: options['uploads.sizeMaxBytes'], signal };
+  const bytes = isSourceUri(planned.url)
+    ? readSource({ clock }, sourcePlace(options['uploads.fileSources'], planned.url), limits)
+    : download({ clock }, planned, { ...limits, privateHosts });
+  return uploads.receive('history', inWords(bytes));
+}
+
+async function* bytesOf(planned: PlannedSource): AsyncGenerator<Uint8Array> {
+  if (planned.kind === 'text') yield Buffer.from(planned.text);
+}
+
+/** What goes wrong at the other end is no fault of this node. */
+async function* inWords(bytes: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  try {
+    yield* bytes;
+  } catch (cause) {
+    const reason = `cannot be fetched: ${cause instanceof Error ? cause.message : 'the connection broke'}`;
+    throw apiErrors('bad-parameter', { parameter: 'archive_source', reason }, { cause });
+  }
+}

@@ -1,0 +1,64 @@
+/**
+ * /history/…: what Galaxy's client still asks outside the API. The poll is `current_history_json?since=T`, every three
+ * seconds from each open page; unchanged is JSON `null` with 200.
+ */
+import { z } from 'zod';
+import { parseTime } from '../../data/histories/query.js';
+import { requireHistory } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { entityId, parse } from '../http/validation.js';
+import { historyWithoutIds } from '../serializers/history.js';
+import { historyReply } from './history-reply.js';
+
+const pollQuery = z.object({ since: z.string().max(100).optional() });
+const chosen = z.object({ id: entityId });
+const renamed = z.object({ name: z.string().trim().min(1).max(255) });
+
+/** Up to so many items, a browser's poll has `state_ids` too: a script may speak as a browser does, and so few cost nothing. */
+const POLLED_IDS_MAX = 1000;
+
+export const historyLegacyRoutes: Routes<'histories'> = (app, { histories }) => {
+  const answer = historyReply(histories);
+
+  app.get('/history/current_history_json', async (request, reply) => {
+    const { since } = parse(pollQuery, request.query);
+    const { account, view, via } = request.caller;
+    reply.type('application/json');
+    // Where everybody must sign in; the client shows that instead.
+    if (account === undefined || view === undefined) return 'null';
+    const record = await histories.current(account);
+    const known = since === undefined ? undefined : parseTime(since);
+    if (known !== undefined && histories.changedAt(view, record) <= known) return 'null';
+    await histories.catchUp(view, [record]);
+    const isPageOpen = since !== undefined && (via === 'session' || via === 'visitor');
+    if (!isPageOpen || view.nextHid(record.id) - 1 <= POLLED_IDS_MAX) return answer(reply, view, record);
+    // Galaxy's client never reads the ids.
+    const now = histories.own(view, record.id);
+    return historyWithoutIds(view, now, histories.stats(view, now));
+  });
+
+  app.get('/history/create_new_current', async (request, reply) => {
+    const { account, view } = requireHistory(request);
+    const record = await histories.createCurrent(account);
+    return answer(reply, view, record);
+  });
+
+  app.get('/history/set_as_current', async (request, reply) => {
+    const { account, view } = requireHistory(request);
+    const record = await histories.setCurrent(account, parse(chosen, request.query).id);
+    return answer(reply, view, record);
+  });
+
+  // The pencil on a card of the histories list opens this form.
+  app.get('/history/rename', async (request) => {
+    const { name } = await histories.changeable(requireHistory(request), parse(chosen, request.query).id);
+    return { title: 'Rename history', inputs: [{ name: 'name', label: 'New name', type: 'text', value: name }] };
+  });
+
+  app.put('/history/rename', async (request) => {
+    const caller = requireHistory(request);
+    const { id } = await histories.changeable(caller, parse(chosen, request.query).id);
+    const { name } = await histories.update(caller.account, id, parse(renamed, request.body));
+    return { message: `The history is called "${name}" now.`, status: 'success' };
+  });
+};

@@ -1,0 +1,24 @@
+/** How routes answer with one history. */
+import type { FastifyReply } from 'fastify';
+import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
+import type { Histories } from '../../data/histories/histories.js';
+import { historyJson } from '../serializers/history-answer.js';
+import type { Wanted } from '../serializers/keys.js';
+
+export type HistoryReply = (
+  reply: FastifyReply,
+  view: AccountView,
+  record: HistoryRecord,
+  wanted?: Wanted,
+) => Promise<Buffer>;
+
+export function historyReply(histories: Pick<Histories, 'catchUp' | 'own' | 'stats'>): HistoryReply {
+  return async (reply, view, record, wanted = {}) => {
+    await histories.catchUp(view, [record]);
+    // It may have changed meanwhile, and a client must not get the old name with the new time.
+    const now = histories.own(view, record.id);
+    const json = historyJson(view, now, histories.stats(view, now), wanted);
+    reply.type('application/json; charset=utf-8');
+    return json;
+  };
+}

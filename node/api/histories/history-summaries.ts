@@ -1,0 +1,127 @@
+/** What is asked of a history as a whole: how its jobs stand, what to cite, and one change of many items. */
+
+import { z } from 'zod';
+import type { JobRecord } from '../../../protocol/account/records.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import type { BulkOperation, ItemRef } from '../../data/datasets/bulk.js';
+import { BULK_ITEMS_MAX } from '../../data/datasets/datasets.js';
+import type { CollectionFacts } from '../../data/datasets/facts.js';
+import { itemsIn } from '../../data/histories/item-walk.js';
+import { requireHistory } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { LongList } from '../http/long-json.js';
+import { commaList } from '../http/queries.js';
+import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { itemSummary } from '../serializers/collection.js';
+import { invocationJobs } from '../serializers/invocation.js';
+import { stateOf, toolOf } from '../serializers/job.js';
+
+const summaryQuery = z.object({ ids: commaList.optional(), types: commaList.optional() });
+
+const batchBody = z.object({
+  items: z
+    .array(z.object({ id: entityId, history_content_type: z.enum(['dataset', 'dataset_collection']) }))
+    .max(BULK_ITEMS_MAX),
+  deleted: flag.optional(),
+  visible: flag.optional(),
+});
+
+const copyBody = z.object({ dbkey: z.string().min(1).max(255) });
+
+type Uses = 'histories' | 'datasets' | 'collections' | 'toolbox' | 'jobs' | 'invocations';
+
+export const historySummaryRoutes: Routes<Uses> = (app, deps) => {
+  const { histories, datasets, collections, toolbox, jobs, invocations } = deps;
+  const stateOfJob = (record: JobRecord) => {
+    const state = stateOf({ record, local: jobs.local(record.id) });
+    return { id: record.id, model: 'Job', populated_state: 'ok', states: { [state]: 1 } };
+  };
+  const statesOfJobs = ({ id, jobs: states, population }: CollectionFacts) => {
+    return { id, model: 'ImplicitCollectionJobs', populated_state: population.is, states };
+  };
+
+  // The client asks it of every collection that is being made.
+  app.get('/api/histories/:id/jobs_summary', async (request) => {
+    const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
+    const { ids = [], types = [] } = parse(summaryQuery, request.query);
+    if (types.length > 0 && types.length !== ids.length) {
+      throw apiErrors('bad-parameter', { parameter: 'types', reason: 'must be as many as there are ids' });
+    }
+    const summaryOf = async (id: string, index: number) => {
+      if ((types[index] ?? 'Job') === 'Job') {
+        const job = view.get('job', id);
+        return job?.history === record.id ? [stateOfJob(job)] : [];
+      }
+      if (types[index] === 'WorkflowInvocation') {
+        const isHere = view.get('invocation', id)?.history === record.id;
+        return isHere ? [invocationJobs(invocations.get(view, id), jobs)] : [];
+      }
+      return view.get('collection', id)?.history === record.id ? [statesOfJobs(await collections.read(view, id))] : [];
+    };
+    const summaries: object[] = [];
+    for (const [index, id] of ids.entries()) summaries.push(...(await summaryOf(id, index)));
+    return summaries;
+  });
+
+  // One item has the job that made it, or the jobs that a collection came of.
+  app.get('/api/histories/:history/contents/datasets/:id/jobs_summary', async (request) => {
+    const id = entityIdParam(request.params);
+    const view = datasets.held(await histories.holderOf(request.caller, id), id);
+    const { job } = datasets.get(view, id, entityIdParam(request.params, 'history'));
+    return job ? stateOfJob(job) : { id: '', model: 'Job', populated_state: 'ok', states: {} };
+  });
+  app.get('/api/histories/:history/contents/dataset_collections/:id/jobs_summary', async (request) => {
+    const { view, record } = await histories.readable(request.caller, entityIdParam(request.params, 'history'));
+    return statesOfJobs(await collections.read(view, entityIdParam(request.params), record.id));
+  });
+
+  app.get('/api/histories/:id/citations', async (request) => {
+    const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
+    const used = new Map<string, JobRecord>();
+    await new Slices('finding citations').each(itemsIn(view, record.id, 'dataset'), (dataset) => {
+      const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
+      if (job) used.set(JSON.stringify([job.tool, job.toolVersion]), job);
+    });
+    const citations = Array.from(used.values()).flatMap((job) => toolOf(toolbox, job)?.citations ?? []);
+    const once = new Map(citations.map((one) => [one.content, one]));
+    return Array.from(once.values(), ({ type, content }) => ({ format: 'bibtex', type, content }));
+  });
+
+  app.put('/api/histories/:id/contents', async (request) => {
+    const caller = requireHistory(request);
+    const { id: history } = await histories.changeable(caller, entityIdParam(request.params));
+    const { items, deleted, visible } = parse(batchBody, request.body);
+    const refs = items.map(
+      ({ id, history_content_type: type }): ItemRef => ({ kind: type === 'dataset' ? 'dataset' : 'collection', id }),
+    );
+    const operations: BulkOperation[] = [
+      ...(deleted === undefined ? [] : [{ operation: deleted ? 'delete' : 'undelete' } as const]),
+      ...(visible === undefined ? [] : [{ operation: visible ? 'unhide' : 'hide' } as const]),
+    ];
+    const failed = new Set<string>();
+    for (const operation of operations) {
+      const { errors } = await datasets.bulk(caller.account, history, refs, operation);
+      for (const { item } of errors) failed.add(item.id);
+    }
+    const changed = refs.filter(({ id }) => !failed.has(id));
+    const { view } = caller;
+    return {
+      items: new LongList(changed, ({ kind, id }) =>
+        itemSummary(kind === 'dataset' ? datasets.get(view, id, history) : collections.get(view, id, history)),
+      ),
+    };
+  });
+
+  // How the client changes the build of a collection: by a copy of it, since the old one may be what a job has read.
+  app.post('/api/dataset_collections/:id/copy', async (request, reply) => {
+    const { account, view } = requireHistory(request);
+    const { dbkey } = parse(copyBody, request.body);
+    const id = entityIdParam(request.params);
+    const record = collections.record(view, id);
+    const copy = await collections.copy(account, id, { history: record.history, copyElements: true });
+    const items: ItemRef[] = [{ kind: 'collection', id: copy.id }];
+    await datasets.bulk(account, record.history, items, { operation: 'change_dbkey', dbkey });
+    return reply.code(204).send();
+  });
+};

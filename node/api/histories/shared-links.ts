@@ -1,0 +1,47 @@
+/** The links that "Share or publish" shows: /u/NAME/h/…, /p/…, /v/… and /w/… lead to the client's page of the thing. */
+import { z } from 'zod';
+import { writeGa } from '../../workflows/ga.js';
+import type { Routes } from '../http/context.js';
+import { entryPage } from '../http/entry-page.js';
+import { apiErrors } from '../http/errors.js';
+import { parse } from '../http/validation.js';
+
+const link = z.object({ user: z.string().max(255), slug: z.string().max(255) });
+
+export const sharedLinkRoutes: Routes<'histories' | 'pages' | 'savedVisualizations' | 'workflows'> = (app, deps) => {
+  for (const { letter, things, what, page, list } of [
+    { letter: 'h', things: () => deps.histories, what: 'history', page: 'history', list: 'histories' },
+    { letter: 'p', things: () => deps.pages.shown, what: 'page', page: 'page', list: 'pages' },
+    {
+      letter: 'v',
+      things: () => deps.savedVisualizations.shown,
+      what: 'visualisation',
+      page: 'visualization',
+      list: 'visualizations',
+    },
+    { letter: 'w', things: () => deps.workflows.shown, what: 'workflow', page: 'workflow', list: 'workflows' },
+  ]) {
+    app.get(`/u/:user/${letter}/:slug`, async (request, reply) => {
+      const { user, slug } = parse(link, request.params);
+      const found = await things().byLink(request.caller, user, slug);
+      if (found) return reply.redirect(`/published/${page}?id=${found.record.id}`, 302);
+      reply.code(404).type('text/html; charset=utf-8');
+      return entryPage({
+        title: `There is no such ${what}`,
+        text: [
+          `No shared ${what} is at /u/${user}/${letter}/${slug} here.`,
+          'Ask its owner whether it is still shared, and for its link.',
+        ],
+        link: { url: `/${list}/list_published`, text: `See what is published` },
+      });
+    });
+  }
+
+  // The page "Export" shows this address, for "Import" at another Galaxy.
+  app.get('/u/:user/w/:slug/json', async (request) => {
+    const { user, slug } = parse(link, request.params);
+    const found = await deps.workflows.shown.byLink(request.caller, user, slug);
+    if (found === undefined) throw apiErrors('not-found', { what: 'shared workflow', id: `/u/${user}/w/${slug}` });
+    return writeGa(deps.workflows.definition(found.view, found.record.id).definition);
+  });
+};

@@ -1,0 +1,231 @@
+/**
+ * Who may read a history, a page, a visualisation, a workflow or a dataset: /api/histories/{id}/sharing and what changes it, the
+ * same of the others, /api/datasets/{id}/permissions.
+ */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { AccountView, ShownKind } from '../../../protocol/account/records.js';
+import type { Person, ShownChange, ShownThings } from '../../data/sharing/shareables.js';
+import type { Permissions, ShareOption, ShareReport } from '../../data/sharing/sharing.js';
+import { requireAccount, requireCaller } from '../http/auth.js';
+import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, entityIdParam, flag, parse, texts } from '../http/validation.js';
+import { sharingStatus } from '../serializers/history.js';
+
+const shareBody = z.object({
+  user_ids: z.array(z.string().trim().max(255)).max(1000),
+  share_option: z.enum(['make_public', 'make_accessible_to_shared', 'no_changes']).nullish(),
+});
+
+export const roleList = z
+  .union([texts, z.null()])
+  .transform((ids) => (ids ?? []).flatMap((text) => text.split(',')).filter((id) => id !== ''))
+  .pipe(z.array(entityId).max(100));
+const permissionsBody = z.object({
+  action: z.enum(['set_permissions', 'make_private', 'remove_restrictions']).nullish(),
+  // By the name that Galaxy's forms give a list, and by those of its scripts.
+  'access_ids[]': roleList.optional(),
+  access_ids: roleList.optional(),
+  access: roleList.optional(),
+  'manage_ids[]': roleList.optional(),
+  manage_ids: roleList.optional(),
+  manage: roleList.optional(),
+});
+
+const privateForm = z.object({ history_id: entityId.optional(), all_histories: flag.optional() });
+
+/** What the routes ask of a kind of thing that can be shared. */
+interface Sharable {
+  path: string;
+  kind: ShownKind;
+  own(caller: Caller, id: string): Promise<unknown>;
+  show(account: string, id: string, change: ShownChange): Promise<unknown>;
+  /** Undefined: nothing in it has rights of its own. */
+  shareWith(
+    account: string,
+    id: string,
+    people: readonly Person[],
+    option: ShareOption | undefined,
+  ): Promise<ShareReport | undefined>;
+}
+
+const LINK_ACCESS: Record<string, ShownChange> = {
+  enable_link_access: { importable: true },
+  disable_link_access: { importable: false, published: false },
+  publish: { published: true },
+  unpublish: { published: false },
+};
+
+type Uses = 'histories' | 'datasets' | 'accounts' | 'pages' | 'savedVisualizations' | 'workflows';
+
+export const sharingRoutes: Routes<Uses> = (app, deps) => {
+  const { histories, accounts } = deps;
+  const { sharing } = histories;
+
+  const ofHistories: Sharable = {
+    path: '/api/histories',
+    kind: 'history',
+    own: (caller, id) => histories.changeable(caller, id),
+    async show(account, id, change) {
+      if (change.importable || change.published) await sharing.openDatasets(account, id);
+      await histories.update(account, id, change);
+    },
+    shareWith: (...wish) => sharing.shareWith(...wish),
+  };
+  const ofOthers = <K extends ShownKind>(path: string, kind: K, things: () => ShownThings<K>): Sharable => ({
+    path,
+    kind,
+    own: (caller, id) => things().changeable(caller, id),
+    show: (account, id, change) => things().show(account, id, change),
+    async shareWith(account, id, people) {
+      await things().show(account, id, { people });
+      return undefined;
+    },
+  });
+
+  for (const { path, kind, own, show, shareWith } of [
+    ofHistories,
+    ofOthers('/api/pages', 'page', () => deps.pages.shown),
+    ofOthers('/api/visualizations', 'visualization', () => deps.savedVisualizations.shown),
+    ofOthers('/api/workflows', 'workflow', () => deps.workflows.shown),
+  ]) {
+    const owned = async (request: FastifyRequest) => {
+      const caller = requireAccount(request);
+      const id = entityIdParam(request.params);
+      await own(caller, id);
+      return { ...caller, id };
+    };
+
+    app.get(`${path}/:id/sharing`, async (request) => {
+      const { view, id } = await owned(request);
+      return sharingStatus(view, kind, id);
+    });
+
+    for (const [action, change] of Object.entries(LINK_ACCESS)) {
+      app.put(`${path}/:id/${action}`, async (request) => {
+        const { account, view, id } = await owned(request);
+        await show(account, id, change);
+        return sharingStatus(view, kind, id);
+      });
+    }
+
+    app.put(`${path}/:id/share_with_users`, async (request) => {
+      const { account, view, id } = await owned(request);
+      const { user_ids, share_option } = parse(shareBody, request.body);
+      const { people, problems } = await findPeople(accounts, account, user_ids);
+      const isFound = problems.length === 0;
+      const report = isFound ? await shareWith(account, id, people, share_option ?? undefined) : undefined;
+      const status = sharingStatus(view, kind, id);
+      if (kind !== 'history') return { ...status, extra: null, errors: problems };
+      return { ...status, ...outcome(report, problems) };
+    });
+
+    app.put(`${path}/:id/slug`, async (request, reply) => {
+      const { account, id } = await owned(request);
+      const { new_slug: slug } = parse(z.object({ new_slug: z.string().max(200) }), request.body);
+      await show(account, id, { slug });
+      return reply.code(204).send();
+    });
+  }
+
+  // The client's "Make private", of one history or of all.
+  app.post('/history/make_private', async (request) => {
+    const { account, view } = requireAccount(request);
+    const form = { ...(request.query as object), ...(request.body as object | undefined) };
+    const { history_id: id, all_histories: all } = parse(privateForm, form);
+    if (id === undefined && !all) throw apiErrors('bad-parameter', { parameter: 'history_id', reason: 'is missing' });
+    const wasShared = await sharing.closeHistories(account, all ? undefined : id);
+    const where = all ? 'all histories' : `history "${histories.own(view, id ?? '').name}"`;
+    return {
+      message: `Only you can read the datasets in ${where}, and those that will be made there.`,
+      sharing_status_changed: wasShared,
+    };
+  });
+
+  const readable = async (request: FastifyRequest, caller: Caller) => {
+    const id = entityIdParam(request.params);
+    const view = deps.datasets.held(await histories.holderOf(caller, id), id);
+    return { id, view, record: deps.datasets.get(view, id).record };
+  };
+
+  for (const path of ['/api/datasets/:id/permissions', '/api/histories/:history/contents/:id/permissions']) {
+    app.get(path, async (request) => {
+      const caller = requireCaller(request);
+      const { view, record } = await readable(request, caller);
+      return roleNames(accounts, view, sharing.permissions(caller, view, record));
+    });
+    app.put(path, async (request) => {
+      const caller = requireAccount(request);
+      const { id, view } = await readable(request, caller);
+      const body = parse(permissionsBody, request.body);
+      const permissions = await sharing.setPermissions(
+        caller,
+        view,
+        id,
+        permissionChange(accounts, view, caller, body),
+      );
+      return roleNames(accounts, view, permissions);
+    });
+  }
+};
+
+function permissionChange(
+  accounts: ApiDeps['accounts'],
+  view: AccountView,
+  caller: Caller,
+  body: z.output<typeof permissionsBody>,
+): Partial<Permissions> {
+  if (body.action === 'remove_restrictions') return { access: [] };
+  if (body.action === 'make_private') return { access: [view.account], manage: [view.account] };
+  const access = body['access_ids[]'] ?? body.access_ids ?? body.access;
+  const manage = body['manage_ids[]'] ?? body.manage_ids ?? body.manage;
+  for (const role of [...(access ?? []), ...(manage ?? [])]) {
+    const isKnown = caller.admin || role === view.account || role === caller.account;
+    if (!isKnown && !accounts.roles.get(role) && !view.get('role', role)) {
+      throw apiErrors('bad-parameter', { parameter: `The role ${role}`, reason: 'is none that you can choose' });
+    }
+  }
+  return { ...(access ? { access } : {}), ...(manage ? { manage } : {}) };
+}
+
+type RoleNames = Record<'access_dataset_roles' | 'manage_dataset_roles' | 'modify_item_roles', string[][]>;
+
+function roleNames(accounts: ApiDeps['accounts'], view: AccountView, { access, manage }: Permissions): RoleNames {
+  const named = (ids: readonly string[]) => ids.map((id) => [nameOfRole(accounts, view, id), id]);
+  return { access_dataset_roles: named(access), manage_dataset_roles: named(manage), modify_item_roles: [] };
+}
+
+/** A user's own role is named by her address, which only her own log says here. */
+export function nameOfRole(accounts: ApiDeps['accounts'], view: AccountView, id: string): string {
+  return accounts.roles.get(id)?.name ?? view.get('role', id)?.name ?? view.get('account', id)?.email ?? 'A user';
+}
+
+/** By address or id, as far as they exist; the directory knows those of other nodes too. */
+async function findPeople(
+  accounts: ApiDeps['accounts'],
+  owner: string,
+  named: readonly string[],
+): Promise<{ people: Person[]; problems: string[] }> {
+  const people = new Map<string, Person>();
+  const problems: string[] = [];
+  for (const text of new Set(named.filter((one) => one !== ''))) {
+    const found = await accounts.person(text);
+    if (found === undefined) problems.push(`${text} is not a valid Galaxy user.`);
+    else if (found.account === owner) problems.push('You cannot share resources with yourself.');
+    else people.set(found.account, { account: found.account, email: found.email });
+  }
+  return { people: [...people.values()], problems };
+}
+
+function outcome(report: ShareReport | undefined, problems: string[]) {
+  return {
+    extra: {
+      can_share: report?.isShared ?? false,
+      can_change: report?.closed ?? [],
+      cannot_change: [],
+      accessible_count: report?.accessible ?? 0,
+    },
+    errors: [...problems, ...(report?.problems ?? [])],
+  };
+}

@@ -1,0 +1,125 @@
+/** /api/storage: what a user has put away and may purge, so that she gets room. */
+
+import type { components } from '@galaxyproject/galaxy-api-client';
+import { z } from 'zod';
+import { type AccountView, lastChange } from '../../../protocol/account/records.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import { requireAccount } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { entityId, parse, whole } from '../http/validation.js';
+import { galaxyTime } from '../serializers/time.js';
+
+type Item = components['schemas']['StoredItem'];
+type Uses = 'histories' | 'datasets';
+
+const listQuery = z.object({
+  offset: whole({ min: 0, max: 10_000_000 }).optional(),
+  limit: whole({ min: 1, max: 1000 }).optional(),
+  order: z.enum(['name-asc', 'name-dsc', 'size-asc', 'size-dsc', 'update_time-asc', 'update_time-dsc']).optional(),
+});
+const cleanupBody = z.object({ item_ids: z.array(entityId).max(10_000) });
+
+const NAME = 'listing what was put away';
+
+export const storageRoutes: Routes<Uses> = (app, deps) => {
+  const lists: [path: string, items: (view: AccountView) => Promise<Item[]>][] = [
+    ['datasets/discarded', (view) => discardedDatasets(deps, view)],
+    ['histories/discarded', (view) => storedHistories(deps, view, 'deleted')],
+    ['histories/archived', (view) => storedHistories(deps, view, 'archived')],
+  ];
+  for (const [path, items] of lists) {
+    app.get(`/api/storage/${path}`, async (request) => {
+      const { offset = 0, limit = 100, order = 'update_time-dsc' } = parse(listQuery, request.query);
+      const [field, direction] = order.split('-') as ['name' | 'size' | 'update_time', string];
+      const compare = (a: Item, b: Item) => (a[field] < b[field] ? -1 : Number(a[field] > b[field]));
+      const found = await new Slices(NAME).sorted(await items(requireAccount(request).view), compare);
+      return (direction === 'dsc' ? found.reverse() : found).slice(offset, offset + limit);
+    });
+    app.get(`/api/storage/${path}/summary`, async (request) => {
+      const found = await items(requireAccount(request).view);
+      return { total_items: found.length, total_size: found.reduce((sum, { size }) => sum + size, 0) };
+    });
+  }
+
+  const cleanups: [path: string, items: (view: AccountView) => Promise<Item[]>, purge: Purge][] = [
+    [
+      '/api/storage/datasets',
+      (view) => discardedDatasets(deps, view),
+      (account, id) => deps.datasets.delete(account, id, { purge: true }),
+    ],
+    [
+      '/api/storage/histories',
+      (view) => storedHistories(deps, view, 'deleted', 'archived'),
+      (account, id) => deps.histories.delete(account, id, { purge: true }),
+    ],
+  ];
+  for (const [path, items, purge] of cleanups) {
+    app.delete(path, async (request) => {
+      const { account, view } = requireAccount(request);
+      const wanted = new Set(parse(cleanupBody, request.body).item_ids);
+      const known = new Map((await items(view)).map((item) => [item.id, item]));
+      const result = {
+        total_item_count: wanted.size,
+        success_item_count: 0,
+        total_free_bytes: 0,
+        errors: [] as Wrong[],
+      };
+      for (const id of wanted) {
+        const item = known.get(id);
+        const wrong = item ? await tried(() => purge(account, id)) : 'It was not put away, or is not yours.';
+        if (wrong !== undefined) result.errors.push({ item_id: id, error: wrong });
+        else {
+          result.success_item_count += 1;
+          result.total_free_bytes += item?.size ?? 0;
+        }
+      }
+      return result;
+    });
+  }
+};
+
+type Purge = (account: string, id: string) => Promise<unknown>;
+type Wrong = components['schemas']['StorageItemCleanupError'];
+
+async function tried(act: () => Promise<unknown>): Promise<string | undefined> {
+  try {
+    await act();
+    return undefined;
+  } catch (error) {
+    if (!isDomainError(error)) throw error;
+    return describeError(error);
+  }
+}
+
+async function discardedDatasets({ datasets }: Pick<ApiDeps, Uses>, view: AccountView): Promise<Item[]> {
+  const items: Item[] = [];
+  await new Slices(NAME).each(view.list('dataset'), (record) => {
+    if (!record.deleted || record.purged) return;
+    const { size } = datasets.facts(view, record);
+    items.push({
+      id: record.id,
+      name: record.name,
+      type: 'dataset',
+      size,
+      update_time: galaxyTime(lastChange(record)),
+    });
+  });
+  return items;
+}
+
+async function storedHistories(
+  { histories }: Pick<ApiDeps, Uses>,
+  view: AccountView,
+  ...marks: ('deleted' | 'archived')[]
+): Promise<Item[]> {
+  const records = [...view.list('history')].filter((record) => marks.some((mark) => record[mark]) && !record.purged);
+  await histories.catchUp(view, records);
+  return records.map((record) => ({
+    id: record.id,
+    name: record.name,
+    type: 'history',
+    size: histories.stats(view, record).size,
+    update_time: galaxyTime(lastChange(record)),
+  }));
+}

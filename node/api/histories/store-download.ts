@@ -1,0 +1,127 @@
+/** Archives of what a user has, sent while they are made: nothing of them is kept here. */
+import { Readable } from 'node:stream';
+import { createGzip } from 'node:zlib';
+import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyReply } from 'fastify';
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { historyErrors } from '../../data/histories/errors.js';
+import type { ExportOptions, StoreMember } from '../../data/model-store/export.js';
+import type { ArchiveFormat } from '../../data/model-store/exports.js';
+import { Crate, type CrateRoot, type DescribeDataset } from '../../data/model-store/ro-crate.js';
+import { type TarMember, tarOf } from '../../formats/archives/tar-writer.js';
+import { zipOf } from '../../formats/archives/zip-writer.js';
+import { attachment, closedSignal } from '../datasets/display.js';
+import type { ApiDeps } from '../http/context.js';
+import { flag, parse } from '../http/validation.js';
+
+/** By the names that Galaxy has for them. */
+export const ARCHIVE_FORMATS = {
+  tgz: 'tar.gz',
+  'tar.gz': 'tar.gz',
+  tar: 'tar',
+  'rocrate.zip': 'zip',
+} as const satisfies Record<string, ArchiveFormat>;
+
+export const storeChoices = z.object({
+  include_files: flag.nullish(),
+  include_deleted: flag.nullish(),
+  include_hidden: flag.nullish(),
+});
+
+export function exportOptions(said: z.output<typeof storeChoices>): ExportOptions {
+  return {
+    includeFiles: said.include_files ?? true,
+    includeDeleted: said.include_deleted ?? false,
+    includeHidden: said.include_hidden ?? false,
+  };
+}
+
+const archiveBody = storeChoices.extend({
+  model_store_format: z.enum(['tgz', 'tar.gz', 'tar', 'rocrate.zip']).nullish(),
+});
+
+/** What the body of a request to prepare an archive asks for. */
+export function archiveAsked(body: unknown): ExportOptions & { format: ArchiveFormat } {
+  const said = parse(archiveBody, body ?? {});
+  return { format: ARCHIVE_FORMATS[said.model_store_format ?? 'tar.gz'], ...exportOptions(said) };
+}
+
+/** Errors: `histories/not-writable`, always: no file source takes files. */
+export function refuseWriting(body: unknown): never {
+  const { target_uri: place } = parse(z.object({ target_uri: z.string().min(1).max(4096) }), body);
+  throw historyErrors('not-writable', { place });
+}
+
+/** The request is what is asked about later; `ignored` says that the task behind it is not. */
+export function prepared(id: string): components['schemas']['AsyncFile'] {
+  return { storage_request_id: id, task: { id, ignored: true, name: null, queue: null } };
+}
+
+export function crateRoot(
+  { clock }: Pick<ApiDeps, 'clock'>,
+  view: AccountView,
+  said: Pick<CrateRoot, 'name' | 'description' | 'license'>,
+): CrateRoot {
+  const owner = view.get('account', view.account)?.username ?? 'a visitor';
+  return { ...said, published: new Date(clock.now()).toISOString(), owner };
+}
+
+export function datasetDescriber(
+  { datasets, datatypes }: Pick<ApiDeps, 'datasets' | 'datatypes'>,
+  view: AccountView,
+): DescribeDataset {
+  return (id) => {
+    const { record, extension } = datasets.get(view, id);
+    return { name: record.name, mimetype: datatypes.get(extension)?.mimetype ?? 'application/octet-stream' };
+  };
+}
+
+/** A zip is a Research Object Crate: it also describes what is in it. */
+export function sendArchive(
+  deps: Pick<ApiDeps, 'datasets' | 'datatypes' | 'clock'>,
+  reply: FastifyReply,
+  view: AccountView,
+  said: { name: string; description: string; format: ArchiveFormat; members: readonly StoreMember[] },
+): unknown {
+  const { name, description, format, members } = said;
+  if (format !== 'zip') return sendStore(deps, reply, view, { name, format, members });
+  const crate = new Crate(crateRoot(deps, view, { name, description }), members, datasetDescriber(deps, view));
+  return sendStore(deps, reply, view, { name, format, members: [crate.member(), ...members] });
+}
+
+export function sendStore(
+  { datasets }: Pick<ApiDeps, 'datasets'>,
+  reply: FastifyReply,
+  view: AccountView,
+  { name, format, members }: { name: string; format: ArchiveFormat; members: readonly StoreMember[] },
+): unknown {
+  const signal = closedSignal(reply);
+  const opened = members.map(
+    (member): TarMember => ({
+      path: member.path,
+      size: member.size,
+      open: async () => {
+        if ('text' in member) return once(member.text);
+        const file = member.file === undefined ? {} : { file: member.file };
+        return (await datasets.open(view, member.dataset, { ...file, signal })).stream();
+      },
+    }),
+  );
+  const isZip = format === 'zip';
+  reply.type(isZip ? 'application/zip' : format === 'tar' ? 'application/x-tar' : 'application/gzip');
+  reply.header('content-disposition', attachment(`${name}.${isZip ? 'rocrate.zip' : format}`));
+  reply.header('x-content-type-options', 'nosniff').header('cache-control', 'private, no-cache');
+  if (isZip) return reply.send(Readable.from(zipOf(opened), { objectMode: false }));
+  const tar = Readable.from(tarOf(opened), { objectMode: false });
+  if (format === 'tar') return reply.send(tar);
+  const packed = createGzip({ level: 1 });
+  // A file that cannot be had ends the download where it is: who receives it sees that the end is missing.
+  tar.on('error', (error) => packed.destroy(error));
+  packed.on('close', () => tar.destroy());
+  return reply.send(tar.pipe(packed));
+}
+
+async function* once(bytes: Uint8Array): AsyncIterable<Uint8Array> {
+  if (bytes.length > 0) yield bytes;
+}

@@ -1,0 +1,137 @@
+/** Tags one by one, of histories and of what is in them, and all of a thing at once by PUT /api/tags. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { derivedId } from '../../../protocol/wire/ids.js';
+import { tagText } from '../../data/datasets/tag-text.js';
+import { requireAccount } from '../http/auth.js';
+import type { Caller, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { TAGS_MAX, tagTexts } from '../http/tag-texts.js';
+import { entityId, entityIdParam, parse } from '../http/validation.js';
+
+type Tag = components['schemas']['ItemTagsResponse'];
+type Uses = 'histories' | 'datasets' | 'collections' | 'pages' | 'workflows';
+type Owner = Caller & { account: string; view: NonNullable<Caller['view']> };
+
+/** A thing that has tags. */
+interface Tagged {
+  id: string;
+  /** The association's class, by Galaxy's name. */
+  model: string;
+  tags: readonly string[];
+  change(how: (tags: readonly string[]) => string[]): Promise<unknown>;
+}
+
+const tagName = z.string().trim().min(1).max(255);
+const tagParams = z.object({ tag: tagName });
+const valueBody = z.object({ value: z.string().max(255).nullish() }).nullish();
+const allBody = z.object({
+  item_class: z.enum([
+    'History',
+    'HistoryDatasetAssociation',
+    'HistoryDatasetCollectionAssociation',
+    'Page',
+    'StoredWorkflow',
+  ]),
+  item_id: entityId,
+  item_tags: tagTexts.nullish(),
+});
+
+export const tagRoutes: Routes<Uses> = (app, deps) => {
+  const change = ({ account }: Owner, kind: 'history' | 'dataset' | 'collection', id: string) => {
+    return (how: (tags: readonly string[]) => string[]) => deps.histories.retag(account, kind, id, how);
+  };
+  const history = async (caller: Owner, id: string): Promise<Tagged> => {
+    const { tags = [] } = await deps.histories.changeable(caller, id);
+    return { id, model: 'HistoryTagAssociation', tags, change: change(caller, 'history', id) };
+  };
+  const content = (caller: Owner, id: string, within?: string): Tagged => {
+    if (caller.view.get('collection', id)) {
+      const { tags = [] } = deps.collections.record(caller.view, id, within);
+      return { id, model: 'HistoryDatasetCollectionTagAssociation', tags, change: change(caller, 'collection', id) };
+    }
+    const { tags = [] } = deps.datasets.get(caller.view, id, within).record;
+    return { id, model: 'HistoryDatasetAssociationTagAssociation', tags, change: change(caller, 'dataset', id) };
+  };
+
+  const workflow = async (caller: Owner, id: string): Promise<Tagged> => {
+    const { tags = [] } = await deps.workflows.shown.changeable(caller, id);
+    const change: Tagged['change'] = (how) => deps.workflows.update(caller.account, id, { tags: how(tags) });
+    return { id, model: 'StoredWorkflowTagAssociation', tags, change };
+  };
+
+  const paths: [path: string, find: (request: FastifyRequest) => Promise<Tagged>][] = [
+    ['/api/histories/:id/tags', (request) => history(requireAccount(request), entityIdParam(request.params))],
+    ['/api/workflows/:id/tags', (request) => workflow(requireAccount(request), entityIdParam(request.params))],
+    [
+      '/api/histories/:id/contents/:content/tags',
+      async (request) =>
+        content(requireAccount(request), entityIdParam(request.params, 'content'), entityIdParam(request.params)),
+    ],
+  ];
+  for (const [path, find] of paths) {
+    app.get(path, async (request) => {
+      const thing = await find(request);
+      return thing.tags.map((tag) => shown(thing, tag));
+    });
+    app.get(`${path}/:tag`, async (request) => {
+      const thing = await find(request);
+      return shown(thing, held(thing, request));
+    });
+    for (const method of ['POST', 'PUT'] as const) {
+      app.route({
+        method,
+        url: `${path}/:tag`,
+        handler: async (request) => {
+          const thing = await find(request);
+          const { tag: name } = parse(tagParams, request.params);
+          const value = parse(valueBody, request.body)?.value;
+          const tag = tagText(value ? `${name}:${value}` : name);
+          await thing.change((tags) => {
+            const others = tags.filter((one) => nameOf(one) !== nameOf(tag));
+            if (others.length < TAGS_MAX) return [...others, tag];
+            throw apiErrors('bad-parameter', { parameter: 'tag', reason: `is one too many: ${TAGS_MAX} are possible` });
+          });
+          return shown(thing, tag);
+        },
+      });
+    }
+    app.delete(`${path}/:tag`, async (request) => {
+      const thing = await find(request);
+      const tag = held(thing, request);
+      await thing.change((tags) => tags.filter((one) => one !== tag));
+      return true;
+    });
+  }
+
+  app.put('/api/tags', async (request, reply) => {
+    const caller = requireAccount(request);
+    const { item_class: kind, item_id: id, item_tags } = parse(allBody, request.body);
+    const tags = item_tags ?? [];
+    if (kind === 'Page') await deps.pages.update(caller.account, id, { tags });
+    else if (kind === 'StoredWorkflow') await (await workflow(caller, id)).change(() => tags);
+    else await (kind === 'History' ? await history(caller, id) : content(caller, id)).change(() => tags);
+    return reply.code(204).send();
+  });
+
+  // Tools have no tags of their users here.
+  app.get('/api/tags/tool_tags', async () => ({}));
+};
+
+function nameOf(tag: string): string {
+  return tag.split(':')[0] as string;
+}
+
+function held({ tags }: Tagged, request: FastifyRequest): string {
+  const { tag: name } = parse(tagParams, request.params);
+  const found = tags.find((tag) => tag === name || nameOf(tag) === name);
+  if (found === undefined) throw apiErrors('no-such', { what: 'tag', id: name });
+  return found;
+}
+
+function shown({ id, model }: Tagged, tag: string): Tag {
+  const name = nameOf(tag);
+  const value = tag.slice(name.length + 1);
+  return { model_class: model, id: derivedId(id, `tag ${name}`), user_tname: name, user_value: value || null };
+}

@@ -1,0 +1,112 @@
+/**
+ * What route files may use, and who is calling. Route files take `Pick<ApiDeps, …>` of what they need, validate with
+ * zod, call core, and shape the answer; they decide nothing.
+ */
+
+import type { FastifyInstance } from 'fastify';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { Random } from '../../../protocol/runtime/random.js';
+import type { Accounts } from '../../accounts/accounts.js';
+import type { Identities } from '../../accounts/auth/identities.js';
+import type { Impersonations } from '../../accounts/auth/impersonations.js';
+import type { PasswordLinks } from '../../accounts/auth/password-links.js';
+import type { Mail } from '../../accounts/mail/mail.js';
+import type { Broadcasts } from '../../accounts/notifications/broadcasts.js';
+import type { Notifications } from '../../accounts/notifications/notifications.js';
+import type { Entrance } from '../../accounts/openid/entrance.js';
+import type { Collections } from '../../data/collections/collections.js';
+import type { Checksums } from '../../data/datasets/checksums.js';
+import type { Datasets } from '../../data/datasets/datasets.js';
+import type { GenomeBuilds } from '../../data/datasets/genome-builds.js';
+import type { Histories } from '../../data/histories/histories.js';
+import type { Landings } from '../../data/landings/landings.js';
+import type { Libraries } from '../../data/libraries/libraries.js';
+import type { Pages } from '../../data/pages/pages.js';
+import type { Tours } from '../../data/tours/tours.js';
+import type { Uploads } from '../../data/uploads/uploads.js';
+import type { SavedVisualizations } from '../../data/visualizations/saved.js';
+import type { Visualizations } from '../../data/visualizations/visualizations.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import type { InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
+import type { JobService } from '../../jobs/job.js';
+import type { JobNotices } from '../../jobs/notices.js';
+import type { ToolRequests } from '../../jobs/submit/tool-requests.js';
+import type { NodeOptions } from '../../options.js';
+import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
+import type { ShedService } from '../../toolbox/shed/shed-service.js';
+import type { Toolbox } from '../../toolbox/tool.js';
+import type { DynamicTools } from '../../toolbox/user-tool/dynamic-tools.js';
+import type { UserTools } from '../../toolbox/user-tool/user-tools.js';
+import type { Invocations } from '../../workflows/invocations/invocations.js';
+import type { Workflows } from '../../workflows/workflows.js';
+
+export interface ApiDeps {
+  options: NodeOptions;
+  clock: Clock;
+  random: Random;
+  log: Logger;
+  /** Where browsers reach this Galaxy: for what is read outside of it, such as e-mail. No request has a say in it. */
+  siteUrl: () => string;
+  /** Name and PeerId of this node; every answer carries `X-Galaxy-Node`. */
+  identity: { name: string; peerId: string };
+  accounts: Accounts;
+  passwords: PasswordLinks;
+  impersonations: Impersonations;
+  identities: Identities;
+  entrance: Entrance;
+  notifications: Notifications;
+  broadcasts: Broadcasts;
+  mail: Pick<Mail, 'isOn' | 'send'>;
+  histories: Histories;
+  datasets: Datasets;
+  checksums: Checksums;
+  collections: Collections;
+  uploads: Uploads;
+  datatypes: Datatypes;
+  genomeBuilds: GenomeBuilds;
+  toolbox: Toolbox;
+  userTools: UserTools;
+  dynamicTools: Pick<DynamicTools, 'list' | 'get' | 'create' | 'deactivate'>;
+  tables: DataTables;
+  sheds: Pick<ShedService, 'list' | 'get' | 'install' | 'remove' | 'newest'>;
+  jobs: JobService;
+  /** Absent while they are switched off. */
+  interactive?: InteractiveTools | undefined;
+  toolRequests: ToolRequests;
+  landings: Landings;
+  invocations: Invocations;
+  notices: Pick<JobNotices, 'ask'>;
+  pages: Pages;
+  workflows: Workflows;
+  libraries: Libraries;
+  blobs: BlobStore;
+  savedVisualizations: SavedVisualizations;
+  tours: Pick<Tours, 'list' | 'get' | 'reload'>;
+  visualizations: Pick<Visualizations, 'list' | 'for' | 'get' | 'logo'>;
+}
+
+/** Set on each request before its handler runs (`request.caller`). */
+export interface Caller {
+  /** Undefined: nobody, or the master key without `run_as`. */
+  account: string | undefined;
+  /** The caller's own things; loaded when `account` is set. */
+  view: AccountView | undefined;
+  admin: boolean;
+  /** An administrator acts as this account's owner. */
+  isActing?: true;
+  /** `visitor`: somebody with a history, who has not signed up. */
+  via: 'session' | 'api-key' | 'master-key' | 'visitor' | 'anonymous';
+  /** The id of the request, which its jobs carry. */
+  request?: string;
+}
+
+export type Routes<K extends keyof ApiDeps> = (app: FastifyInstance, deps: Pick<ApiDeps, K>) => void;
+
+declare module 'fastify' {
+  interface FastifyRequest {
+    caller: Caller;
+  }
+}

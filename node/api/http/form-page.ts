@@ -1,0 +1,30 @@
+/** Pages with a form that the client opens within its own, and leaves to the server. */
+import type { FastifyReply } from 'fastify';
+import { z } from 'zod';
+import { escapeHtml } from '../../../protocol/runtime/text/text.js';
+
+export function formPage(title: string, content: string): string {
+  return `<!DOCTYPE html>
+<html lang="en">
+<head><meta charset="utf-8"><title>${escapeHtml(title)}</title>
+<meta name="viewport" content="width=device-width, initial-scale=1"><link rel="stylesheet" href="/static/pages.css"></head>
+<body>
+<main><h1>${escapeHtml(title)}</h1>
+${content}</main>
+</body>
+</html>
+`;
+}
+
+export function sendFormPage(reply: FastifyReply, page: string): FastifyReply {
+  reply.header(
+    'content-security-policy',
+    "default-src 'none'; style-src 'self'; form-action 'self'; frame-ancestors 'self'",
+  );
+  return reply.type('text/html; charset=utf-8').header('cache-control', 'no-store').send(page);
+}
+
+/** A form sends one as a text, and several as a list. */
+export function several<S extends z.ZodType>(one: S, max: number) {
+  return z.preprocess((value) => (value === undefined ? [] : [value].flat()), z.array(one).max(max));
+}

@@ -1,0 +1,69 @@
+/** /api/entry_points: the web servers of a user's own interactive tools. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { interactiveErrors } from '../../jobs/interactive/errors.js';
+import type { Entry, InteractiveTools } from '../../jobs/interactive/interactive-tools.js';
+import { requireHistory } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { galaxyTime } from '../serializers/time.js';
+
+const listQuery = z.object({ running: flag.optional(), job_id: entityId.optional() });
+
+export const entryPointRoutes: Routes<'interactive'> = (app, { interactive }) => {
+  const named = (request: FastifyRequest) => {
+    const { account, view } = requireHistory(request);
+    const id = entityIdParam(request.params);
+    const entry = interactive?.open(view).find((one) => one.id === id);
+    if (interactive === undefined || entry === undefined) throw interactiveErrors('unknown');
+    return { account, entry, tools: interactive };
+  };
+
+  app.get('/api/entry_points', async (request) => {
+    const { view } = request.caller;
+    // The client asks on every page, also for who has not signed in.
+    if (interactive === undefined || view === undefined) return [];
+    const { running = false, job_id: job } = parse(listQuery, request.query);
+    if (running === (job !== undefined)) {
+      throw apiErrors('bad-parameter', {
+        parameter: 'One of job_id and running=true',
+        reason: 'is needed, and not both',
+      });
+    }
+    const record = job === undefined ? undefined : view.get('job', job);
+    if (job !== undefined && record === undefined) throw apiErrors('not-found', { what: 'job', id: job });
+    const entries = record === undefined ? interactive.open(view) : interactive.of(record);
+    return Promise.all(entries.map((entry) => shown(interactive, entry)));
+  });
+
+  app.get('/api/entry_points/:id/access', async (request) => {
+    const { entry, tools } = named(request);
+    return { target: await tools.target(entry) };
+  });
+
+  app.delete('/api/entry_points/:id', async (request, reply) => {
+    const { account, entry, tools } = named(request);
+    await tools.finish(account, entry);
+    return reply.type('application/json').send('null');
+  });
+};
+
+async function shown(tools: InteractiveTools, entry: Entry) {
+  const { id, job, point, record } = entry;
+  // Why it is not active is said to who asks for access.
+  const target = await tools.target(entry).catch(() => undefined);
+  const startedAt = Object.values(record.attempts).at(-1)?.startedAt;
+  return {
+    model_class: 'InteractiveToolEntryPoint',
+    id,
+    job_id: job,
+    name: point.name,
+    label: point.label ?? null,
+    active: target !== undefined,
+    created_time: galaxyTime(record.createdAt),
+    modified_time: galaxyTime(record.outcome?.endedAt ?? startedAt ?? record.createdAt),
+    output_datasets_ids: Object.values(record.outputs),
+    ...(target === undefined ? {} : { target }),
+  };
+}

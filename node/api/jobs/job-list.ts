@@ -1,0 +1,137 @@
+/** GET /api/jobs: one's own jobs, and for an administrator everybody's at home here. */
+
+import { z } from 'zod';
+import { type AccountView, lastChange } from '../../../protocol/account/records.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import type { Sought } from '../../accounts/homed-accounts.js';
+import { jobsMaking } from '../../data/collections/places.js';
+import { catchUpJobs, newestFirst, selectJobs } from '../../data/datasets/job-queries.js';
+import { page, parseTime } from '../../data/histories/query.js';
+import { shortToolId } from '../../toolbox/tool-address.js';
+import type { Invocations } from '../../workflows/invocations/invocations.js';
+import { jobsWithin } from '../../workflows/invocations/progress.js';
+import { requireSomebody } from '../http/auth.js';
+import type { Caller, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { LongList } from '../http/long-json.js';
+import { paging } from '../http/queries.js';
+import { entityId, flag, parse, texts } from '../http/validation.js';
+import { adminJob, type JobFacts, jobSummary, stateOf } from '../serializers/job.js';
+import { viewsAsked } from '../users/users.js';
+
+const listQuery = z.object({
+  ...paging,
+  state: texts.optional(),
+  tool_id: texts.optional(),
+  tool_id_like: texts.optional(),
+  history_id: entityId.optional(),
+  user_id: entityId.optional(),
+  invocation_id: entityId.optional(),
+  workflow_id: entityId.optional(),
+  implicit_collection_jobs_id: entityId.optional(),
+  date_range_min: z.string().max(50).optional(),
+  date_range_max: z.string().max(50).optional(),
+  order_by: z.enum(['create_time', 'update_time']).optional(),
+  search: z.string().max(1000).optional(),
+  user_details: flag.optional(),
+  view: z.enum(['collection', 'admin_job_list']).optional(),
+});
+
+type ListQuery = z.output<typeof listQuery>;
+
+const JOBS_DEFAULT = 500;
+/** No job with an outcome is in one of these. */
+const OPEN_STATES: ReadonlySet<string> = new Set(['new', 'waiting', 'upload', 'queued', 'running', 'paused']);
+const DAY_MS = 24 * 60 * 60 * 1000;
+
+export const jobListRoutes: Routes<'jobs' | 'accounts' | 'invocations'> = (app, { jobs, accounts, invocations }) => {
+  app.get('/api/jobs', async (request) => {
+    const caller = requireSomebody(request);
+    const query = parse(listQuery, request.query);
+    requireRights(caller, query);
+    const isFull = query.view === 'admin_job_list';
+    const limit = query.limit ?? JOBS_DEFAULT;
+    const offset = query.offset ?? 0;
+    const orderBy = query.order_by ?? 'update_time';
+    const from = timeBound('date_range_min', query.date_range_min, 0);
+    // A day given as the end means all of it, unless it has a time.
+    const to = timeBound('date_range_max', query.date_range_max, DAY_MS - 1);
+    const ofRecords = newestFirst(orderBy);
+    const order = (a: JobFacts, b: JobFacts) => ofRecords(a.record, b.record);
+    let found: JobFacts[] = [];
+    const slices = new Slices('listing jobs');
+    // Once the page is full, an account that has not changed since the oldest job on it has nothing to add.
+    const changedSince = () => {
+      const oldest = found[offset + limit - 1]?.record;
+      if (oldest === undefined) return from ?? 0;
+      return orderBy === 'update_time' ? lastChange(oldest) : oldest.createdAt;
+    };
+    for await (const view of viewsAsked(accounts, caller, query.user_id, { ...soughtBy(query), changedSince })) {
+      const email = view.get('account', view.account)?.email;
+      const wanted = {
+        states: query.state?.map((state) => (state === 'waiting' ? 'new' : state)),
+        tools: query.tool_id?.flatMap((id) => [id, shortToolId(id)]),
+        toolsLike: query.tool_id_like,
+        history: query.history_id,
+        among: invoked(invocations, view, query) ?? together(view, query.implicit_collection_jobs_id),
+        words: query.search,
+        email: query.user_details || isFull ? email : undefined,
+        from,
+        to,
+        orderBy,
+        limit: offset + limit,
+      };
+      await catchUpJobs(view, wanted);
+      const records = selectJobs(view, wanted, (record) => stateOf({ record, local: jobs.local(record.id) }));
+      await slices.each(records, (record) => found.push({ view, record, local: jobs.local(record.id) }));
+      if (records.length === 0 || found.length < offset + limit) continue;
+      // What cannot come onto the page any more must not keep its account in memory.
+      found = (await slices.sorted(found, order)).slice(0, offset + limit);
+    }
+    return new LongList(page(await slices.sorted(found, order), offset, limit), (facts) => ({
+      ...(isFull ? adminJob(facts) : jobSummary(facts)),
+      ...(query.user_details || isFull
+        ? { user_email: facts.view.get('account', facts.view.account)?.email ?? null }
+        : {}),
+    }));
+  });
+};
+
+function soughtBy(query: ListQuery): Sought {
+  const areOpen = query.state?.every((state) => OPEN_STATES.has(state)) ?? false;
+  return {
+    ownerOf: query.history_id ?? query.invocation_id ?? query.implicit_collection_jobs_id,
+    has: ({ jobs, openJobs, invocations }) =>
+      (areOpen ? openJobs : jobs) > 0 && (query.workflow_id === undefined || invocations > 0),
+  };
+}
+
+/** Errors: `api/admin-needed`. */
+function requireRights({ admin, account }: Caller, query: ListQuery): void {
+  const isForAdmins = query.view === 'admin_job_list' || query.user_details || (query.user_id ?? account) !== account;
+  if (isForAdmins && !admin) throw apiErrors('admin-needed');
+}
+
+/** The jobs of an implicit collection, which are known by its id. */
+function together(view: AccountView, id: string | undefined): Set<string> | undefined {
+  if (id === undefined) return undefined;
+  const record = view.get('collection', id);
+  return record?.implicit ? jobsMaking(view, record) : new Set();
+}
+
+/** Those of an invocation, or of all of a workflow, with those of their subworkflows. */
+function invoked(invocations: Invocations, view: AccountView, query: ListQuery): Set<string> | undefined {
+  const { invocation_id: invocation, workflow_id: workflow } = query;
+  if (invocation === undefined && workflow === undefined) return undefined;
+  const records = invocations
+    .list(view)
+    .filter((one) => (invocation ?? one.id) === one.id && (workflow ?? one.workflow) === one.workflow);
+  return new Set(records.flatMap(({ id }) => jobsWithin(invocations.get(view, id))));
+}
+
+function timeBound(parameter: string, text: string | undefined, wholeDayMs: number): number | undefined {
+  if (text === undefined) return undefined;
+  const at = parseTime(text);
+  if (at === undefined) throw apiErrors('bad-parameter', { parameter, reason: 'must be a date, YYYY-MM-DD' });
+  return text.includes('T') || text.includes(':') ? at : at + wholeDayMs;
+}

@@ -1,0 +1,244 @@
+/** /api/jobs */
+import { Readable } from 'node:stream';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { jobsOfTools } from '../../data/datasets/job-queries.js';
+import { hasItsOutputs, ranWith, wantedInputs } from '../../data/datasets/same-inputs.js';
+import { errorReport } from '../../jobs/error-report.js';
+import { partOfText } from '../../jobs/handler/run-log.js';
+import { TERMINAL } from '../../jobs/job.js';
+import { replacementOffered } from '../../jobs/submit/replacement.js';
+import { readChoices, toolContext } from '../../jobs/submit/tool-context.js';
+import { shortToolId } from '../../toolbox/tool-address.js';
+import { closedSignal } from '../datasets/display.js';
+import { requireHistory, requireSomebody } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { jsonField } from '../http/form-body.js';
+import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import {
+  inputList,
+  type JobFacts,
+  jobDetails,
+  jobFull,
+  jobMetrics,
+  parametersDisplay,
+  shownStderr,
+  stateOf,
+  toolOf,
+  waitingOf,
+} from '../serializers/job.js';
+
+const showQuery = z.object({ full: flag.optional() });
+const count = z.coerce.number().int().min(0).optional();
+const consoleQuery = z.object({
+  stdout_position: count,
+  stdout_length: count,
+  stderr_position: count,
+  stderr_length: count,
+});
+/** One answer holds at most so many characters of a log. */
+const PART_MAX = 2 ** 20;
+const searchBody = z.object({
+  tool_id: z.string().max(1000),
+  inputs: z.unknown(),
+  state: z.union([z.string(), z.array(z.string()).max(20)]).nullish(),
+});
+const searchInputs = z.record(z.string(), z.json());
+const cancelBody = z.object({ message: z.string().max(1024).nullish() });
+
+const reportBody = z.object({ message: z.string().max(16_384).nullish(), dataset_id: entityId.nullish() });
+const REPORT_LIFE_MS = 7 * 24 * 3_600_000;
+
+const SEARCH_HITS_MAX = 100;
+
+type Uses =
+  | 'histories'
+  | 'jobs'
+  | 'toolbox'
+  | 'datasets'
+  | 'blobs'
+  | 'tables'
+  | 'mail'
+  | 'options'
+  | 'siteUrl'
+  | 'clock';
+
+export const jobRoutes: Routes<Uses> = (app, deps) => {
+  const { histories, jobs, toolbox, datasets, mail, options, siteUrl, clock } = deps;
+  const factsOf = (view: AccountView, id: string): JobFacts => {
+    const record = view.get('job', id);
+    if (record === undefined) throw apiErrors('not-found', { what: 'job', id });
+    return { view, record, local: jobs.local(id) };
+  };
+  /** Any job that the caller may look at, though it may be another's. */
+  const facts = async (request: FastifyRequest): Promise<JobFacts> => {
+    const id = entityIdParam(request.params);
+    const view = await histories.items.jobHolder(requireSomebody(request), id);
+    if (view === undefined) throw apiErrors('not-found', { what: 'job', id });
+    return factsOf(view, id);
+  };
+  /** Only a job that the caller may change: her own, any for an administrator. */
+  const changeable = async (request: FastifyRequest): Promise<JobFacts> => {
+    const found = await facts(request);
+    const { account, admin } = request.caller;
+    if (found.view.account !== account && !admin) throw apiErrors('not-owner', { what: 'job' });
+    return found;
+  };
+
+  app.post('/api/jobs/search', async (request) => {
+    const { view } = requireHistory(request);
+    const body = parse(searchBody, request.body);
+    const inputs = parse(searchInputs, jsonField(body.inputs, 'inputs')) as Parameters<typeof wantedInputs>[1];
+    const wanted = wantedInputs(view, inputs);
+    const states = body.state == null ? undefined : [body.state].flat();
+    const tools = [body.tool_id, shortToolId(body.tool_id)];
+    const same = await jobsOfTools(view, tools, (record) => {
+      const state = stateOf({ record, local: jobs.local(record.id) });
+      const fits = states ? states.includes(state) : !['error', 'failed', 'deleted', 'paused'].includes(state);
+      return fits && hasItsOutputs(view, record) && ranWith(view, record, wanted);
+    });
+    return same.slice(0, SEARCH_HITS_MAX).map((record) => jobDetails({ view, record, local: jobs.local(record.id) }));
+  });
+
+  app.get('/api/jobs/:id', async (request) => {
+    const { full } = parse(showQuery, request.query);
+    const found = await facts(request);
+    const shown = {
+      ...(full ? jobFull(found) : jobDetails(found)),
+      ...waitingOf(found, jobs.prospect?.(found.record.id)),
+    };
+    const { account, admin } = request.caller;
+    // Paths and addresses are nobody else's.
+    return found.view.account === account || admin ? shown : { ...shown, command_line: null, user_email: null };
+  });
+
+  app.delete('/api/jobs/:id', async (request) => {
+    const found = await changeable(request);
+    const { message } = parse(cancelBody, request.body);
+    if (TERMINAL.has(stateOf(found))) return false;
+    await jobs.cancel(found.view.account, found.record.id, message ?? undefined);
+    return true;
+  });
+
+  app.get('/api/jobs/:id/inputs', async (request) => {
+    const { view, record } = await facts(request);
+    return inputList(view, record).map(({ name, ref: { id, src } }) => ({ name, dataset: { src, id } }));
+  });
+
+  app.get('/api/jobs/:id/outputs', async (request) => {
+    const { record } = await facts(request);
+    return [
+      ...Object.entries(record.outputs).map(([name, id]) => ({ name, dataset: { src: 'hda', id } })),
+      ...Object.entries(record.outputCollections ?? {}).map(([name, id]) => ({
+        name,
+        dataset_collection_instance: { src: 'hdca', id },
+      })),
+    ];
+  });
+
+  app.get('/api/jobs/:id/metrics', async (request) => jobMetrics((await facts(request)).record));
+
+  app.get('/api/jobs/:id/parameters_display', async (request) => {
+    const { view, record } = await facts(request);
+    return parametersDisplay(view, record, toolbox);
+  });
+
+  app.get('/api/jobs/:id/destination_params', async (request) => {
+    const { record, local } = await facts(request);
+    const attempt = Object.entries(record.attempts).at(-1);
+    const { runner = 'local', external_id: id = record.id, environment, node } = record.outcome?.metrics ?? {};
+    return {
+      Runner: runner,
+      'Runner Job ID': id,
+      ...(environment === undefined ? {} : { Environment: environment }),
+      ...(node === undefined ? {} : { Node: node }),
+      Handler: record.outcome?.executor ?? attempt?.[1].executor ?? null,
+      Attempt: record.outcome?.attempt ?? (attempt ? Number(attempt[0]) : 0),
+      ...(local ? { Waiting: local.reason } : {}),
+    };
+  });
+
+  app.get('/api/jobs/:id/common_problems', async (request) => {
+    const { view, record } = await facts(request);
+    const ids = Object.values(record.inputs).flatMap((list) => list.map(({ id }) => id));
+    return {
+      has_empty_inputs: ids.some((id) => datasets.find(view, id)?.size === 0),
+      has_duplicate_inputs: new Set(ids).size < ids.length,
+    };
+  });
+
+  app.get('/api/jobs/:id/console_output', async (request, reply) => {
+    const found = await facts(request);
+    const query = parse(consoleQuery, request.query);
+    const { id, outcome } = found.record;
+    const partOf = async (log: 'stdout' | 'stderr') => {
+      const position = query[`${log}_position`];
+      const range = { position: position ?? 0, length: Math.min(query[`${log}_length`] ?? PART_MAX, PART_MAX) };
+      if (outcome === undefined) return (await jobs.liveLog?.(id, log, range)) ?? '';
+      // Who has not followed the run gets what the job's details have.
+      if (position === undefined) return log === 'stdout' ? outcome.stdout : shownStderr(outcome);
+      const blob = outcome[`${log}Blob`];
+      if (blob === undefined) return outcome[log].slice(position, position + range.length);
+      await datasets.bring(found.view.account, blob, `${log} of the job`, closedSignal(reply));
+      return partOfText(deps.blobs.read(blob), range);
+    };
+    return { state: stateOf(found), stdout: await partOf('stdout'), stderr: await partOf('stderr') };
+  });
+
+  // Whole, where the job's details have the beginning.
+  for (const name of ['stdout', 'stderr'] as const) {
+    app.get(`/api/jobs/:id/${name}`, async (request, reply) => {
+      const { view, record } = await facts(request);
+      const blob = record.outcome?.[`${name}Blob`];
+      if (blob !== undefined) await datasets.bring(view.account, blob, `${name} of the job`, closedSignal(reply));
+      reply.type('text/plain; charset=utf-8');
+      if (blob !== undefined) return reply.send(Readable.from(deps.blobs.read(blob)));
+      const all = { position: 0, length: Number.POSITIVE_INFINITY };
+      return reply.send(record.outcome?.[name] ?? (await jobs.liveLog?.(record.id, name, all)) ?? '');
+    });
+  }
+
+  app.get('/api/jobs/:id/build_for_rerun', async (request) => {
+    const { view, record } = await changeable(request);
+    const tool = toolOf(toolbox, record);
+    if (tool === undefined) throw apiErrors('not-found', { what: 'tool', id: record.tool });
+    if (tool.action === 'internal') {
+      throw apiErrors('bad-parameter', {
+        parameter: 'An upload',
+        reason: 'cannot be run again; send the files once more',
+      });
+    }
+    const history = view.get('history', record.history);
+    if (history) await readChoices(view, history, deps);
+    const form = toolbox.form(tool, toolContext(view, record.history, deps), record.params);
+    return { ...form, job_id: record.id, job_remap: replacementOffered(view, record), history_id: record.history };
+  });
+
+  app.put('/api/jobs/:id/resume', async (request) => {
+    const { view, record } = await changeable(request);
+    if (jobs.resume === undefined) throw apiErrors('not-implemented', { method: 'PUT', path: 'jobs/…/resume' });
+    await jobs.resume(view.account, record.id);
+    return Object.entries(record.outputs).map(([name, id]) => ({ name, dataset: { src: 'hda', id } }));
+  });
+
+  app.post('/api/jobs/:id/error', async (request) => {
+    const { view, record } = await changeable(request);
+    const { message, dataset_id: dataset } = parse(reportBody, request.body ?? {});
+    const to = options['mail.reportsTo'];
+    if (!mail.isOn || to === null) {
+      const why = 'An error occurred sending the report by email: Mail is not configured for this Galaxy instance';
+      return { messages: [[why, 'danger']] };
+    }
+    const report = errorReport(view, record, {
+      message: message ?? '',
+      dataset: dataset ?? undefined,
+      url: siteUrl(),
+    });
+    const replyTo = view.get('account', view.account)?.email;
+    const until = clock.now() + REPORT_LIFE_MS;
+    await mail.send({ id: `report-${record.id}`, to, until, ...(replyTo ? { replyTo } : {}), ...report });
+    return { messages: [['Your error report has been sent', 'success']] };
+  });
+};

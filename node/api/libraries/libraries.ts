@@ -1,0 +1,104 @@
+/** /api/libraries: the libraries themselves, and who may do what in them. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { Libraries, OwnedLibrary, Restricted } from '../../data/libraries/libraries.js';
+import { closedSignal } from '../datasets/display.js';
+import { type ImportUses, storeBody, storeNamed } from '../histories/history-import.js';
+import { requireAccount, requireAdmin, requireCaller } from '../http/auth.js';
+import type { Caller, Routes } from '../http/context.js';
+import { entityIdParam, flag, parse } from '../http/validation.js';
+import { type Can, libraryLegacy, librarySummary } from '../serializers/library.js';
+import { availableRoles, givenRoles, namedRoles } from './library-roles.js';
+
+const text = z.string().max(16_384).nullish();
+const creation = z.object({ name: z.string().max(1024), description: text, synopsis: text });
+const change = creation.partial().extend({ name: z.string().max(1024).nullish() });
+export const undeletion = z.object({ undelete: flag.nullish() });
+
+export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
+  const { libraries, accounts, clock } = deps;
+  const summary = (caller: Caller, owned: OwnedLibrary) =>
+    librarySummary(owned, rightsOf(libraries, caller, owned, owned.library), clock.now());
+  const one = (request: FastifyRequest) => libraries.get(request.caller, entityIdParam(request.params));
+
+  app.get('/api/libraries', async (request) => {
+    const { deleted } = parse(z.object({ deleted: flag.optional() }), request.query);
+    return (await libraries.list(request.caller, deleted)).map((owned) => summary(request.caller, owned));
+  });
+  app.get('/api/libraries/deleted', async (request) => {
+    return (await libraries.list(request.caller, true)).map((owned) => summary(request.caller, owned));
+  });
+
+  app.post('/api/libraries', async (request) => {
+    requireAdmin(request);
+    const caller = requireAccount(request);
+    const { name, description, synopsis } = parse(creation, request.body);
+    const texts = { description: description ?? undefined, synopsis: synopsis ?? undefined };
+    return summary(caller, await libraries.create(caller.account, { name, ...texts }));
+  });
+
+  app.post('/api/libraries/from_store', async (request, reply) => {
+    requireAdmin(request);
+    const caller = requireAccount(request);
+    const said = parse(storeBody, request.body);
+    const store = await storeNamed(deps, caller, said, closedSignal(reply));
+    const made = await libraries.importStore(caller.account, store, said.discarded_data ?? undefined);
+    return made.map((owned) => summary(caller, owned));
+  });
+
+  app.get('/api/libraries/:id', async (request) => summary(request.caller, await one(request)));
+
+  app.patch('/api/libraries/:id', async (request) => {
+    const caller = requireCaller(request);
+    const { name, description, synopsis } = parse(change, request.body);
+    const changed = await libraries.update(caller, await one(request), {
+      name: name ?? undefined,
+      description: description ?? undefined,
+      synopsis: synopsis ?? undefined,
+    });
+    return summary(caller, changed);
+  });
+
+  app.delete('/api/libraries/:id', async (request) => {
+    const caller = requireCaller(request);
+    const { undelete } = { ...parse(undeletion, request.query), ...parse(undeletion, request.body) };
+    return summary(caller, await libraries.update(caller, await one(request), { deleted: !undelete }));
+  });
+
+  const permissions = ({ view, library }: OwnedLibrary) => ({
+    access_library_role_list: namedRoles(accounts, view, library.access),
+    modify_library_role_list: namedRoles(accounts, view, library.modify),
+    manage_library_role_list: namedRoles(accounts, view, library.manage),
+    add_library_item_role_list: namedRoles(accounts, view, library.add),
+  });
+
+  app.get('/api/libraries/:id/permissions', async (request) => {
+    const caller = requireCaller(request);
+    const owned = await one(request);
+    libraries.require(caller, owned.view, owned.library, 'manage', 'see the permissions');
+    return availableRoles(accounts, caller, request.query) ?? permissions(owned);
+  });
+
+  app.post('/api/libraries/:id/permissions', async (request) => {
+    const caller = requireCaller(request);
+    const owned = await one(request);
+    const { action, ...roles } = givenRoles(accounts, owned.view, caller, request.query, request.body);
+    const wish = action === 'remove_restrictions' ? { access: [] } : roles;
+    const changed = await libraries.setPermissions(caller, owned, wish);
+    // Scripts of an older form name no action, and are answered with the library.
+    return action === undefined ? libraryLegacy(changed) : permissions(changed);
+  });
+};
+
+export function rightsOf(
+  libraries: Libraries,
+  caller: Caller,
+  { view }: Pick<OwnedLibrary, 'view'>,
+  item: Restricted,
+): Can {
+  return {
+    add: libraries.may(caller, view, item, 'add'),
+    modify: libraries.may(caller, view, item, 'modify'),
+    manage: libraries.may(caller, view, item, 'manage'),
+  };
+}

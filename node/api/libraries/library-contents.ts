@@ -1,0 +1,193 @@
+/** /api/libraries/{id}/contents: everything in a library, however deep, and what is put into it. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { LibraryFolderRecord } from '../../../protocol/account/records.js';
+import { linkedPath } from '../../data/file-sources/linked-files.js';
+import { foldersByParent, type OwnedFolder } from '../../data/libraries/libraries.js';
+import type { UploadedFile } from '../../data/uploads/uploads.js';
+import { linkedBy, uploadNode } from '../../jobs/submit/submission.js';
+import { createLibraryCollection, newCollection } from '../datasets/collections.js';
+import { requireAccount, requireCaller } from '../http/auth.js';
+import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import { jsonField, readForm, releaseAll } from '../http/form-body.js';
+import { tagTexts } from '../http/tag-texts.js';
+import { entityIdParam, flag, parse } from '../http/validation.js';
+import { folderId, shownDataset } from '../serializers/library.js';
+import { linking } from '../uploads/fetch-request.js';
+import type { ServerFile } from '../uploads/server-files.js';
+import { planLegacyUpload } from '../uploads/upload-form.js';
+import type { PlannedItem } from '../uploads/upload-source.js';
+import { resolveItems, submitUpload, type UploadUses } from '../uploads/uploads.js';
+import { classNameOf, requireModify } from './library-datasets.js';
+import { copyBody, copyIntoLibrary, details, folderIdIn } from './library-folders.js';
+import { serverFiles } from './library-uploads.js';
+
+type Uses = 'libraries' | 'options' | 'identity' | UploadUses;
+
+const tagList = z
+  .string()
+  .max(10_000)
+  .transform((text) => text.split(','))
+  .pipe(tagTexts)
+  .or(tagTexts);
+const creation = z.object({
+  create_type: z.enum(['file', 'folder', 'collection']),
+  folder_id: z.string().max(64),
+  name: z.string().max(1024).nullish(),
+  description: z.string().max(16_384).nullish(),
+  upload_option: z.enum(['upload_file', 'upload_paths', 'upload_directory']).nullish(),
+  filesystem_paths: z.string().max(1_000_000).nullish(),
+  server_dir: z.string().max(10_000).nullish(),
+  preserve_dirs: flag.nullish(),
+  link_data_only: linking.nullish(),
+  file_type: z.string().max(255).nullish(),
+  dbkey: z.string().max(255).nullish(),
+  tag_using_filenames: flag.nullish(),
+  ...copyBody.shape,
+});
+const deletion = z.object({ purged: flag.nullish(), purge: flag.nullish() });
+
+/** More than this is read folder by folder. */
+const ITEMS_MAX = 100_000;
+
+export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
+  const { libraries, datasets } = deps;
+  const url = (library: string, id: string) => `/api/libraries/${library}/contents/${id}`;
+
+  app.get('/api/libraries/:library/contents', async (request) => {
+    const { caller } = request;
+    const { view, library } = await libraries.get(caller, entityIdParam(request.params, 'library'));
+    const children = foldersByParent(view);
+    const found: { id: string; type: string; name: string; url: string }[] = [];
+    const add = (type: 'folder' | 'file', id: string, name: string) => {
+      if (found.length < ITEMS_MAX) found.push({ id, type, name, url: url(library.id, id) });
+    };
+    const walk = (folder: Pick<LibraryFolderRecord, 'id'>, path: string) => {
+      add('folder', folderId(folder.id), path || '/');
+      for (const inner of children.get(folder.id) ?? []) if (!inner.deleted) walk(inner, `${path}/${inner.name}`);
+      for (const dataset of view.items(folder.id).datasets) {
+        if (!dataset.deleted && libraries.mayRead(caller, view, dataset)) {
+          add('file', dataset.id, `${path}/${dataset.name}`);
+        }
+      }
+    };
+    walk({ id: library.root }, '');
+    return found;
+  });
+
+  app.post('/api/libraries/:library/contents', async (request) => {
+    const caller = requireAccount(request);
+    const { library } = await libraries.get(caller, entityIdParam(request.params, 'library'));
+    const { fields, files } = await readForm(request, deps.uploads);
+    try {
+      const body = parse(creation, fields);
+      const folder = folderIdIn(body.folder_id);
+      if (body.create_type === 'folder') {
+        const given = { name: body.name ?? '', description: body.description ?? undefined };
+        const made = (await libraries.createFolder(caller, folder, given)).folder;
+        const id = folderId(made.id);
+        return [{ id, name: made.name, url: url(library.id, id) }];
+      }
+      if (body.create_type === 'collection') {
+        const place = await libraries.target(caller, folder);
+        const elements = jsonField(fields.element_identifiers, 'element_identifiers');
+        return [
+          await createLibraryCollection(
+            deps,
+            caller,
+            place,
+            parse(newCollection, { ...fields, element_identifiers: elements }),
+          ),
+        ];
+      }
+      const copied = await copyIntoLibrary(deps, caller, folder, body);
+      if (copied !== undefined) return copied;
+      const place = await libraries.target(caller, folder);
+      const { outputs } = await uploadInto(deps, caller, place, { body, fields, files });
+      return outputs.map(({ id, name }) => ({ id, name, url: url(library.id, id) }));
+    } finally {
+      await releaseAll(files.values());
+    }
+  });
+
+  const item = async (request: FastifyRequest) => {
+    const { id } = request.params as Record<string, unknown>;
+    await libraries.get(request.caller, entityIdParam(request.params, 'library'));
+    if (typeof id === 'string' && id.startsWith('F')) {
+      return { folder: await libraries.folder(request.caller, folderIdIn(id)) };
+    }
+    return { place: await libraries.dataset(request.caller, entityIdParam(request.params)) };
+  };
+
+  app.get('/api/libraries/:library/contents/:id', async (request) => {
+    const { folder, place } = await item(request);
+    if (place === undefined) return details(folder);
+    const facts = datasets.facts(place.view, place.dataset);
+    const shown = shownDataset(place, facts, classNameOf(deps, facts));
+    if (!request.caller?.admin) return shown;
+    // An administrator names a file of the server by its path, and reads it back.
+    const job = place.view.get('job', place.dataset.job ?? '');
+    const isHere = job !== undefined && uploadNode(job) === deps.identity.peerId;
+    const linked = isHere ? linkedBy(job, place.dataset.output ?? '') : undefined;
+    const path = linked && linkedPath(deps.options['uploads.fileSources'], linked);
+    return path === undefined ? shown : { ...shown, file_name: path };
+  });
+
+  app.delete('/api/libraries/:library/contents/:id', async (request) => {
+    const caller = requireCaller(request);
+    const wanted = { ...parse(deletion, request.query), ...parse(deletion, request.body) };
+    const place = await libraries.dataset(caller, entityIdParam(request.params));
+    requireModify(libraries, caller, place);
+    const purge = wanted.purged ?? wanted.purge ?? false;
+    const { id } = await datasets.delete(place.view.account, place.dataset.id, { purge });
+    return { id, deleted: true, ...(purge ? { purged: true } : {}) };
+  });
+};
+
+interface Request {
+  body: z.output<typeof creation>;
+  fields: Record<string, unknown>;
+  files: Map<string, UploadedFile>;
+}
+
+/** Into the folder as if it were a history, in its owner's account. */
+async function uploadInto(
+  deps: Pick<ApiDeps, Uses>,
+  caller: Caller & { account: string },
+  place: OwnedFolder,
+  { body, fields, files }: Request,
+) {
+  const tags = parse(tagList, jsonField(fields.tags, 'tags') ?? []);
+  const has = (index: number) => {
+    const field = `files_${index}|file_data`;
+    return files.has(field) || fields[field] != null;
+  };
+  const onServer = await serverFiles(deps, caller, body);
+  const planned = onServer?.map((file) => plannedFrom(file, body)) ?? planLegacyUpload(fields, has);
+  const items = await resolveItems(deps, caller, planned, fields, files);
+  const folders = await deps.libraries.foldersAt(
+    place,
+    items.map((_, index) => (body.preserve_dirs ? (onServer?.[index]?.folders ?? []) : [])),
+  );
+  for (const [index, one] of items.entries()) {
+    one.history = folders[index];
+    one.tags = [...tags, ...(body.tag_using_filenames ? [`name:${one.name.replace(/\.[^.]*$/, '')}`] : [])];
+  }
+  const owner = { ...caller, account: place.view.account, view: place.view };
+  return submitUpload(deps, owner, { history: place.folder.id, tool: 'upload1', items }, files);
+}
+
+function plannedFrom({ uri, name }: ServerFile, body: Request['body']): PlannedItem {
+  const { file_type, dbkey, link_data_only: link } = body;
+  return {
+    ...(link == null ? {} : { link }),
+    name,
+    extension: file_type || 'auto',
+    genomeBuild: dbkey || '?',
+    toPosixLines: true,
+    spaceToTab: false,
+    autoDecompress: true,
+    tags: [],
+    source: { kind: 'url', url: uri },
+  };
+}

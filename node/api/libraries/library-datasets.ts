@@ -1,0 +1,96 @@
+/** /api/libraries/datasets/{id}: one dataset of a library, as its page in the client shows and changes it. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { DatasetChange } from '../../data/datasets/datasets.js';
+import type { DatasetFacts } from '../../data/datasets/facts.js';
+import type { Libraries, LibraryDataset } from '../../data/libraries/libraries.js';
+import { requireCaller } from '../http/auth.js';
+import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { tagTexts } from '../http/tag-texts.js';
+import { entityIdParam, parse } from '../http/validation.js';
+import { datasetPage } from '../serializers/library.js';
+import { rightsOf, undeletion } from './libraries.js';
+import { availableRoles, givenRoles, namedRoles } from './library-roles.js';
+
+const change = z.object({
+  name: z.string().trim().min(1).max(1024).nullish(),
+  misc_info: z.string().max(4096).nullish(),
+  message: z.string().max(4096).nullish(),
+  file_ext: z.string().max(255).nullish(),
+  genome_build: z.string().min(1).max(255).nullish(),
+  tags: tagTexts.nullish(),
+});
+
+export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' | 'datatypes'> = (app, deps) => {
+  const { libraries, accounts, datasets } = deps;
+  const one = (request: FastifyRequest) => libraries.dataset(request.caller, entityIdParam(request.params));
+  const page = (caller: Caller, place: LibraryDataset, facts: DatasetFacts) =>
+    datasetPage(place, facts, classNameOf(deps, facts), rightsOf(libraries, caller, place, facts.record));
+
+  app.get('/api/libraries/datasets/:id', async (request) => {
+    const place = await one(request);
+    return page(request.caller, place, datasets.facts(place.view, place.dataset));
+  });
+
+  app.patch('/api/libraries/datasets/:id', async (request) => {
+    const caller = requireCaller(request);
+    const place = await one(request);
+    requireModify(libraries, caller, place);
+    const { misc_info: info, file_ext: extension, genome_build: genomeBuild, ...rest } = parse(change, request.body);
+    const said = Object.entries({ ...rest, info, genomeBuild, extension }).filter(([, value]) => value != null);
+    const { account } = place.view;
+    if (extension === 'auto') await datasets.detectDatatype(account, place.dataset.id);
+    const fields = Object.fromEntries(said.filter(([name, value]) => name !== 'extension' || value !== 'auto'));
+    return page(caller, place, await datasets.update(account, place.dataset.id, fields as DatasetChange));
+  });
+
+  app.delete('/api/libraries/datasets/:id', async (request) => {
+    const caller = requireCaller(request);
+    const place = await one(request);
+    requireModify(libraries, caller, place);
+    const { undelete } = { ...parse(undeletion, request.query), ...parse(undeletion, request.body) };
+    const { account } = place.view;
+    const facts = undelete
+      ? await datasets.undelete(account, place.dataset.id)
+      : await datasets.delete(account, place.dataset.id, { purge: false });
+    return page(caller, place, facts);
+  });
+
+  const permissions = ({ view }: LibraryDataset, { record }: DatasetFacts) => ({
+    access_dataset_roles: namedRoles(accounts, view, record.access),
+    modify_item_roles: namedRoles(accounts, view, record.modify),
+    manage_dataset_roles: namedRoles(accounts, view, record.manage),
+  });
+
+  app.get('/api/libraries/datasets/:id/permissions', async (request) => {
+    const caller = requireCaller(request);
+    const place = await one(request);
+    libraries.require(caller, place.view, place.dataset, 'manage', 'see the permissions');
+    const facts = datasets.facts(place.view, place.dataset);
+    return availableRoles(accounts, caller, request.query) ?? permissions(place, facts);
+  });
+
+  app.post('/api/libraries/datasets/:id/permissions', async (request) => {
+    const caller = requireCaller(request);
+    const place = await one(request);
+    libraries.require(caller, place.view, place.dataset, 'manage', 'change the permissions');
+    const given = givenRoles(accounts, place.view, caller, request.query, request.body);
+    if (given.action === undefined) throw apiErrors('bad-parameter', { parameter: 'action', reason: 'is missing' });
+    const wishes = {
+      remove_restrictions: { access: [] },
+      make_private: { access: [caller.account ?? place.view.account] },
+      set_permissions: { access: given.access, modify: given.modify, manage: given.manage },
+    };
+    return permissions(place, await datasets.update(place.view.account, place.dataset.id, wishes[given.action]));
+  });
+};
+
+/** Errors: `libraries/not-allowed`. */
+export function requireModify(libraries: Libraries, caller: Caller, { view, dataset }: LibraryDataset): void {
+  libraries.require(caller, view, dataset, 'modify', 'change this dataset');
+}
+
+export function classNameOf({ datatypes }: Pick<ApiDeps, 'datatypes'>, { extension }: DatasetFacts): string {
+  return datatypes.get(extension)?.className ?? 'galaxy.datatypes.data.Data';
+}

@@ -1,0 +1,67 @@
+/** /api/libraries/datasets/download: datasets and folders of a library, one as it is or all as an archive. */
+import { Readable } from 'node:stream';
+import { z } from 'zod';
+import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
+import { type ArchivedDataset, FreePaths, fileName, hasBytes } from '../../data/datasets/archive-paths.js';
+import { attachment, closedSignal } from '../datasets/display.js';
+import { sendZip } from '../histories/archives.js';
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, parse, texts } from '../http/validation.js';
+import { folderIdIn } from './library-folders.js';
+
+const ids = texts
+  .transform((all) => all.flatMap((text) => text.split(',')).filter((id) => id !== ''))
+  .pipe(z.array(z.string().max(64)).max(1000));
+const query = z.object({
+  ld_ids: ids.optional(),
+  'ld_ids[]': ids.optional(),
+  /** BioBlend encodes the brackets twice. */
+  'ld_ids%5B%5D': ids.optional(),
+  folder_ids: ids.optional(),
+  'folder_ids[]': ids.optional(),
+});
+const format = z.object({ format: z.enum(['zip', 'uncompressed']) });
+
+export const libraryDownloadRoutes: Routes<'libraries' | 'datasets'> = (app, deps) => {
+  const { libraries, datasets } = deps;
+
+  app.get('/api/libraries/datasets/download/:format', async (request, reply) => {
+    const { caller } = request;
+    const wish = parse(format, request.params);
+    const said = parse(query, request.query);
+    const found: { view: AccountView; dataset: DatasetRecord; folders: string[] }[] = [];
+    for (const id of said.ld_ids ?? said['ld_ids[]'] ?? said['ld_ids%5B%5D'] ?? []) {
+      const { view, dataset } = await libraries.dataset(caller, parse(entityId, id));
+      found.push({ view, dataset, folders: [] });
+    }
+    for (const id of said.folder_ids ?? said['folder_ids[]'] ?? []) {
+      const place = await libraries.folder(caller, folderIdIn(id));
+      for (const one of libraries.readableIn(caller, place)) found.push({ view: place.view, ...one });
+    }
+    const [first] = found;
+    if (first === undefined) throw apiErrors('bad-parameter', { parameter: 'ld_ids', reason: 'names no dataset' });
+    if (wish.format === 'uncompressed') {
+      if (found.length > 1) {
+        throw apiErrors('bad-parameter', { parameter: 'format', reason: 'must be zip for several datasets' });
+      }
+      const open = await datasets.open(first.view, first.dataset.id, { signal: closedSignal(reply) });
+      reply.type('application/octet-stream').header('content-length', open.size);
+      reply.header('content-disposition', attachment(first.dataset.name)).header('x-content-type-options', 'nosniff');
+      return reply.send(Readable.from(open.stream(), { objectMode: false }));
+    }
+    if (found.some(({ view }) => view !== first.view)) {
+      throw apiErrors('bad-parameter', { parameter: 'ld_ids', reason: 'must be of libraries of one owner' });
+    }
+    const paths = new FreePaths();
+    const files = found.flatMap(({ view, dataset, folders }): ArchivedDataset[] => {
+      const facts = datasets.facts(view, dataset);
+      if (!hasBytes(facts)) return [];
+      const above = folders.map((name) => `${fileName(name)}/`).join('');
+      const ending = `.${fileName(facts.extension)}`;
+      const name = fileName(dataset.name);
+      return [{ id: dataset.id, path: paths.free(above, name, name.endsWith(ending) ? '' : ending) }];
+    });
+    return sendZip(deps, reply, first.view, files, 'library');
+  });
+};

@@ -1,0 +1,197 @@
+/** /api/folders: the folders of libraries, and what is directly in them. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { datasetsIn } from '../../data/collections/places.js';
+import { datasetErrors } from '../../data/datasets/errors.js';
+import { type CopySource, foldersByParent, type OwnedFolder, pathOf } from '../../data/libraries/libraries.js';
+import { requireAccount, requireCaller } from '../http/auth.js';
+import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, flag, parse, whole } from '../http/validation.js';
+import {
+  copiedDataset,
+  type FolderItem,
+  fileItem,
+  folderDetails,
+  folderId,
+  folderItem,
+} from '../serializers/library.js';
+import { rightsOf, undeletion } from './libraries.js';
+import { availableRoles, givenRoles, namedRoles } from './library-roles.js';
+
+const text = z.string().max(16_384).nullish();
+const creation = z.object({ name: z.string().max(1024), description: text });
+const change = z.object({ name: z.string().max(1024).nullish(), description: text });
+
+const sortFields = ['name', 'description', 'type', 'size', 'update_time'] as const;
+const contentsQuery = z.object({
+  include_deleted: flag.optional(),
+  search_text: z.string().max(1000).optional(),
+  order_by: z.enum(sortFields).optional().catch(undefined),
+  sort_by: z.enum(sortFields).optional().catch(undefined),
+  sort_desc: flag.optional(),
+  limit: whole({ min: 0, max: 10_000 }).optional(),
+  offset: whole({ min: 0, max: 1_000_000 }).optional(),
+});
+
+export const copyBody = z.object({
+  from_hda_id: entityId.nullish(),
+  from_hdca_id: entityId.nullish(),
+  ldda_message: z.string().max(4096).nullish(),
+});
+
+/** "F" and 16 digits. Errors: `api/malformed-id`. */
+export function folderIdIn(given: unknown): string {
+  if (typeof given === 'string' && /^F[0-9a-f]{16}$/.test(given)) return given.slice(1);
+  throw apiErrors('malformed-id', { id: String(given).slice(0, 64) });
+}
+
+type Uses = 'libraries' | 'accounts' | 'datasets' | 'datatypes' | 'histories';
+
+export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
+  const { libraries, accounts, datasets } = deps;
+
+  const one = (request: FastifyRequest) =>
+    libraries.folder(request.caller, folderIdIn((request.params as Record<string, unknown>).id));
+
+  app.get('/api/folders/:id', async (request) => details(await one(request)));
+
+  app.post('/api/folders/:id', async (request) => {
+    const caller = requireCaller(request);
+    const { name, description } = parse(creation, request.body);
+    const parent = folderIdIn((request.params as Record<string, unknown>).id);
+    return details(await libraries.createFolder(caller, parent, { name, description: description ?? undefined }));
+  });
+
+  for (const method of ['PUT', 'PATCH'] as const) {
+    app.route({
+      method,
+      url: '/api/folders/:id',
+      handler: async (request) => {
+        const caller = requireCaller(request);
+        const { name, description } = parse(change, request.body);
+        const wish = { name: name ?? undefined, description: description ?? undefined };
+        return details(await libraries.updateFolder(caller, await one(request), wish));
+      },
+    });
+  }
+
+  app.delete('/api/folders/:id', async (request) => {
+    const caller = requireCaller(request);
+    const { undelete } = { ...parse(undeletion, request.query), ...parse(undeletion, request.body) };
+    return details(await libraries.updateFolder(caller, await one(request), { deleted: !undelete }));
+  });
+
+  const permissions = ({ view, folder }: OwnedFolder) => ({
+    modify_folder_role_list: namedRoles(accounts, view, folder.modify),
+    manage_folder_role_list: namedRoles(accounts, view, folder.manage),
+    add_library_item_role_list: namedRoles(accounts, view, folder.add),
+  });
+
+  app.get('/api/folders/:id/permissions', async (request) => {
+    const caller = requireCaller(request);
+    const owned = await one(request);
+    libraries.require(caller, owned.view, owned.folder, 'manage', 'see the permissions');
+    return availableRoles(accounts, caller, request.query) ?? permissions(owned);
+  });
+
+  app.post('/api/folders/:id/permissions', async (request) => {
+    const caller = requireCaller(request);
+    const owned = await one(request);
+    const { add, modify, manage } = givenRoles(accounts, owned.view, caller, request.query, request.body);
+    return permissions(await libraries.updateFolder(caller, owned, { add, modify, manage }));
+  });
+
+  app.get('/api/folders/:id/contents', async (request) => {
+    const { caller } = request;
+    const owned = await one(request);
+    const query = parse(contentsQuery, request.query);
+    const { view, library, folder } = owned;
+    const can = rightsOf(libraries, caller, owned, folder);
+    const isShown = (deleted: boolean | undefined) => !deleted || (Boolean(query.include_deleted) && can.modify);
+    const words = query.search_text?.toLowerCase() ?? '';
+    const fits = (...texts: (string | undefined)[]) => texts.some((one) => one?.toLowerCase().includes(words));
+    const folders = (foldersByParent(view).get(folder.id) ?? [])
+      .filter((one) => isShown(one.deleted) && fits(one.name, one.description))
+      .map((one): FolderItem => folderItem({ ...owned, folder: one }, rightsOf(libraries, caller, owned, one)));
+    const files = view
+      .items(folder.id)
+      .datasets.filter((one) => isShown(one.deleted) && fits(one.name, one.message, one.info))
+      .filter((one) => libraries.mayRead(caller, view, one))
+      .map((one): FolderItem => {
+        const rights = rightsOf(libraries, caller, owned, one);
+        return fileItem(datasets.facts(view, one), caller.account, rights);
+      });
+    const by = compare(query.order_by ?? query.sort_by ?? 'name', query.sort_desc ?? false);
+    const all = [...folders.sort(by), ...files.sort(by)];
+    const from = query.offset ?? 0;
+    return {
+      metadata: {
+        parent_library_id: library.id,
+        folder_name: folder.name,
+        folder_description: folder.description ?? '',
+        full_path: pathOf(view, folder).map(({ id, name }) => [folderId(id), name]),
+        total_rows: all.length,
+        can_add_library_item: can.add,
+        can_modify_folder: can.modify,
+      },
+      folder_contents: all.slice(from, query.limit ? from + query.limit : undefined),
+    };
+  });
+
+  app.post('/api/folders/:id/contents', async (request) => {
+    const caller = requireAccount(request);
+    const folder = folderIdIn((request.params as Record<string, unknown>).id);
+    const copied = await copyIntoLibrary(deps, caller, folder, parse(copyBody, request.body));
+    if (copied === undefined) {
+      throw apiErrors('bad-parameter', { parameter: 'from_hda_id', reason: 'is missing' });
+    }
+    return copied;
+  });
+};
+
+/** Undefined: the request names nothing of a history. */
+export async function copyIntoLibrary(
+  { libraries, histories, datasets, datatypes }: Pick<ApiDeps, 'libraries' | 'histories' | 'datasets' | 'datatypes'>,
+  caller: Caller,
+  folder: string,
+  { from_hda_id: dataset, from_hdca_id: collection, ldda_message: message }: z.output<typeof copyBody>,
+) {
+  if (!dataset && !collection) return undefined;
+  const place = await libraries.target(caller, folder);
+  const sources: CopySource[] = [];
+  if (dataset) {
+    const view = datasets.held(await histories.holderOf(caller, dataset), dataset);
+    sources.push({ view, record: datasets.get(view, dataset).record });
+  } else if (collection) {
+    const record = caller.view?.get('collection', collection);
+    if (caller.view === undefined || record === undefined) throw datasetErrors('not-found', { id: collection });
+    for (const one of datasetsIn(caller.view, record)) sources.push({ view: caller.view, record: one });
+  }
+  const copies = (await libraries.addCopies(place, sources, message ?? '')).map((record) => {
+    const facts = datasets.facts(place.view, record);
+    const className = datatypes.get(facts.extension)?.className ?? 'galaxy.datatypes.data.Data';
+    return copiedDataset({ ...place, dataset: record }, facts, className);
+  });
+  return dataset ? copies[0] : copies;
+}
+
+export function details(owned: OwnedFolder) {
+  const { view, folder } = owned;
+  const folders = foldersByParent(view).get(folder.id) ?? [];
+  return folderDetails(owned, folders.length + view.items(folder.id).datasets.length);
+}
+
+function compare(field: (typeof sortFields)[number], isDescending: boolean) {
+  const sortedBy = (item: FolderItem): string | number => {
+    if (field === 'size') return item.type === 'file' ? item.raw_size : 0;
+    if (field === 'type') return item.type === 'file' ? item.file_ext : '';
+    if (field === 'description') return (item.type === 'file' ? item.message : item.description) ?? '';
+    return item[field];
+  };
+  return (one: FolderItem, other: FolderItem): number => {
+    const [a, b] = [sortedBy(one), sortedBy(other)];
+    const order = typeof a === 'number' ? a - Number(b) : a.localeCompare(String(b));
+    return isDescending ? -order : order;
+  };
+}

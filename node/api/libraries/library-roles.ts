@@ -1,0 +1,79 @@
+/** Which roles may do what with a library, a folder or a dataset in one: as requests say it, and as answers do. */
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { nameOfRole, roleList } from '../histories/sharing.js';
+import type { ApiDeps, Caller } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { parse, whole } from '../http/validation.js';
+import { choosableRoles } from '../users/roles.js';
+
+const lists = z.object({
+  action: z.enum(['set_permissions', 'remove_restrictions', 'make_private']).nullish(),
+  'access_ids[]': roleList.optional(),
+  'add_ids[]': roleList.optional(),
+  'modify_ids[]': roleList.optional(),
+  'manage_ids[]': roleList.optional(),
+  LIBRARY_ACCESS_in: roleList.optional(),
+  LIBRARY_ADD_in: roleList.optional(),
+  LIBRARY_MODIFY_in: roleList.optional(),
+  LIBRARY_MANAGE_in: roleList.optional(),
+});
+
+export interface GivenRoles {
+  action: 'set_permissions' | 'remove_restrictions' | 'make_private' | undefined;
+  access: string[];
+  add: string[];
+  modify: string[];
+  manage: string[];
+}
+
+/** What is not named is given to nobody, as in Galaxy. Errors: `api/bad-parameter` for a role that is none. */
+export function givenRoles(
+  accounts: ApiDeps['accounts'],
+  view: AccountView,
+  caller: Caller,
+  query: unknown,
+  body: unknown,
+): GivenRoles {
+  const given = parse(lists, { ...(query as object), ...(body as object | null | undefined) });
+  const roles = {
+    access: given['access_ids[]'] ?? given.LIBRARY_ACCESS_in ?? [],
+    add: given['add_ids[]'] ?? given.LIBRARY_ADD_in ?? [],
+    modify: given['modify_ids[]'] ?? given.LIBRARY_MODIFY_in ?? [],
+    manage: given['manage_ids[]'] ?? given.LIBRARY_MANAGE_in ?? [],
+  };
+  for (const role of Object.values(roles).flat()) {
+    const isKnown = caller.admin || role === view.account || role === caller.account;
+    if (!isKnown && !accounts.roles.get(role) && !view.get('role', role)) {
+      throw apiErrors('bad-parameter', { parameter: `The role ${role}`, reason: 'is none that you can choose' });
+    }
+  }
+  return { action: given.action ?? undefined, ...roles };
+}
+
+/** As Galaxy lists them: [name, id]. */
+export function namedRoles(
+  accounts: ApiDeps['accounts'],
+  view: AccountView,
+  ids: readonly string[] | undefined,
+): string[][] {
+  return (ids ?? []).map((id) => [nameOfRole(accounts, view, id), id]);
+}
+
+const scopeQuery = z.object({
+  scope: z.enum(['current', 'available']).nullish(),
+  page: whole({ min: 1, max: 100_000 }).optional(),
+  page_limit: whole({ min: 1, max: 1000 }).optional(),
+  q: z.string().max(255).optional(),
+});
+
+/** A page of those that can be chosen; undefined when those that are set were asked for. */
+export function availableRoles(accounts: ApiDeps['accounts'], caller: Caller, query: unknown) {
+  const { scope, page = 1, page_limit: limit = 10, q = '' } = parse(scopeQuery, query);
+  if (scope !== 'available') return undefined;
+  const found = choosableRoles(accounts, caller.view).filter(({ name }) =>
+    name.toLowerCase().includes(q.toLowerCase()),
+  );
+  const roles = found.slice((page - 1) * limit, page * limit).map(({ id, name, type }) => ({ id, name, type }));
+  return { roles, page, page_limit: limit, total: found.length };
+}

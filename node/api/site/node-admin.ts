@@ -1,0 +1,55 @@
+/** /api/node/admin: what the page /node shows to an administrator, and the switches that it has. */
+import { z } from 'zod';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { OptionSet } from '../../../protocol/runtime/config/live-options.js';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import type { UserSummary } from '../../accounts/user-summary.js';
+import { type Overview, SWITCHES } from '../../status/overview.js';
+import { requireAdmin } from '../http/auth.js';
+import type { RouteFile } from '../http/route-file.js';
+import { parse } from '../http/validation.js';
+
+export interface NodeAdminDeps {
+  overview: Pick<Overview, 'report'>;
+  /** What `galaxy-node can-stop` says. */
+  canStop: (signal: AbortSignal) => Promise<unknown>;
+  clock: Clock;
+  users: () => Promise<UserSummary[]>;
+  /** Checks the value, keeps it in the configuration file and applies it. */
+  setOption: (name: (typeof SWITCHES)[number], value: unknown, by: string) => Promise<Pick<OptionSet, 'overruledBy'>>;
+}
+
+const switchBody = z.object({
+  option: z.enum(SWITCHES),
+  value: z.union([z.string(), z.number(), z.boolean(), z.null()]),
+});
+const CAN_STOP_MS = 60_000;
+const USERS_SHOWN = 25;
+
+export function nodeAdminRoutes({ overview, canStop, users, setOption, clock }: NodeAdminDeps): RouteFile {
+  return (app) => {
+    const answers = {
+      '/api/node/admin': async () => overview.report(),
+      '/api/node/admin/can-stop': () => within(clock, CAN_STOP_MS, undefined, canStop),
+      '/api/node/admin/users': async () => {
+        const all = (await users()).filter(({ state }) => state !== 'deleted');
+        return { largest: all.slice(0, USERS_SHOWN), total: all.length };
+      },
+    };
+    for (const [path, answer] of Object.entries(answers)) {
+      app.get(path, async (request, reply) => {
+        requireAdmin(request);
+        reply.header('cache-control', 'no-store');
+        return answer();
+      });
+    }
+
+    app.put('/api/node/admin/switches', async (request) => {
+      requireAdmin(request);
+      const { option, value } = parse(switchBody, request.body);
+      const by = `the page /node, as ${request.caller.account ?? 'the master key'}`;
+      const { overruledBy = null } = await setOption(option, value, by);
+      return { switches: overview.report().switches, overruledBy };
+    });
+  };
+}

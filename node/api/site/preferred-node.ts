@@ -1,0 +1,22 @@
+/** A user chooses the node at which her account is at home whenever that is well. It moves when she is not at work. */
+import { z } from 'zod';
+import { peerId } from '../../../protocol/calls/shapes.js';
+import type { Neighbours } from '../../network/neighbours.js';
+import { requireAccount } from '../http/auth.js';
+import type { RouteFile } from '../http/route-file.js';
+import { parse } from '../http/validation.js';
+
+const choice = z.object({ node: peerId });
+
+export function preferredNodeRoutes({ prefer }: Pick<Neighbours, 'prefer'>): RouteFile {
+  return (app) => {
+    app.get('/api/node/preferred', async (request, reply) => {
+      reply.header('cache-control', 'no-store');
+      return prefer(requireAccount(request).account);
+    });
+
+    app.put('/api/node/preferred', async (request) =>
+      prefer(requireAccount(request).account, parse(choice, request.body).node),
+    );
+  };
+}

@@ -1,0 +1,30 @@
+/** /api/tours: interactive tours through the client's pages. Everybody may take them. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { requireAdmin } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { parse } from '../http/validation.js';
+
+type Schemas = components['schemas'];
+
+const params = z.object({ id: z.string().max(255) });
+
+export const tourRoutes: Routes<'tours'> = (app, { tours }) => {
+  const idIn = (request: FastifyRequest) => parse(params, request.params).id;
+
+  app.get(
+    '/api/tours',
+    async (): Promise<Schemas['TourList']> =>
+      tours.list().map(({ id, tour: { name, description, tags, requirements } }) => ({
+        ...{ id, name, description, tags, requirements },
+      })),
+  );
+
+  app.get('/api/tours/:id', async (request): Promise<Schemas['TourDetails']> => tours.get(idIn(request)));
+
+  app.post('/api/tours/:id', async (request): Promise<Schemas['TourDetails']> => {
+    requireAdmin(request);
+    return tours.reload(idIn(request));
+  });
+};

@@ -1,0 +1,171 @@
+/**
+ * /api/container_resolvers: which container a tool would run in, for the administrator's page "Manage dependencies" and
+ * BioBlend. A node takes the image that the wrapper names, one that the configuration has for its packages, or that of
+ * BioContainers; where Galaxy would build or fetch an image for the asking, nothing is done: that happens when a job
+ * needs it.
+ */
+import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { ImageSource } from '../../toolbox/requirements/image-choice.js';
+import { configuredImage, containersOf } from '../../toolbox/requirements/requirements.js';
+import type { Tool } from '../../toolbox/tool.js';
+import { requireAdmin } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { flag, parse, texts, whole } from '../http/validation.js';
+import { NO_PACKAGE, toolRequirements } from '../serializers/requirement.js';
+import { newest } from './tool-dependencies.js';
+
+interface Image {
+  type: 'docker' | 'singularity';
+  identifier: string;
+}
+
+interface Resolver {
+  type: string;
+  model: string;
+  images(tool: Tool): Image[];
+}
+
+const commaTexts = texts.transform((values) => values.flatMap((value) => value.split(',')).filter(Boolean));
+
+const query = z.object({
+  tool_id: z.string().max(1000).optional(),
+  tool_ids: commaTexts.optional(),
+  'tool_ids[]': commaTexts.optional(),
+  resolver_type: z.string().max(255).optional(),
+  container_type: z.string().max(255).optional(),
+  requirements_only: flag.default(false),
+  install: flag.default(false),
+  index: whole({ min: 0, max: 1000 }).optional(),
+});
+
+type Wanted = z.output<typeof query>;
+
+export const containerResolverRoutes: Routes<'toolbox' | 'options'> = (app, { toolbox, options }) => {
+  const images = options['tools.container']?.images ?? {};
+  const ofPackages = (from: ImageSource, type: Image['type']) => (tool: Tool) => {
+    const chosen = toolbox.packageImage?.(tool);
+    return chosen?.from === from ? [{ type, identifier: chosen.image }] : [];
+  };
+  const resolvers: Resolver[] = [
+    { type: 'explicit', model: 'ExplicitContainerResolver', images: named },
+    { type: 'explicit_singularity', model: 'ExplicitSingularityContainerResolver', images: forSingularity },
+    {
+      type: 'mapping',
+      model: 'MappingContainerResolver',
+      images(tool) {
+        const identifier = configuredImage(toolbox.packages?.(tool) ?? [], images);
+        return identifier === undefined ? [] : [{ type: 'docker', identifier }];
+      },
+    },
+    { type: 'cached_mulled', model: 'CachedMulledDockerContainerResolver', images: ofPackages('engine', 'docker') },
+    {
+      type: 'cached_mulled_singularity',
+      model: 'CachedMulledSingularityContainerResolver',
+      images: ofPackages('folder', 'singularity'),
+    },
+    { type: 'mulled', model: 'MulledDockerContainerResolver', images: ofPackages('registry', 'docker') },
+  ];
+
+  const resolve = (tool: Tool, wanted: Wanted): JsonObject => ({
+    tool_id: tool.id,
+    status: statusOf(tool, resolvers, wanted),
+    requirements: toolRequirements(tool),
+  });
+
+  const one = (wanted: Wanted): JsonObject => {
+    if (wanted.tool_id === undefined) throw apiErrors('bad-parameter', { parameter: 'tool_id', reason: 'is missing' });
+    const tool = toolbox.tool(wanted.tool_id);
+    if (tool === undefined) throw apiErrors('not-found', { what: 'tool', id: wanted.tool_id });
+    return resolve(tool, wanted);
+  };
+
+  const all = (wanted: Wanted): JsonObject[] => {
+    const ids =
+      wanted.tool_ids ?? wanted['tool_ids[]'] ?? (wanted.tool_id === undefined ? undefined : [wanted.tool_id]);
+    const asked = newest(toolbox.tools()).filter(({ id }) => ids === undefined || ids.includes(id));
+    return asked.map((tool) => resolve(tool, wanted));
+  };
+
+  const at = (index: number): Resolver => {
+    const found = resolvers[index];
+    if (found === undefined) throw apiErrors('not-found', { what: 'container resolver', id: index });
+    return found;
+  };
+
+  app.get('/api/container_resolvers', async (request) => {
+    requireAdmin(request);
+    return resolvers.map(shown);
+  });
+
+  app.get('/api/container_resolvers/:index', async (request) => {
+    requireAdmin(request);
+    return shown(at(parse(query, request.params).index ?? 0));
+  });
+
+  for (const [name, answer] of Object.entries({ resolve: one, toolbox: all })) {
+    for (const place of ['', '/:index']) {
+      app.get(`/api/container_resolvers${place}/${name}`, async (request) => {
+        requireAdmin(request);
+        const wanted = parse(query, { ...(request.query as object), ...(request.params as object) });
+        if (wanted.index !== undefined) at(wanted.index);
+        return answer(wanted);
+      });
+      app.post(`/api/container_resolvers${place}/${name}/install`, async (request) => {
+        requireAdmin(request);
+        const wanted = parse(query, { ...(request.body as object | null), ...(request.params as object) });
+        if (wanted.index !== undefined) at(wanted.index);
+        return answer(wanted);
+      });
+    }
+  }
+};
+
+function statusOf(tool: Tool, resolvers: readonly Resolver[], wanted: Wanted): JsonObject {
+  for (const [index, resolver] of resolvers.entries()) {
+    if (wanted.index !== undefined && wanted.index !== index) continue;
+    if (wanted.resolver_type !== undefined && wanted.resolver_type !== resolver.type) continue;
+    // Asked about its packages alone, what the wrapper says of images does not count.
+    if (wanted.requirements_only && resolver.type.startsWith('explicit')) continue;
+    const fits = ({ type }: Image) => wanted.container_type === undefined || wanted.container_type === type;
+    const image = resolver.images(tool).find(fits);
+    if (image !== undefined) return containerStatus(image, resolver);
+  }
+  return NO_PACKAGE;
+}
+
+function containerStatus({ type, identifier }: Image, resolver: Resolver): JsonObject {
+  return {
+    model_class: 'ContainerDependency',
+    dependency_type: type,
+    name: null,
+    version: null,
+    exact: true,
+    cacheable: false,
+    environment_path: identifier,
+    container_description: { identifier, type, resolve_dependencies: false, shell: '/bin/sh' },
+    container_resolver: shown(resolver),
+  };
+}
+
+function shown({ type, model }: Resolver): JsonObject {
+  return {
+    model_class: model,
+    resolver_type: type,
+    can_uninstall_dependencies: false,
+    builds_on_resolution: false,
+  };
+}
+
+function named(tool: Tool): Image[] {
+  return containersOf(tool).map(({ type, image }) => ({ type, identifier: image }));
+}
+
+/** It runs Docker's images too. */
+function forSingularity(tool: Tool): Image[] {
+  return named(tool).map(({ type, identifier }) => ({
+    type: 'singularity',
+    identifier: type === 'docker' ? `docker://${identifier}` : identifier,
+  }));
+}

@@ -1,0 +1,56 @@
+/** /api/dynamic_tools: tools that administrators add for everybody on this node. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { type DynamicTool, nameOf } from '../../toolbox/user-tool/dynamic-tools.js';
+import { requireAdmin } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { parse } from '../http/validation.js';
+import { galaxyTime } from '../serializers/time.js';
+
+const params = z.object({ id: z.string().max(64) });
+const createBody = z.object({
+  src: z.literal('representation').default('representation'),
+  representation: z.record(z.string(), z.json()),
+  uuid: z.uuid().nullish(),
+  active: z.boolean().nullish(),
+  hidden: z.boolean().nullish(),
+});
+
+export const dynamicToolRoutes: Routes<'dynamicTools'> = (app, { dynamicTools }) => {
+  const idIn = (request: FastifyRequest) => parse(params, request.params).id;
+
+  app.get('/api/dynamic_tools', async () => dynamicTools.list().map(answer));
+
+  app.get('/api/dynamic_tools/:id', async (request) => answer(dynamicTools.get(idIn(request))));
+
+  app.post('/api/dynamic_tools', async (request) => {
+    requireAdmin(request);
+    const { representation, uuid, active, hidden } = parse(createBody, request.body);
+    return answer(
+      await dynamicTools.create({
+        representation: representation as JsonObject,
+        uuid: uuid ?? undefined,
+        active: active ?? true,
+        hidden: hidden ?? false,
+      }),
+    );
+  });
+
+  app.delete('/api/dynamic_tools/:id', async (request) => {
+    requireAdmin(request);
+    return answer(await dynamicTools.deactivate(idIn(request)));
+  });
+};
+
+function answer(tool: DynamicTool) {
+  const { id, uuid, active, hidden, createdAt, representation } = tool;
+  const text = (value: unknown) => (typeof value === 'string' || typeof value === 'number' ? String(value) : null);
+  return {
+    ...{ id, uuid, active, hidden, representation },
+    create_time: galaxyTime(createdAt),
+    tool_id: nameOf(tool),
+    tool_version: text(representation.version),
+    tool_format: text(representation.class),
+  };
+}

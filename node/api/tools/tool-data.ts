@@ -1,0 +1,106 @@
+/**
+ * /api/tool_data: the data tables of this node. Everybody may know which there are; what is in them is the admin's, but for
+ * the sequences of genomes, which every user's genome browser reads.
+ */
+import { createReadStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { basename } from 'node:path';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { GENOME_TABLES } from '../../data/visualizations/start.js';
+import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
+import {
+  columnNames,
+  removeDataTableRow,
+  type TableField,
+  tableField,
+} from '../../toolbox/data-tables/table-fields.js';
+import { requireAccount, requireAdmin } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { parseRange } from '../http/ranges.js';
+import { parse } from '../http/validation.js';
+
+const MODEL = 'TabularToolDataTable';
+
+const tableParams = z.object({ table: z.string().max(1024) });
+const fieldParams = tableParams.extend({ field: z.string().max(4096) });
+const fileParams = fieldParams.extend({ file: z.string().max(4096) });
+const removed = z.object({ values: z.string().min(1).max(100_000) });
+
+export const toolDataRoutes: Routes<'tables'> = (app, { tables }) => {
+  const tableOf = (params: unknown): DataTable => {
+    const { table: name } = parse(tableParams, params);
+    const table = tables.table(name);
+    if (table === undefined) throw apiErrors('no-such', { what: 'data table', id: name });
+    return table;
+  };
+  const fieldOf = async (params: unknown): Promise<TableField> => {
+    const { field: value } = parse(fieldParams, params);
+    const field = await tableField(tableOf(params), value);
+    if (field === undefined) throw apiErrors('no-such', { what: 'line of that table', id: value });
+    return field;
+  };
+
+  app.get('/api/tool_data', async () => tables.names().map((name) => ({ name, model_class: MODEL })));
+
+  // Files are read again whenever they changed, so there is nothing more to do for a reload.
+  for (const path of ['/api/tool_data/:table', '/api/tool_data/:table/reload']) {
+    app.get(path, async (request) => {
+      requireReader(request);
+      return shown(tableOf(request.params));
+    });
+  }
+
+  app.delete('/api/tool_data/:table', async (request) => {
+    requireAdmin(request);
+    const { name } = tableOf(request.params);
+    const { values } = parse(removed, request.body);
+    removeDataTableRow(tables, name, values.split('\t'));
+    return shown(tableOf(request.params));
+  });
+
+  app.get('/api/tool_data/:table/fields/:field', async (request) => {
+    requireAdmin(request);
+    const { fields, folder, files, fingerprint } = await fieldOf(request.params);
+    const { name } = tableOf(request.params);
+    return {
+      name,
+      model_class: 'TabularToolDataField',
+      fields,
+      base_dir: folder === undefined ? [] : [folder],
+      files: Object.fromEntries([...files].map(([file, bytes]) => [basename(file), bytes])),
+      fingerprint,
+    };
+  });
+
+  app.get('/api/tool_data/:table/fields/:field/files/:file', async (request, reply) => {
+    requireReader(request);
+    const { file: name } = parse(fileParams, request.params);
+    const file = [...(await fieldOf(request.params)).files.keys()].find((one) => basename(one) === name);
+    if (file === undefined) throw apiErrors('no-such', { what: 'file of that line', id: name });
+    return sendFile(request, reply, file);
+  });
+};
+
+function requireReader(request: FastifyRequest): void {
+  const { table } = request.params as { table: string };
+  if ((GENOME_TABLES as readonly string[]).includes(table)) requireAccount(request);
+  else requireAdmin(request);
+}
+
+/** A browser of genomes reads the part that it shows. */
+async function sendFile(request: FastifyRequest, reply: FastifyReply, path: string): Promise<unknown> {
+  const { size } = await stat(path);
+  reply.type('application/octet-stream').header('accept-ranges', 'bytes').header('cache-control', 'private, no-cache');
+  const range = parseRange(request.headers.range, size);
+  if (range === 'unsatisfiable') return reply.code(416).header('content-range', `bytes */${size}`).send();
+  const { start, end } = range ?? { start: 0, end: size };
+  reply.header('content-length', String(end - start));
+  if (range) reply.code(206).header('content-range', `bytes ${start}-${end - 1}/${size}`);
+  return reply.send(end === start ? '' : createReadStream(path, { start, end: end - 1 }));
+}
+
+function shown(table: DataTable) {
+  return { name: table.name, model_class: MODEL, columns: columnNames(table), fields: table.rows };
+}

@@ -1,0 +1,50 @@
+/**
+ * /api/dependency_resolvers: which programs the tools need and where they come from, for the administrator's page
+ * "Manage dependencies" and BioBlend. Nothing is installed here: that is the administrator's, outside of the node.
+ */
+import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { Tool } from '../../toolbox/tool.js';
+import { requireAdmin } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { commaList } from '../http/queries.js';
+import { parse } from '../http/validation.js';
+import { packageStatus, toolRequirements } from '../serializers/requirement.js';
+
+const summaryQuery = z.object({
+  index_by: z.enum(['requirements', 'tools']).default('requirements'),
+  tool_ids: commaList.optional(),
+  resolver_type: z.string().max(255).optional(),
+});
+
+export const toolDependencyRoutes: Routes<'toolbox'> = (app, { toolbox }) => {
+  app.get('/api/dependency_resolvers/toolbox', async (request) => {
+    requireAdmin(request);
+    const { index_by: by, tool_ids: wanted, resolver_type: resolver } = parse(summaryQuery, request.query);
+    const rows = new Map<string, { requirements: JsonObject[]; status: JsonObject[]; tool_ids: string[] }>();
+    for (const tool of newest(toolbox.tools())) {
+      if (wanted !== undefined && by === 'tools' && !wanted.includes(tool.id)) continue;
+      const packages = toolbox.packages?.(tool) ?? [];
+      if (packages.length === 0) continue;
+      if (resolver !== undefined && !packages.some((one) => one.by === resolver)) continue;
+      const requirements = toolRequirements(tool);
+      const key = by === 'tools' ? tool.id : JSON.stringify(requirements);
+      const row = rows.get(key);
+      if (row) row.tool_ids.push(tool.id);
+      else rows.set(key, { requirements, status: packages.map(packageStatus), tool_ids: [tool.id] });
+    }
+    return [...rows.values()];
+  });
+
+  // Nothing was installed by the node, so nothing of it lies about unused.
+  app.get('/api/dependency_resolvers/unused_paths', async (request) => {
+    requireAdmin(request);
+    return [];
+  });
+};
+
+/** Each id once. */
+export function newest(tools: readonly Tool[]): Tool[] {
+  const seen = new Set<string>();
+  return tools.filter(({ id }) => !seen.has(id) && seen.add(id));
+}

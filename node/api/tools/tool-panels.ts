@@ -1,0 +1,26 @@
+/** /api/tool_panels: there is one view to choose, the toolbox's own sections. */
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { panelView } from '../serializers/tool-panel.js';
+
+const DEFAULT_VIEW = {
+  id: 'default',
+  model_class: 'StaticToolPanelView',
+  name: 'Full Tool Panel',
+  description: null,
+  view_type: 'default_type',
+  searchable: true,
+};
+
+/** The client's list of tools asks for them whether they are offered or not. Sections by EDAM would need EDAM's names. */
+const NEVER_FILLED = new Set(['ontology:edam_operations', 'ontology:edam_topics']);
+
+export const toolPanelRoutes: Routes<'toolbox'> = (app, { toolbox }) => {
+  app.get('/api/tool_panels', async () => ({ default_panel_view: 'default', views: { default: DEFAULT_VIEW } }));
+  app.get('/api/tool_panels/:view', async (request) => {
+    const { view } = request.params as { view: string };
+    if (NEVER_FILLED.has(view)) return {};
+    if (view !== 'default') throw apiErrors('not-found', { what: 'tool panel view', id: view });
+    return panelView(toolbox, request.caller.admin);
+  });
+};

@@ -1,0 +1,86 @@
+/**
+ * POST /api/jobs, and /api/tool_requests: how newer clients run a tool. The jobs are there before the answer is, so a
+ * request that was answered is submitted, and one that cannot be run is refused at once.
+ */
+import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { ToolRequestRecord } from '../../../protocol/account/records.js';
+import { requireHistory } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { sendText } from '../http/text.js';
+import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { findTool, runTool } from './run-tool.js';
+
+type Uses =
+  | 'toolbox'
+  | 'userTools'
+  | 'collections'
+  | 'histories'
+  | 'jobs'
+  | 'datatypes'
+  | 'blobs'
+  | 'tables'
+  | 'toolRequests'
+  | 'mail'
+  | 'notices';
+
+const jobBody = z.object({
+  tool_id: z.string().min(1).max(1000).nullish(),
+  tool_uuid: z.string().max(64).nullish(),
+  tool_version: z.string().max(255).nullish(),
+  history_id: entityId.nullish(),
+  inputs: z.record(z.string(), z.json()).nullish(),
+  rerun_remap_job_id: entityId.nullish(),
+  use_cached_jobs: flag.nullish(),
+});
+
+export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
+  const { histories, toolRequests } = deps;
+
+  app.post('/api/jobs', async (request, reply) => {
+    const caller = requireHistory(request);
+    const body = parse(jobBody, request.body);
+    const name = body.tool_uuid ?? body.tool_id;
+    if (!name) throw apiErrors('bad-parameter', { parameter: 'tool_id', reason: 'is missing' });
+    const tool = findTool(deps, request, name, body.tool_version);
+    const history = await histories.target(caller.view, body.history_id ?? undefined);
+    const { rerun_remap_job_id: failed } = body;
+    const inputs = { ...body.inputs, ...(failed ? { rerun_remap_job_id: failed } : {}) } as JsonObject;
+    const submitted = await runTool(reply, deps, caller, history.id, tool, inputs, { reuses: body.use_cached_jobs });
+    if (submitted === undefined) return reply;
+    const asked = { tool_id: tool.id, tool_version: tool.version, history_id: history.id, inputs: body.inputs ?? {} };
+    const id = await toolRequests.note(caller.account, history.id, asked as JsonObject, submitted);
+    return { tool_request_id: id, task_result: { id, name: null, ignored: true, queue: null } };
+  });
+
+  app.get('/api/tool_requests/:id', async (request) => {
+    const { view } = requireHistory(request);
+    const record = toolRequests.get(view, entityIdParam(request.params));
+    return {
+      ...shown(record),
+      jobs: (record.jobs ?? []).map((id) => ({ src: 'job', id })),
+      implicit_collections: Object.entries(record.implicit ?? {}).map(([output_name, id]) => ({
+        src: 'hdca',
+        id,
+        output_name,
+      })),
+    };
+  });
+
+  app.get('/api/tool_requests/:id/state', async (request, reply) => {
+    const { view } = requireHistory(request);
+    toolRequests.get(view, entityIdParam(request.params));
+    return sendText(reply, 'submitted');
+  });
+
+  app.get('/api/histories/:id/tool_requests', async (request) => {
+    const { view } = requireHistory(request);
+    const { id } = histories.own(view, entityIdParam(request.params));
+    return toolRequests.ofHistory(view, id).map(shown);
+  });
+};
+
+function shown({ id, request }: ToolRequestRecord) {
+  return { id, request, state: 'submitted', state_message: null };
+}

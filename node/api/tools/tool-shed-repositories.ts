@@ -1,0 +1,109 @@
+/** /api/tool_shed_repositories: what BioBlend and Ephemeris call to list, install and remove tools. For administrators only. */
+import { z } from 'zod';
+import { keyOf, labelOf, namePart, revision, shedAddress, shedHost, shedOf } from '../../toolbox/shed/names.js';
+import type { RepositoryState } from '../../toolbox/shed/shed-service.js';
+import { requireAdmin } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { apiErrors, existing } from '../http/errors.js';
+import { entityId, flag, parse } from '../http/validation.js';
+
+const PATH = '/api/tool_shed_repositories';
+
+const word = z.string().max(255);
+const listQuery = z.object({
+  name: word.optional(),
+  owner: word.optional(),
+  changeset: word.optional(),
+  deleted: flag.optional(),
+  uninstalled: flag.optional(),
+});
+const named = z.object({ tool_shed_url: shedAddress, name: namePart, owner: namePart, changeset_revision: revision });
+/** The node installs no programs, so the two flags that ask for them are not read. */
+const installBody = named.extend({
+  install_repository_dependencies: flag.nullish(),
+  tool_panel_section_id: word.nullish(),
+  new_tool_panel_section_label: word.nullish(),
+});
+const withId = z.object({ id: entityId });
+
+export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
+  const byId = async (given: unknown) => {
+    const { id } = parse(withId, given);
+    return existing(await sheds.get(id), 'repository', id);
+  };
+  const remove = async (one: RepositoryState) => {
+    await sheds.remove(one);
+    return { message: `The repository named ${one.name} has been removed.` };
+  };
+
+  app.get(PATH, async (request) => {
+    requireAdmin(request);
+    const { name, owner, changeset, deleted, uninstalled } = parse(listQuery, request.query);
+    // Nothing is kept of a repository that was removed.
+    if (deleted || uninstalled) return [];
+    const fits = (wanted: string | undefined, held: string) => wanted === undefined || wanted === held;
+    return (await sheds.list())
+      .filter((one) => fits(name, one.name) && fits(owner, one.owner) && fits(changeset, one.revision))
+      .map(shown);
+  });
+
+  app.get(`${PATH}/check_for_updates`, async (request) => {
+    requireAdmin(request);
+    const { id } = parse(withId.partial(), request.query);
+    const all = await sheds.list();
+    const held = new Set(all.map((one) => `${keyOf(one)}@${one.revision}`));
+    const asked = id === undefined ? new Map(all.map((one) => [keyOf(one), one])).values() : [await byId({ id })];
+    const newer: string[] = [];
+    for (const one of asked) {
+      const newest = await sheds.newest(one);
+      if (!held.has(`${keyOf(one)}@${newest}`)) newer.push(labelOf({ ...one, revision: newest }));
+    }
+    const message = newer.length === 0 ? 'There are no newer revisions.' : `Newer revisions: ${newer.join(', ')}.`;
+    return { status: 'ok', message };
+  });
+
+  app.get(`${PATH}/:id`, async (request) => {
+    requireAdmin(request);
+    return shown(await byId(request.params));
+  });
+
+  for (const path of [`${PATH}/new/install_repository_revision`, `${PATH}/install_repository_revision`]) {
+    app.post(path, async (request) => {
+      requireAdmin(request);
+      const body = parse(installBody, request.body);
+      const added = await sheds.install({
+        ...{ shed: body.tool_shed_url, owner: body.owner, name: body.name, revision: body.changeset_revision },
+        section: { id: body.tool_panel_section_id || undefined, label: body.new_tool_panel_section_label || undefined },
+        withDependencies: body.install_repository_dependencies ?? false,
+      });
+      // By this other shape Ephemeris knows that it has skipped a repository.
+      return added.length > 0 ? added.map(shown) : { status: 'ok', message: 'The revision is already installed.' };
+    });
+  }
+
+  app.delete(PATH, async (request) => {
+    requireAdmin(request);
+    const { tool_shed_url: shed, owner, name, changeset_revision: at } = parse(named, request.query);
+    const key = keyOf({ shed: shedOf(shed), owner, name });
+    const found = (await sheds.list()).find((one) => keyOf(one) === key && one.revision === at);
+    if (found !== undefined) return remove(found);
+    throw apiErrors('no-such', { what: 'repository', id: labelOf({ owner, name, revision: at }) });
+  });
+
+  app.delete(`${PATH}/:id`, async (request) => {
+    requireAdmin(request);
+    return remove(await byId(request.params));
+  });
+};
+
+function shown({ id, shed, owner, name, revision: at, number, status, error }: RepositoryState) {
+  return {
+    model_class: 'ToolShedRepository',
+    ...{ id, name, owner, status, tool_shed: shedHost(shed) },
+    ...{ changeset_revision: at, installed_changeset_revision: at },
+    ctx_rev: number === undefined ? null : String(number),
+    error_message: error ?? '',
+    ...{ deleted: false, uninstalled: false, dist_to_shed: false, tool_shed_status: null },
+    url: `${PATH}/${id}`,
+  };
+}

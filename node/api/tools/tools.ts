@@ -1,0 +1,356 @@
+/** /api/tools: what there is, the form, running. Tool ids may hold spaces and slashes. */
+import { createHash } from 'node:crypto';
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { readChoices, toolContext } from '../../jobs/submit/tool-context.js';
+import { CONVERTER_INPUT } from '../../toolbox/conversions.js';
+import { parameterSchema } from '../../toolbox/parameters/parameter-schema.js';
+import { lineageKey } from '../../toolbox/shed-tools.js';
+import type { Tool, Toolbox } from '../../toolbox/tool.js';
+import { lineageOf, shortToolId } from '../../toolbox/tool-address.js';
+import { isYaml } from '../../toolbox/wrapper/wrapper-file.js';
+import { requireAdmin, requireHistory } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { jsonField, readForm, releaseAll } from '../http/form-body.js';
+import { LongList } from '../http/long-json.js';
+import { isKnown } from '../http/ranges.js';
+import { entityId, flag, parse } from '../http/validation.js';
+import { datasetDetailed, namedOutput } from '../serializers/dataset.js';
+import { jobSummary } from '../serializers/job.js';
+import { longCollection } from '../serializers/long-collection.js';
+import { packageStatus, toolRequirements } from '../serializers/requirement.js';
+import { isListed, sectionsWithTools, testToolIds } from '../serializers/tool-panel.js';
+import { toolTest } from '../serializers/tool-tests.js';
+import { planLegacyUpload } from '../uploads/upload-form.js';
+import { resolveItems, submitUpload } from '../uploads/uploads.js';
+import { findTool, type Ran, runTool } from './run-tool.js';
+
+/** What the client sends to have a dataset, or all of a collection, converted. */
+const conversionBody = z.object({
+  src: z.enum(['hda', 'hdca']),
+  id: entityId,
+  history_id: entityId.nullish(),
+});
+
+type Uses =
+  | 'options'
+  | 'identity'
+  | 'toolbox'
+  | 'userTools'
+  | 'histories'
+  | 'datasets'
+  | 'collections'
+  | 'datatypes'
+  | 'jobs'
+  | 'landings'
+  | 'uploads'
+  | 'blobs'
+  | 'tables'
+  | 'mail'
+  | 'notices';
+
+const listQuery = z.object({
+  in_panel: flag.optional(),
+  q: z.string().max(1000).optional(),
+  tool_id: z.string().max(1000).optional(),
+  trackster: flag.optional(),
+  view: z.string().max(100).optional(),
+});
+
+const showQuery = z.object({
+  io_details: flag.optional(),
+  link_details: flag.optional(),
+  tool_version: z.string().max(255).optional(),
+  version: z.string().max(255).optional(),
+  tool_uuid: z.string().max(64).optional(),
+});
+
+const buildBody = z.object({
+  tool_uuid: z.string().max(64).nullish(),
+  inputs: z.unknown().optional(),
+  tool_version: z.string().max(255).nullish(),
+  version: z.string().max(255).nullish(),
+  history_id: entityId.nullish(),
+  job_id: entityId.nullish(),
+  /** A landing request, whose values the form begins with. */
+  landing_uuid: z.uuid().nullish(),
+});
+
+const runBody = z.object({
+  tool_id: z.string().min(1).max(1000).nullish(),
+  /** A tool of the caller's own. */
+  tool_uuid: z.string().max(64).nullish(),
+  tool_version: z.string().max(255).nullish(),
+  history_id: entityId.nullish(),
+  input_format: z.enum(['legacy', '21.01']).optional(),
+  /** What was done before with the same inputs is taken again. */
+  use_cached_job: flag.nullish(),
+});
+
+/** Answers to a search. */
+const HITS_MAX = 200;
+
+export const toolRoutes: Routes<Uses> = (app, deps) => {
+  const { toolbox, histories, datasets, collections } = deps;
+
+  app.get('/api/tools', async (request) => {
+    const query = parse(listQuery, request.query);
+    if (query.q !== undefined) return search(deps, query.q, request.caller.admin);
+    const describe = (tool: Tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true });
+    if (query.tool_id !== undefined) {
+      const wanted = [shortToolId(query.tool_id), lineageOf(query.tool_id)];
+      const isShort = wanted[0] === query.tool_id;
+      return toolbox
+        .tools()
+        .filter((tool) => wanted.includes(lineageKey(tool)) || (isShort && shortToolId(tool.id) === wanted[0]))
+        .map(describe);
+    }
+    if (query.in_panel ?? true) return sectionsWithTools(toolbox, request.caller.admin);
+    // The client's own list, which it shows to users beside the panel.
+    const { via, admin } = request.caller;
+    const unseen = (via === 'session' || via === 'visitor') && !admin ? testToolIds(toolbox) : new Set<string>();
+    return toolbox
+      .tools()
+      .filter((tool) => isListed(tool, admin) && !unseen.has(lineageKey(tool)))
+      .map(describe);
+  });
+
+  app.get('/api/tools/tests_summary', async () => ({}));
+  app.get('/api/tools/all_requirements', async () => toolbox.tools().flatMap(toolRequirements));
+
+  app.post('/api/tools', async (request, reply) => {
+    const caller = requireHistory(request);
+    const { fields, files } = await readForm(request, deps.uploads);
+    try {
+      const body = parse(runBody, fields);
+      if (!body.tool_id && !body.tool_uuid) {
+        throw apiErrors('bad-parameter', { parameter: 'tool_id', reason: 'is missing' });
+      }
+      const history = await histories.target(caller.view, body.history_id ?? undefined);
+      const inputs = inputsOf(fields);
+      if (body.tool_id === 'upload1') {
+        const has = (index: number) => {
+          const field = `files_${index}|file_data`;
+          return files.has(field) || inputs[field] != null;
+        };
+        const items = await resolveItems(deps, caller, planLegacyUpload(inputs, has), inputs, files);
+        return await submitUpload(deps, caller, { history: history.id, tool: 'upload1', items }, files);
+      }
+      const tool = findTool(deps, request, body.tool_uuid ?? body.tool_id ?? '', body.tool_version);
+      const submitted = await runTool(reply, deps, caller, history.id, tool, inputs, {
+        reuses: body.use_cached_job,
+      });
+      if (submitted === undefined) return reply;
+      return runAnswer(deps, caller.account, caller.view, submitted);
+    } finally {
+      await releaseAll(files.values());
+    }
+  });
+
+  // One route for all of a tool, because its id may hold slashes: the last segment says what is asked.
+  app.get('/api/tools/*', async (request, reply) => {
+    const { id, part } = splitToolPath(toolPath(request));
+    const query = parse(showQuery, request.query);
+    const version = query.tool_version ?? query.version;
+    if (part === undefined) {
+      return toolbox.describe(findTool(deps, request, query.tool_uuid ?? id, version), {
+        ioDetails: query.io_details ?? false,
+        linkDetails: query.link_details ?? false,
+      });
+    }
+    const tool = findTool(deps, request, query.tool_uuid ?? id, version);
+    switch (part) {
+      case 'build':
+        return buildForm(deps, request, tool, parse(buildBody, request.query));
+      case 'citations':
+        return tool.citations.map(({ type, content }) => ({ format: 'bibtex', type, content }));
+      case 'raw_tool_source':
+        return reply
+          .type('text/plain; charset=utf-8')
+          .header('language', isYaml(tool.file) ? 'yaml' : 'xml')
+          .send(tool.source);
+      case 'requirements':
+        return toolbox.packages?.(tool).map(packageStatus) ?? toolRequirements(tool);
+      case 'inputs':
+        return toolbox.definitions?.(tool) ?? [];
+      case 'parameter_request_schema':
+      case 'parameter_landing_request_schema':
+      case 'parameter_test_case_xml_schema':
+        return parameterSchema(toolbox.definitions?.(tool) ?? [], SCHEMAS[part]);
+      case 'icon':
+        return sendIcon(request, reply, tool.id, await toolbox.icon?.(tool));
+      case 'test_data':
+        return testsOf(toolbox, query.tool_version === '*' ? versionsOf(toolbox, tool) : [tool]);
+      default:
+        throw apiErrors('not-found', { what: `${part} of a tool`, id });
+    }
+  });
+
+  app.put('/api/tools/*', async (request) => {
+    const { id, part } = splitToolPath(toolPath(request));
+    if (part !== 'reload') throw apiErrors('no-endpoint', { method: 'PUT', path: '/api/tools/…' });
+    requireAdmin(request);
+    findTool(deps, request, id, undefined);
+    // Wrappers that did not change are known, so all of them take little longer than one.
+    await toolbox.reload();
+    const { name, version } = findTool(deps, request, id, undefined);
+    return { message: { id, name, version } };
+  });
+
+  app.post('/api/tools/*', async (request, reply) => {
+    const { id, part } = splitToolPath(toolPath(request));
+    if (part === 'convert') {
+      const caller = requireHistory(request);
+      const { src, id: source, history_id: wanted } = parse(conversionBody, request.body);
+      const tool = findTool(deps, request, id, undefined);
+      const from = src === 'hda' ? datasets.get(caller.view, source).record : collections.record(caller.view, source);
+      const history = await histories.target(caller.view, wanted ?? from.history);
+      const values = { batch: src === 'hdca', values: [{ src, id: source }] };
+      const ran = await runTool(reply, deps, caller, history.id, tool, { [CONVERTER_INPUT]: values });
+      return ran === undefined ? reply : runAnswer(deps, caller.account, caller.view, ran);
+    }
+    if (part === 'install_dependencies') {
+      requireAdmin(request);
+      // The node installs no programs. It says where each package comes from, or that it is missing.
+      return toolbox.packages?.(findTool(deps, request, id, undefined)).map(packageStatus) ?? [];
+    }
+    if (part !== 'build') throw apiErrors('no-endpoint', { method: 'POST', path: '/api/tools/…' });
+    const body = parse(buildBody, request.body);
+    const tool = findTool(deps, request, body.tool_uuid ?? id, body.tool_version ?? body.version);
+    return buildForm(deps, request, tool, body);
+  });
+};
+
+const SCHEMAS = {
+  parameter_request_schema: 'request',
+  parameter_landing_request_schema: 'landing_request',
+  parameter_test_case_xml_schema: 'test_case_xml',
+} as const;
+
+const PARTS = new Set([
+  ...Object.keys(SCHEMAS),
+  'build',
+  'convert',
+  'citations',
+  'raw_tool_source',
+  'reload',
+  'requirements',
+  'test_data',
+  'test_data_download',
+  'test_data_path',
+  'icon',
+  'inputs',
+  'install_dependencies',
+  'diagnostics',
+]);
+
+/** `a/b/build` → tool `a/b`, part `build`. A tool may not be named like a part alone. */
+export function splitToolPath(path: string): { id: string; part: string | undefined } {
+  const cut = path.lastIndexOf('/');
+  const last = path.slice(cut + 1);
+  return cut > 0 && PARTS.has(last) ? { id: path.slice(0, cut), part: last } : { id: path, part: undefined };
+}
+
+function toolPath(request: FastifyRequest): string {
+  return (request.params as { '*': string })['*'].replace(/\/+$/, '');
+}
+
+/** Browsers keep it for a day, and ask then whether it is still the same. */
+function sendIcon(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  id: string,
+  icon: Uint8Array | undefined,
+): FastifyReply {
+  if (icon === undefined) throw apiErrors('no-such', { what: 'icon of the tool', id });
+  const etag = `"${createHash('sha256').update(icon).digest('base64url')}"`;
+  reply.header('etag', etag).header('cache-control', 'private, max-age=86400');
+  if (isKnown(request.headers['if-none-match'], etag)) return reply.code(304).send();
+  return reply.type('image/png').send(icon);
+}
+
+function versionsOf(toolbox: Toolbox, of: Tool): Tool[] {
+  return toolbox.tools().filter((tool) => lineageKey(tool) === lineageKey(of));
+}
+
+function testsOf(toolbox: Toolbox, tools: readonly Tool[]): JsonObject[] {
+  return tools.flatMap((tool) => (toolbox.tests?.(tool) ?? []).map((test) => toolTest(tool, test)));
+}
+
+async function buildForm(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+  tool: Tool,
+  body: z.output<typeof buildBody>,
+): Promise<JsonObject> {
+  const { toolbox, histories } = deps;
+  const { view } = requireHistory(request);
+  const history = body.history_id ? histories.own(view, body.history_id) : histories.pickCurrent(view);
+  const landing = body.landing_uuid && (await deps.landings.get(request.caller, 'tool', body.landing_uuid)).content;
+  const inputs = landing ? landing.state : jsonField(body.inputs ?? {}, 'inputs');
+  if (history) await readChoices(view, history, deps);
+  return toolbox.form(tool, toolContext(view, history?.id ?? '', deps), parse(inputsSchema, inputs));
+}
+
+const inputsSchema = z.record(z.string(), z.json());
+
+/** Inputs stand in `inputs` (JSON or its text), and in older requests beside it as `param|name`. */
+function inputsOf(fields: Record<string, unknown>): JsonObject {
+  const inner = parse(inputsSchema, jsonField(fields.inputs ?? {}, 'inputs'));
+  const beside: Record<string, unknown> = {};
+  for (const [name, value] of Object.entries(fields)) {
+    if (/^(files_\d+\|.+|.+\|.+)$/.test(name)) beside[name] = jsonField(value, name);
+  }
+  return { ...parse(inputsSchema, beside), ...inner } as JsonObject;
+}
+
+function runAnswer(
+  { datasets, collections, datatypes, jobs, toolbox }: Pick<ApiDeps, Uses>,
+  account: string,
+  view: AccountView,
+  { jobs: submitted, implicit }: Ran,
+) {
+  const first = submitted[0] && view.get('job', submitted[0].job);
+  const collectionsOf = (named: Record<string, string> | undefined) =>
+    Object.entries(named ?? {}).flatMap(([name, id]) => {
+      // What one of many jobs makes is part of what they make together.
+      if (view.get('collection', id)?.parent !== undefined) return [];
+      return [{ name, id }];
+    });
+  const shaped = (named: { name: string; id: string }[]) =>
+    new LongList(named, ({ name, id }) =>
+      namedOutput(longCollection(collections, view, collections.get(view, id)), name),
+    );
+  const outputs = submitted.flatMap((one) => Object.entries(one.outputs));
+  const records = submitted.flatMap(({ job }) => view.get('job', job) ?? []);
+  return {
+    outputs: new LongList(outputs, ([name, id]) =>
+      namedOutput(datasetDetailed(datasets.get(view, id), datatypes, account), name),
+    ),
+    output_collections: shaped(submitted.flatMap((one) => collectionsOf(one.collections))),
+    jobs: new LongList(records, (record) => jobSummary({ view, record, local: jobs.local(record.id) })),
+    implicit_collections: shaped(collectionsOf(implicit)),
+    produces_entry_points:
+      first !== undefined && toolbox.tool(first.tool, first.toolVersion)?.entryPoints !== undefined,
+    errors: [],
+  };
+}
+
+/** Ids of tools whose id, name, description or section has every word; whole matches of id or name first. */
+function search({ toolbox }: Pick<ApiDeps, 'toolbox'>, query: string, isAdmin: boolean): string[] {
+  const words = query.toLowerCase().split(/\s+/).filter(Boolean);
+  const scored = toolbox
+    .tools()
+    .filter((tool) => isListed(tool, isAdmin))
+    .map((tool) => {
+      const name = `${shortToolId(tool.id)} ${tool.name}`.toLowerCase();
+      const all = `${name} ${tool.description} ${tool.section.name} ${tool.help}`.toLowerCase();
+      if (!words.every((word) => all.includes(word))) return { id: tool.id, score: 0 };
+      return { id: tool.id, score: 1 + words.filter((word) => name.includes(word)).length };
+    })
+    .filter(({ score }) => score > 0);
+  return [...new Set(scored.sort((a, b) => b.score - a.score).map(({ id }) => id))].slice(0, HITS_MAX);
+}

@@ -1,0 +1,94 @@
+/**
+ * Files and collections as workflows take them (`class: File`, `class: Collection`), and as uploads and the forms of
+ * Galaxy's client do. Pure.
+ */
+import { z } from 'zod';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { flag } from '../http/validation.js';
+
+const text = z.string().max(4096);
+/** Older clients say `location`, and `filetype`. */
+const file = z
+  .looseObject({
+    class: z.literal('File'),
+    url: text.optional(),
+    location: text.optional(),
+    ext: z.string().max(255).nullish(),
+    filetype: z.string().max(255).nullish(),
+    identifier: z.string().max(1024).nullish(),
+    name: z.string().max(1024).nullish(),
+    dbkey: z.string().max(255).nullish(),
+    info: text.nullish(),
+    tags: z.array(z.string().max(255)).max(200).nullish(),
+    hashes: z.array(z.json()).max(10).nullish(),
+    deferred: flag.nullish(),
+    space_to_tab: flag.nullish(),
+    to_posix_lines: flag.nullish(),
+  })
+  .refine((one) => one.url || one.location, { message: 'needs its url', path: ['url'] });
+
+interface Collection {
+  class: 'Collection';
+  collection_type: string;
+  name?: string | null | undefined;
+  identifier?: string | null | undefined;
+  elements: (z.output<typeof file> | Collection)[];
+  column_definitions?: unknown;
+  rows?: unknown;
+}
+const collection: z.ZodType<Collection> = z.looseObject({
+  class: z.literal('Collection'),
+  collection_type: z.string().max(255),
+  name: z.string().max(1024).nullish(),
+  identifier: z.string().max(1024).nullish(),
+  elements: z.array(z.lazy(() => z.union([file, collection]))).max(10_000),
+});
+
+export const remoteThing = z.union([file, collection]);
+export const remoteThings = z.array(remoteThing).min(1).max(10_000);
+export type RemoteThing = z.output<typeof remoteThing>;
+
+/** Targets of `/api/tools/fetch`. */
+export function targetsOf(things: readonly RemoteThing[]): JsonObject[] {
+  return things.map((thing) => {
+    if (thing.class === 'File') return { destination: { type: 'hdas' }, elements: [element(thing, thing.name)] };
+    const { collection_type, name, elements, column_definitions, rows } = thing;
+    return said({
+      ...{ destination: { type: 'hdca' }, collection_type, name, column_definitions, rows },
+      elements: elements.map(inner),
+    });
+  });
+}
+
+function inner(one: RemoteThing): JsonObject {
+  if (one.class === 'File') return element(one, one.identifier ?? one.name);
+  return { name: one.identifier ?? one.name ?? '', elements: one.elements.map(inner) };
+}
+
+function element(one: z.output<typeof file>, name: string | null | undefined): JsonObject {
+  const { dbkey, info, tags, hashes, deferred, space_to_tab, to_posix_lines } = one;
+  return said({
+    ...{ src: 'url', url: one.url ?? one.location, ext: one.ext ?? one.filetype, name },
+    ...{ dbkey, info, tags, hashes, deferred, space_to_tab, to_posix_lines },
+  });
+}
+
+/**
+ * In the state of a workflow's form. Galaxy's client reads `location` and `ext`, programs read `url`: each finds what it looks
+ * for.
+ */
+export function withBothNames(value: JsonValue): JsonValue {
+  const { data } = remoteThing.safeParse(value);
+  if (data === undefined) return value;
+  const both = (one: RemoteThing): JsonObject => {
+    if (one.class === 'Collection') return { ...(one as unknown as JsonObject), elements: one.elements.map(both) };
+    const { filetype, ...rest } = one;
+    const url = one.url ?? one.location;
+    return said({ ...rest, url, location: url, ext: one.ext ?? filetype ?? 'auto' });
+  };
+  return both(data);
+}
+
+function said(fields: Record<string, unknown>): JsonObject {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value != null)) as JsonObject;
+}

@@ -1,0 +1,175 @@
+/**
+ * Landing requests: a web site leaves a prepared run here (`POST /api/…_landings`), and its visitor, once signed in, claims
+ * it. Whoever leaves one has not signed in, and may be a page of the site itself: so these few routes answer any origin.
+ */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { LandingContent } from '../../../protocol/account/kinds/landing.js';
+import type { LandingKind } from '../../data/landings/landings.js';
+import { wrongInState } from '../../data/landings/tool-state.js';
+import { closedSignal } from '../datasets/display.js';
+import { requireAccount } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, flag, parse } from '../http/validation.js';
+import { findTool } from '../tools/run-tool.js';
+import { importedFrom } from '../workflows/workflow-imports.js';
+import type { WorkflowUses } from '../workflows/workflows.js';
+import { planTargets } from './fetch-request.js';
+import { remoteThings, targetsOf, withBothNames } from './landing-files.js';
+
+type Uses = WorkflowUses | 'uploads' | 'landings';
+
+const FETCH_TOOL = '__DATA_FETCH__';
+
+const state = z.record(z.string().max(1024), z.json()).nullish();
+const webAddress = z.url({ protocol: /^https?$/ }).max(4096);
+const common = {
+  client_secret: z.string().max(1024).nullish(),
+  public: flag.nullish(),
+  origin: webAddress.nullish(),
+};
+const toolBody = z.strictObject({
+  ...common,
+  tool_id: z.string().min(1).max(1000),
+  tool_version: z.string().max(255).nullish(),
+  request_state: state,
+});
+const workflowBody = z.strictObject({
+  ...common,
+  workflow_id: z.string().min(1).max(4096),
+  workflow_target_type: z.enum(['stored_workflow', 'workflow', 'trs_url', 'url']),
+  request_state: state,
+});
+const dataBody = z.strictObject({ ...common, request_state: z.strictObject({ targets: z.array(z.json()) }) });
+const filesBody = z.strictObject({ ...common, request_state: remoteThings });
+const fetchState = z.looseObject({ request_json: z.looseObject({ targets: z.array(z.json()) }) });
+const claimBody = z.object({ client_secret: z.string().max(1024).nullish() });
+
+export const landingRoutes: Routes<Uses> = (app, deps) => {
+  const { landings } = deps;
+
+  const create = async (
+    request: FastifyRequest,
+    content: LandingContent,
+    wish: { client_secret?: string | null | undefined; public?: boolean | null | undefined },
+  ) => {
+    const uuid = await landings.create(content, {
+      secret: wish.client_secret ?? undefined,
+      isPublic: wish.public ?? false,
+      from: request.clientAddress,
+    });
+    return shown(uuid, content, false);
+  };
+  const createUpload = (request: FastifyRequest, targets: unknown[], wish: z.output<z.ZodObject<typeof common>>) => {
+    planTargets({ targets });
+    const said = { request_version: '1', request_json: { targets }, file_count: '0' } as JsonObject;
+    return create(request, { runs: 'tool', target: FETCH_TOOL, state: said, ...originOf(wish) }, wish);
+  };
+
+  const left: Record<string, (request: FastifyRequest) => Promise<unknown>> = {
+    async tool_landings(request) {
+      const body = parse(toolBody, request.body);
+      const { tool_id: id, tool_version: version } = body;
+      const said = (body.request_state ?? {}) as JsonObject;
+      if (id === FETCH_TOOL) return createUpload(request, parse(fetchState, said).request_json.targets, body);
+      const tool = findTool(deps, request, id, version);
+      const wrong = wrongInState(tool.inputs, said);
+      if (wrong) throw apiErrors('bad-parameter', { ...wrong });
+      const content = { runs: 'tool', target: id, ...(version ? { version } : {}), state: said } as const;
+      return create(request, { ...content, ...originOf(body) }, body);
+    },
+    async workflow_landings(request) {
+      const body = parse(workflowBody, request.body);
+      const { workflow_target_type: targetType } = body;
+      const isAddress = targetType === 'trs_url' || targetType === 'url';
+      const { workflow_id: target } = parse(
+        z.looseObject({ workflow_id: isAddress ? webAddress : entityId }),
+        request.body,
+      );
+      const values = Object.entries((body.request_state ?? {}) as JsonObject);
+      const said = Object.fromEntries(values.map(([name, value]) => [name, withBothNames(value)]));
+      return create(request, { runs: 'workflow', target, targetType, state: said, ...originOf(body) }, body);
+    },
+    async data_landings(request) {
+      const body = parse(dataBody, request.body);
+      return createUpload(request, body.request_state.targets, body);
+    },
+    async file_landings(request) {
+      const body = parse(filesBody, request.body);
+      return createUpload(request, targetsOf(body.request_state), body);
+    },
+  };
+  for (const [name, answer] of Object.entries(left)) {
+    app.options(`/api/${name}`, { config: { public: true } }, async (_request, reply) =>
+      reply
+        .code(204)
+        .headers({
+          'access-control-allow-origin': '*',
+          'access-control-allow-methods': 'POST',
+          'access-control-allow-headers': 'content-type',
+          'access-control-max-age': '600',
+        })
+        .send(),
+    );
+    // Before anything can fail: the site's page is to read the reason, too.
+    const onRequest = async (_request: unknown, reply: { header(name: string, value: string): unknown }) => {
+      reply.header('access-control-allow-origin', '*');
+    };
+    app.post(`/api/${name}`, { onRequest }, answer);
+  }
+
+  const kinds: Record<LandingKind, string> = { tool: 'tool_landings', workflow: 'workflow_landings' };
+  for (const [runs, name] of Object.entries(kinds) as [LandingKind, string][]) {
+    app.get(`/api/${name}/:uuid`, async (request, reply) => {
+      const uuid = uuidIn(request);
+      const { content, isClaimed } = await landings.get(request.caller, runs, uuid);
+      return shown(uuid, await ready(deps, request, content, closedSignal(reply)), isClaimed);
+    });
+    app.post(`/api/${name}/:uuid/claim`, async (request, reply) => {
+      const caller = requireAccount(request);
+      const uuid = uuidIn(request);
+      const { client_secret: secret } = parse(claimBody, request.body);
+      const signal = closedSignal(reply);
+      // The client claims whenever its page is loaded, and she may load it again.
+      if (caller.via === 'session') {
+        const own = landings.own(caller.view, runs, uuid);
+        if (own) return shown(uuid, await ready(deps, request, own, signal), true);
+      }
+      const content = await landings.claim(caller, runs, uuid, secret ?? undefined);
+      const runnable = await ready(deps, request, content, signal);
+      await landings.keep(caller.account, uuid, content);
+      return shown(uuid, runnable, true);
+    });
+  }
+};
+
+/** A workflow that is named by its address becomes one of the caller's, once. */
+async function ready(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+  content: LandingContent,
+  signal: AbortSignal,
+): Promise<LandingContent> {
+  const { targetType, target } = content;
+  if (targetType !== 'trs_url' && targetType !== 'url') return content;
+  return { ...content, targetType: 'workflow', target: await importedFrom(deps, request, targetType, target, signal) };
+}
+
+function shown(uuid: string, content: LandingContent, isClaimed: boolean) {
+  const { target, targetType, version, state: request_state, origin = null } = content;
+  const common = { uuid, request_state, state: isClaimed ? 'claimed' : 'unclaimed', origin };
+  return content.runs === 'tool'
+    ? { tool_id: target, tool_version: version ?? null, ...common }
+    : { workflow_id: target, workflow_target_type: targetType, ...common };
+}
+
+function originOf({ origin }: { origin?: string | null | undefined }): { origin?: string } {
+  return origin ? { origin: new URL(origin).href } : {};
+}
+
+function uuidIn({ params }: FastifyRequest): string {
+  const { uuid } = parse(z.object({ uuid: z.uuid() }), params);
+  return uuid.toLowerCase();
+}

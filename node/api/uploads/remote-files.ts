@@ -1,0 +1,88 @@
+/** /api/remote_files: the file sources of this node, and what is in them. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import { z } from 'zod';
+import { uploadErrors } from '../../data/datasets/errors.js';
+import { type FileSource, type SourceEntry, sourcePlace, sourceUri } from '../../data/file-sources/file-sources.js';
+import { listSource } from '../../data/file-sources/sources.js';
+import { requireAccount } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { flag, parse, texts, whole } from '../http/validation.js';
+
+type Plugin = components['schemas']['BrowsableFilesSourcePlugin'];
+type Entry = components['schemas']['RemoteFile'] | components['schemas']['RemoteDirectory'];
+
+/** Entries of one answer. */
+const ENTRIES_MAX = 50_000;
+
+const pluginsQuery = z.object({ include_kind: texts.optional(), exclude_kind: texts.optional() });
+const listQuery = z.object({
+  target: z.string().max(10_000).default('ftpdir'),
+  format: z.enum(['flat', 'jstree', 'uri']).optional(),
+  recursive: flag.optional(),
+  limit: whole({ min: 1, max: ENTRIES_MAX }).optional(),
+  offset: whole({ min: 0, max: ENTRIES_MAX }).optional(),
+  query: z.string().max(255).optional(),
+});
+
+/** What Galaxy calls a source that is neither a repository of records nor a stock one. */
+const KIND = 'rfs';
+
+export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, { options, clock }) => {
+  const sources = () => options['uploads.fileSources'];
+
+  app.get('/api/remote_files/plugins', async (request) => {
+    requireAccount(request);
+    const { include_kind: wanted, exclude_kind: unwanted = [] } = parse(pluginsQuery, request.query);
+    return (wanted?.includes(KIND) ?? true) && !unwanted.includes(KIND) ? sources().map(pluginOf) : [];
+  });
+
+  app.get('/api/remote_files', async (request, reply) => {
+    requireAccount(request);
+    const query = parse(listQuery, request.query);
+    if (!query.target.includes('://')) {
+      throw uploadErrors('not-offered', {
+        what: `Taking files from "${query.target.slice(0, 50)}"`,
+        mend: 'Choose one of the sources in /api/remote_files/plugins.',
+      });
+    }
+    if (query.format === 'jstree') {
+      throw uploadErrors('not-offered', { what: 'The format "jstree"', mend: 'Ask for the format "uri" or "flat".' });
+    }
+    const { recursive = false, limit = ENTRIES_MAX, offset = 0 } = query;
+    const place = sourcePlace(sources(), query.target);
+    const { entries, total } = await listSource({ clock }, place, { recursive, limit, offset, query: query.query });
+    reply.header('total_matches', total);
+    const shown = query.format === 'flat' ? entries.filter(({ isFolder }) => !isFolder) : entries;
+    return shown.map((entry) => entryOf(place.source, entry));
+  });
+};
+
+function pluginOf(source: FileSource): Plugin {
+  return {
+    id: source.id,
+    type: 'folder' in source ? 'posix' : 's3fs',
+    uri_root: sourceUri(source),
+    label: source.label,
+    doc: source.doc,
+    writable: false,
+    browsable: true,
+    requires_roles: null,
+    requires_groups: null,
+    url: null,
+    supports: { pagination: true, search: true, sorting: false },
+  };
+}
+
+function entryOf(source: FileSource, { path, isFolder, size, changedAt }: SourceEntry): Entry {
+  const common = { name: path.slice(path.lastIndexOf('/') + 1), uri: sourceUri(source, path), path };
+  return isFolder ? { class: 'Directory', ...common } : { class: 'File', size, ctime: clockTime(changedAt), ...common };
+}
+
+/** `12/31/2025 11:59:59 PM`, as the client shows it. */
+function clockTime(time: Date): string {
+  const [date = '', clock = ''] = time.toISOString().slice(0, 19).split('T');
+  const [year, month, day] = date.split('-');
+  const [hour = '', ...rest] = clock.split(':');
+  const half = String(Number(hour) % 12 || 12).padStart(2, '0');
+  return `${month}/${day}/${year} ${[half, ...rest].join(':')} ${Number(hour) < 12 ? 'AM' : 'PM'}`;
+}

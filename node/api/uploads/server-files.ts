@@ -1,0 +1,161 @@
+/**
+ * Files and folders that are there already, on this machine or in a store: only what file sources show to every user can be
+ * named. A request may name a whole folder; its files are looked up before anything is made, so that it is known how many
+ * datasets there will be.
+ */
+import { relative, resolve, sep } from 'node:path';
+import { uploadErrors } from '../../data/datasets/errors.js';
+import {
+  type FileSource,
+  type FolderSource,
+  isSourceUri,
+  type SourcePlace,
+  sourcePlace,
+  sourceUri,
+} from '../../data/file-sources/file-sources.js';
+import { listSource } from '../../data/file-sources/sources.js';
+import { FETCH_ITEMS_MAX } from '../../jobs/submit/submission.js';
+import { isNobody } from '../http/auth.js';
+import type { ApiDeps, Caller } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+
+export interface ServerFile {
+  uri: string;
+  name: string;
+  /** Those around it, below the one that was named. */
+  folders: string[];
+}
+
+export function fileAt({ source, path }: SourcePlace): ServerFile {
+  return { uri: sourceUri(source, path), name: path.split('/').at(-1) ?? '', folders: [] };
+}
+
+/** Errors: `uploads/bad-request`, and those of file sources. */
+export async function filesIn(
+  deps: Pick<ApiDeps, 'clock'>,
+  place: SourcePlace,
+  recursive: boolean,
+): Promise<ServerFile[]> {
+  const { entries, total } = await listSource(deps, place, { recursive, offset: 0, limit: 2 * FETCH_ITEMS_MAX });
+  const files = entries.filter(({ isFolder }) => !isFolder);
+  if (total > entries.length || files.length > FETCH_ITEMS_MAX) throw tooManyFiles();
+  const depth = place.path === '' ? 0 : place.path.split('/').length;
+  return files.map(({ path }) => {
+    const names = path.split('/').slice(depth);
+    return { uri: sourceUri(place.source, path), name: names.at(-1) ?? '', folders: names.slice(0, -1) };
+  });
+}
+
+/** Which source a path of this machine is in. Error: `uploads/not-offered`. */
+export function placeOfPath(sources: readonly FolderSource[], path: string): SourcePlace<FolderSource> {
+  for (const source of sources) {
+    const inner = relative(resolve(source.folder), resolve('/', path));
+    if (inner === '..' || inner.startsWith(`..${sep}`)) continue;
+    return sourcePlace(sources, sourceUri(source, inner));
+  }
+  throw uploadErrors('not-offered', {
+    what: `Taking "${path.slice(0, 200)}" from the server`,
+    mend: 'Name a file in one of the folders of uploads.fileSources.',
+  });
+}
+
+export function tooManyFiles() {
+  return uploadErrors('bad-request', { reason: `it names more than ${FETCH_ITEMS_MAX} files` });
+}
+
+type Fields = Record<string, unknown>;
+
+/** As deep as elements may be nested, and what stands in them. */
+const DEPTH_MAX = 24;
+
+/**
+ * The targets of /api/tools/fetch with every place on the server as a URL of a file source, and every folder
+ * (`elements_from: directory`) as what is in it. Whatever else they say is left to whoever reads them.
+ * Errors: `api/admin-needed` for a path, `uploads/bad-request`, `uploads/not-offered`, those of file sources.
+ */
+export function withServerFiles(
+  deps: Pick<ApiDeps, 'clock' | 'options'>,
+  caller: Pick<Caller, 'admin' | 'via'>,
+  targets: unknown,
+): Promise<unknown> {
+  return new Expansion(deps, caller).expand(targets, 0);
+}
+
+class Expansion {
+  private readonly sources: readonly FileSource[];
+  private files = 0;
+
+  constructor(
+    private readonly deps: Pick<ApiDeps, 'clock' | 'options'>,
+    private readonly caller: Pick<Caller, 'admin' | 'via'>,
+  ) {
+    this.sources = deps.options['uploads.fileSources'];
+  }
+
+  async expand(given: unknown, depth: number): Promise<unknown> {
+    if (typeof given !== 'object' || given === null || depth > DEPTH_MAX) return given;
+    if (Array.isArray(given)) {
+      const all: unknown[] = [];
+      for (const one of given) all.push(await this.expand(one, depth + 1));
+      return all;
+    }
+    const fields: [string, unknown][] = [];
+    for (const [name, value] of Object.entries(given)) fields.push([name, await this.expand(value, depth + 1)]);
+    return this.resolved(Object.fromEntries(fields));
+  }
+
+  private async resolved(fields: Fields): Promise<Fields> {
+    const uri = this.uriOf(fields);
+    if (uri === undefined) return fields;
+    if (isNobody(this.caller)) throw apiErrors('sign-in-needed');
+    const { src: _, path: __, server_dir: ___, elements_from: from, items_from: also, ...rest } = fields;
+    if ((from ?? also) !== 'directory') {
+      return {
+        ...rest,
+        ...(from ? { elements_from: from } : {}),
+        ...(also ? { items_from: also } : {}),
+        src: 'url',
+        url: uri,
+      };
+    }
+    const { url: ____, ...others } = rest;
+    const found = await filesIn(this.deps, sourcePlace(this.sources, uri), true);
+    this.files += found.length;
+    if (this.files > FETCH_ITEMS_MAX) throw tooManyFiles();
+    if (found.length === 0) throw uploadErrors('bad-request', { reason: 'the folder has no files' });
+    const { link_data_only: link } = others;
+    return { ...others, elements: nested(found, link === undefined ? {} : { link_data_only: link }) };
+  }
+
+  /** Undefined: it names nothing on the server. */
+  private uriOf({ src, path, server_dir: folder, url }: Fields): string | undefined {
+    if (src === 'url') return typeof url === 'string' && isSourceUri(url.trim()) ? url.trim() : undefined;
+    if (src === 'server_dir' && typeof folder === 'string') return `gxfiles://${folder.replace(/^\/+/, '')}`;
+    if (src !== 'path' || typeof path !== 'string') return undefined;
+    if (!this.caller.admin) throw apiErrors('admin-needed');
+    const folders = this.sources.filter((source): source is FolderSource => 'folder' in source);
+    const place = placeOfPath(folders, path);
+    return sourceUri(place.source, place.path);
+  }
+}
+
+/** Elements as the folders are nested. */
+function nested(files: readonly ServerFile[], more: Fields): Fields[] {
+  const root: Fields[] = [];
+  const levels = new Map<string, Fields[]>([['', root]]);
+  for (const { uri, folders } of files) {
+    let level = root;
+    for (const [index, name] of folders.entries()) {
+      const key = JSON.stringify(folders.slice(0, index + 1));
+      let inner = levels.get(key);
+      if (inner === undefined) {
+        inner = [];
+        levels.set(key, inner);
+        level.push({ name, elements: inner });
+      }
+      level = inner;
+    }
+    level.push({ src: 'url', url: uri, ...more });
+  }
+  return root;
+}

@@ -1,0 +1,58 @@
+/** The flat inputs of upload1, Galaxy's older form of an upload, as a list of items. Pure. */
+import { z } from 'zod';
+import { uploadErrors } from '../../data/datasets/errors.js';
+import { flag, parse } from '../http/validation.js';
+import { PASTED, type PlannedItem, urlSource, urlsIn } from './upload-source.js';
+
+const ITEMS_MAX = 1000;
+
+const legacyInputs = z.looseObject({
+  file_type: z.string().max(255).nullish(),
+  dbkey: z.string().max(255).nullish(),
+});
+
+/** `files_0|url_paste`, `files_0|NAME`, … `has` says for which numbers the form carries a file. */
+export function planLegacyUpload(inputs: unknown, has: (index: number) => boolean): PlannedItem[] {
+  const fields = parse(legacyInputs, inputs);
+  const text = (key: string) => (typeof fields[key] === 'string' ? (fields[key] as string) : undefined);
+  const said = (key: string) => fields[key] !== undefined && fields[key] !== null;
+  const items: PlannedItem[] = [];
+  for (let index = 0; index < ITEMS_MAX; index += 1) {
+    const key = (name: string) => `files_${index}|${name}`;
+    const pasted = text(key('url_paste'));
+    if (!has(index) && !pasted) {
+      if (said(key('ftp_files'))) {
+        throw uploadErrors('not-offered', { what: 'Uploading by FTP', mend: 'Send the file itself.' });
+      }
+      if (Object.keys(fields).some((name) => name.startsWith(`files_${index + 1}|`))) continue;
+      break;
+    }
+    const chosen = (name: string) => said(key(name)) && parse(flag, fields[key(name)]);
+    const named = text(key('NAME')) ?? '';
+    const urls = has(index) ? undefined : urlsIn(pasted ?? '');
+    const common = {
+      extension: text(key('file_type')) || fields.file_type || 'auto',
+      genomeBuild: text(key('dbkey')) || fields.dbkey || '?',
+      // Null is a word: leave them as they are.
+      toPosixLines: fields[key('to_posix_lines')] === undefined ? true : chosen('to_posix_lines'),
+      spaceToTab: chosen('space_to_tab'),
+      // As the form of upload1 has it: "Yes" unless something else is said. What is pasted is not packed.
+      autoDecompress:
+        fields[key('auto_decompress')] === undefined ? has(index) || urls !== undefined : chosen('auto_decompress'),
+      tags: [],
+    };
+    if (has(index)) items.push({ ...common, name: named, source: { kind: 'upload', index } });
+    else if (urls === undefined) {
+      items.push({ ...common, name: named || PASTED, source: { kind: 'text', text: pasted ?? '' } });
+    } else
+      for (const url of urls)
+        items.push({ ...common, name: named || withoutPassword(url).slice(0, 1024), source: urlSource(url) });
+  }
+  if (items.length === 0) throw uploadErrors('bad-request', { reason: 'it holds neither a file nor a text' });
+  return items;
+}
+
+/** A name is read by others too, a password is not. */
+function withoutPassword(url: string): string {
+  return url.replace(/^([a-z0-9]+:\/\/)[^/?#]*@/i, '$1');
+}

@@ -1,0 +1,139 @@
+/** Where the bytes of an upload come from, as requests name it. Pure; which file an index means the door resolves. */
+import { z } from 'zod';
+import { uploadErrors } from '../../data/datasets/errors.js';
+import { isSourceUri } from '../../data/file-sources/file-sources.js';
+import type { ExtraFile, FetchItem } from '../../jobs/job.js';
+import type { Remote } from '../../remote/download.js';
+import { hostOf, refusalOf, webUrl } from '../../remote/reach.js';
+
+export type PlannedSource =
+  | { kind: 'upload'; index: number }
+  | { kind: 'text'; text: string | Uint8Array }
+  | ({ kind: 'url' } & Remote);
+
+export type PlannedItem = Omit<FetchItem, 'source' | 'name' | 'extra' | 'place' | 'history' | 'link'> & {
+  /** Empty: the file's own. */
+  name: string;
+  source: PlannedSource;
+  extra?: ExtraFile<PlannedSource>[];
+  place?: PlannedPlace | undefined;
+  /** Whether it is to stay where it is. Undefined: as its file source has it. */
+  link?: boolean | undefined;
+  /** In a library: the names of the folders around it, from the one that is uploaded into. */
+  folders?: string[];
+};
+
+export interface PlannedPlace {
+  collection?: string;
+  /** It goes into a library, where the lists around it are folders. */
+  inLibrary?: boolean;
+  /** The lists around it, from the outermost. */
+  around: string[];
+  /** Its own name is one more; an archive may be a list itself. */
+  isNamed: boolean;
+  mayFail?: boolean;
+}
+
+export const PASTED = 'Pasted Entry';
+
+/** What Galaxy takes for the beginning of a URL. */
+const URL_LINE = /^\s*(https?|ftp|s3|gs|drs|file|gxfiles|base64|ssh):\/\/\S+/i;
+const BASE64 = 'base64://';
+/** What the connection itself decides. */
+const OWN_HEADERS =
+  /^(?:host|connection|content-length|transfer-encoding|range|if-range|accept-encoding|upgrade|te|expect)$/i;
+
+export const sourceFields = {
+  src: z.string().max(50),
+  paste_content: z.string().nullish(),
+  url: z
+    .string()
+    .max(16 * 1024 * 1024)
+    .nullish(),
+  headers: z
+    .record(
+      z
+        .string()
+        .max(200)
+        .regex(/^[\w!#$%&'*+.^`|~-]+$/, 'must be the name of a header'),
+      z
+        .string()
+        .max(8192)
+        .regex(/^[\t\x20-\x7e\x80-\xff]*$/, 'must be one line'),
+    )
+    .nullish(),
+};
+
+const sourceSchema = z.object(sourceFields);
+
+/** Errors: `uploads/by-url`, `uploads/not-offered`. */
+export function sourceOf(one: z.output<typeof sourceSchema>, nextFile: () => number): PlannedSource {
+  switch (one.src) {
+    case 'files':
+      return { kind: 'upload', index: nextFile() };
+    case 'pasted':
+      return { kind: 'text', text: one.paste_content ?? '' };
+    case 'url':
+      return urlSource(one.url ?? '', one.headers ?? {});
+    default:
+      throw uploadErrors('not-offered', {
+        what: `Uploading from the source "${one.src.slice(0, 50)}"`,
+        mend: 'Send the file itself (src "files"), its text (src "pasted"), or a URL (src "url"); on the server, name one in a file source (src "server_dir").',
+      });
+  }
+}
+
+/** Errors: `uploads/by-url`. */
+export function urlSource(text: string, headers: Record<string, string> = {}): PlannedSource {
+  const trimmed = text.trim();
+  if (trimmed.toLowerCase().startsWith(BASE64)) {
+    return { kind: 'text', text: Buffer.from(trimmed.slice(BASE64.length), 'base64') };
+  }
+  if (isSourceUri(trimmed)) return { kind: 'url', url: trimmed };
+  const url = trimmed.length > 10_000 ? undefined : webUrl(trimmed);
+  if (url === undefined) {
+    throw uploadErrors('by-url', {
+      url: shortened(text),
+      reason: 'it does not begin with http://, https://, gxfiles:// or base64://',
+    });
+  }
+  const own = Object.entries(headers).filter(([name]) => !OWN_HEADERS.test(name));
+  return { kind: 'url', url: url.href, ...(own.length > 0 ? { headers: Object.fromEntries(own) } : {}) };
+}
+
+/** An address that nobody needs to look up is judged before anything is begun. Error: `uploads/by-url`. */
+export function refusePrivate(source: PlannedSource, privateHosts: readonly string[]): void {
+  const url = source.kind === 'url' ? webUrl(source.url) : undefined;
+  if (url === undefined) return;
+  const host = hostOf(url);
+  const isLocal = /^localhost$|\.localhost$/i.test(host);
+  if (!isLocal && !/^[\d.]+$|:/.test(host)) return;
+  const reason = refusalOf(privateHosts, host, [isLocal ? '127.0.0.1' : host]);
+  if (reason !== undefined)
+    throw uploadErrors('by-url', { url: shortened(source.kind === 'url' ? source.url : ''), reason });
+}
+
+/** As people name the file: the last part of the path. */
+export function nameOf(source: PlannedSource): string {
+  if (source.kind === 'text') return PASTED;
+  if (source.kind === 'url' && isSourceUri(source.url)) return source.url.split('/').filter(Boolean).at(-1) ?? '';
+  const url = source.kind === 'url' ? webUrl(source.url) : undefined;
+  if (url === undefined) return '';
+  const last = url.pathname.split('/').filter(Boolean).at(-1) ?? url.hostname;
+  try {
+    return decodeURIComponent(last);
+  } catch {
+    return last;
+  }
+}
+
+/** As Galaxy's form decides: text whose first line is a URL is a list of URLs. Undefined: it is none. */
+export function urlsIn(text: string): string[] | undefined {
+  const first = text.trimStart().split('\n', 1)[0] ?? '';
+  if (!URL_LINE.test(first)) return undefined;
+  return text.split(/\r\n|\n|\r/).flatMap((line) => (URL_LINE.test(line) ? [line.trim()] : []));
+}
+
+function shortened(url: string): string {
+  return url.trim().slice(0, 100);
+}

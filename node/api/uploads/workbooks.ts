@@ -1,0 +1,138 @@
+/** Uploads and sample sheets by spreadsheet: templates to fill in, and what filled ones say. Nothing of them is kept. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyReply } from 'fastify';
+import { z } from 'zod';
+import { columnDefinitions } from '../../data/collections/sample-sheet-columns.js';
+import {
+  FETCH_COLLECTION_TYPES,
+  FETCH_TYPES,
+  fetchTemplate,
+  parsedFetchWorkbook,
+} from '../../data/workbooks/fetch-workbook.js';
+import {
+  elementsTemplate,
+  parsedElements,
+  parsedSampleSheet,
+  SHEET_TYPES,
+  sampleSheetTemplate,
+} from '../../data/workbooks/sample-sheet-workbook.js';
+import { ROWS_MAX, readSpreadsheet, XLSX_TYPE } from '../../data/workbooks/spreadsheet.js';
+import { type Template, writeTemplate } from '../../data/workbooks/template.js';
+import { readableCollection } from '../datasets/collections.js';
+import { attachment } from '../datasets/display.js';
+import { requireSomebody } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { parse } from '../http/validation.js';
+
+type ParsedForCollection = components['schemas']['ParsedWorkbookForCollection'];
+
+const content = z.string().max(10 * 1024 * 1024);
+const column_definitions = columnDefinitions;
+const cell = z.union([z.string().max(32_767), z.number(), z.boolean()]).nullable();
+const prefix_values = z
+  .array(z.array(cell).max(8))
+  .max(ROWS_MAX - 1)
+  .nullish();
+
+const fileName = z.object({ filename: z.string().max(255).nullish() });
+const fetchQuery = fileName.extend({
+  type: z.enum(FETCH_TYPES).default('datasets'),
+  collection_type: z.enum(FETCH_COLLECTION_TYPES).default('list'),
+});
+const fetchBody = z.object({
+  content,
+  fill_identifiers: z
+    .object({
+      fill_inner_list_identifiers: z.boolean().default(false),
+      deduplication_pattern: z.string().max(255).default('_{#}'),
+      deduplication_index_from: z.number().int().min(0).default(1),
+    })
+    .nullish(),
+});
+const collection_type = z.enum(SHEET_TYPES);
+const sheetBody = z.object({
+  title: z.string().max(255).default('Sample Sheet for Galaxy'),
+  collection_type,
+  prefix_columns_type: z.literal('URI').default('URI'),
+  column_definitions,
+  prefix_values,
+});
+const sheetContent = z.object({
+  collection_type,
+  prefix_columns_type: z.enum(['URI', 'ModelObjects']).default('URI'),
+  column_definitions,
+  content,
+});
+const elementsBody = z.object({ column_definitions, prefix_values });
+const elementsContent = z.object({ column_definitions, content });
+
+export const workbookRoutes: Routes<'histories' | 'collections'> = (app, deps) => {
+  app.get('/api/tools/fetch/workbook', async (request, reply) => {
+    const { type, collection_type: collectionType, filename } = parse(fetchQuery, request.query);
+    return download(reply, fetchTemplate(type, collectionType), filename || 'galaxy_import.xlsx');
+  });
+
+  app.post('/api/tools/fetch/workbook/parse', async (request) => {
+    requireSomebody(request);
+    const body = parse(fetchBody, request.body);
+    return parsedFetchWorkbook(await readSpreadsheet(body.content), body.fill_identifiers ?? undefined);
+  });
+
+  app.post('/api/sample_sheet_workbook', async (request, reply) => {
+    requireSomebody(request);
+    const { filename } = parse(fileName, request.query);
+    const { title, collection_type: type, column_definitions: columns, ...body } = parse(sheetBody, request.body);
+    return download(reply, sampleSheetTemplate(title, type, columns, body.prefix_values ?? []), filename);
+  });
+
+  app.post('/api/sample_sheet_workbook/parse', async (request) => {
+    requireSomebody(request);
+    const { collection_type: type, column_definitions: columns, ...body } = parse(sheetContent, request.body);
+    const isNamed = body.prefix_columns_type === 'ModelObjects';
+    return parsedSampleSheet(await readSpreadsheet(body.content), type, columns, isNamed);
+  });
+
+  app.post('/api/dataset_collections/:id/sample_sheet_workbook', async (request, reply) => {
+    const { filename } = parse(fileName, request.query);
+    const { record } = (await readableCollection(deps, request)).facts;
+    const { column_definitions: columns } = parse(elementsBody, request.body);
+    const identifiers = record.elements.map(({ identifier }) => identifier);
+    return download(reply, elementsTemplate(record.name, identifiers, columns), filename);
+  });
+
+  app.post(
+    '/api/dataset_collections/:id/sample_sheet_workbook/parse',
+    async (request): Promise<ParsedForCollection> => {
+      const { record } = (await readableCollection(deps, request)).facts;
+      const { column_definitions: columns, content: file } = parse(elementsContent, request.body);
+      const places = new Map(record.elements.map((element, index) => [element.identifier, { ...element, index }]));
+      const { identifiers, ...parsed } = parsedElements(await readSpreadsheet(file), new Set(places.keys()), columns);
+      const elements = identifiers.flatMap((identifier): ParsedForCollection['elements'] => {
+        const place = places.get(identifier);
+        if (place === undefined) return [];
+        const { id, index, kind } = place;
+        return [
+          {
+            element_identifier: identifier,
+            element_index: index,
+            element_type: kind === 'dataset' ? 'hda' : 'child_collection',
+            object:
+              kind === 'dataset'
+                ? { id, model_class: 'HistoryDatasetAssociation' }
+                : { id, model_class: 'DatasetCollection' },
+          },
+        ];
+      });
+      return { ...parsed, elements };
+    },
+  );
+};
+
+async function download(reply: FastifyReply, template: Template, name: string | null | undefined): Promise<unknown> {
+  const bytes = await writeTemplate(template);
+  const file = name || 'sample_sheet_workbook.xlsx';
+  return reply
+    .type(XLSX_TYPE)
+    .header('content-disposition', attachment(file.endsWith('.xlsx') ? file : `${file}.xlsx`))
+    .send(bytes);
+}

@@ -1,0 +1,355 @@
+/**
+ * The forms behind the rows of the client's administration pages: described when they are opened (GET), saved by PUT. What
+ * they change is what /api/roles, /api/groups and /api/quotas change.
+ */
+import { z } from 'zod';
+import type { Group, Role } from '../../accounts/roles.js';
+import { requireAdmin } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors, existing } from '../http/errors.js';
+import { entityId, flag, parse } from '../http/validation.js';
+import { niceSize } from '../serializers/time.js';
+import { changeQuota, createQuota } from './quotas.js';
+
+type Accounts = ApiDeps['accounts'];
+type Option = [label: string, value: string];
+
+interface AdminForm {
+  path: string;
+  /** It makes something, and is opened without an id. */
+  isNew?: true;
+  show(id: string): Promise<{ title: string; inputs: object[] }>;
+  /** Resolves with what the page then says. */
+  save(id: string, body: unknown): Promise<string>;
+}
+
+const named = z.object({ id: entityId });
+const text = z.string().max(2048);
+const name = z.string().trim().min(1).max(255);
+/** An empty list of the client's is null. */
+const chosen = z
+  .array(entityId)
+  .max(10_000)
+  .nullish()
+  .transform((ids) => ids ?? []);
+const members = z.object({ in_users: chosen, in_groups: chosen, in_roles: chosen });
+const passwordForm = z.object({ password: text, confirm: text });
+const groupForm = members.extend({ name, auto_create_role: flag.nullish() });
+/** Members that are at home elsewhere are looked up by name; those beyond stay as they are. */
+const OTHERS_SHOWN_MAX = 100;
+
+export const adminFormRoutes: Routes<'accounts' | 'passwords' | 'log'> = (app, { accounts, passwords, log }) => {
+  for (const { path, isNew, show, save } of [
+    ...userForms(accounts, passwords, log),
+    ...groupForms(accounts),
+    ...quotaForms(accounts),
+  ]) {
+    const idOf = (query: unknown) => (isNew ? '' : parse(named, query).id);
+    app.get(path, async (request) => {
+      requireAdmin(request);
+      return show(idOf(request.query));
+    });
+    app.put(path, async (request) => {
+      requireAdmin(request);
+      return { message: await save(idOf(request.query), request.body) };
+    });
+  }
+};
+
+function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: ApiDeps['log']): AdminForm[] {
+  const { roles } = accounts;
+  return [
+    {
+      path: '/admin/reset_user_password',
+      async show(id) {
+        const { email } = await accounts.record(id);
+        const password = (field: string, label: string) => ({ name: field, label, type: 'password', value: '' });
+        return {
+          title: `New password for ${email}`,
+          inputs: [
+            password('password', 'New password'),
+            password('confirm', 'Confirm password'),
+            {
+              ...{ name: 'link', label: 'Or give her this link', type: 'text', optional: true, readonly: true },
+              value: (await passwords.issue(id)).url,
+              help: 'With it she chooses a password herself. It works once, for a day, for whoever has it.',
+            },
+          ],
+        };
+      },
+      async save(id, body) {
+        const { email } = await accounts.record(id);
+        await accounts.changePassword(id, parse(passwordForm, body));
+        log.info({ account: id }, 'password changed by an administrator');
+        return `The password of ${email} has been changed.`;
+      },
+    },
+    {
+      path: '/admin/manage_roles_and_groups_for_user',
+      async show(id) {
+        const { email } = await accounts.record(id);
+        const { given, groups } = ofUser(accounts, id);
+        return {
+          title: `Roles and groups of ${email}`,
+          inputs: [choice('in_roles', 'Roles', roleOptions(accounts), given), groupChoice(accounts, groups)],
+        };
+      },
+      async save(id, body) {
+        const { email } = await accounts.record(id);
+        const wish = parse(members, body);
+        const { given, groups } = ofUser(accounts, id);
+        for (const role of changedIn(given, wish.in_roles)) {
+          const { users } = existing(roles.get(role), 'role', role);
+          await roles.change(role, { users: toggled(users, id) });
+        }
+        for (const group of changedIn(groups, wish.in_groups)) {
+          const { users } = existing(roles.group(group), 'group', group);
+          await roles.changeGroup(group, { users: toggled(users, id) });
+        }
+        return `${email} has ${wish.in_roles.length} roles and is in ${wish.in_groups.length} groups.`;
+      },
+    },
+  ];
+}
+
+function groupForms(accounts: Accounts): AdminForm[] {
+  const { roles } = accounts;
+  const role = (id: string): Role => existing(roles.get(id), 'role', id);
+  const group = (id: string): Group => existing(roles.group(id), 'group', id);
+  const withRole = (id: string) =>
+    roles
+      .listGroups({ deleted: false })
+      .filter((one) => one.roles.includes(id))
+      .map((one) => one.id);
+  return [
+    {
+      path: '/admin/rename_role',
+      async show(id) {
+        const { name, description } = role(id);
+        return { title: `Role ${name}`, inputs: [textInput('name', name), textInput('description', description)] };
+      },
+      async save(id, body) {
+        const wish = parse(z.object({ name, description: text.nullish() }), body);
+        const after = await roles.change(id, { name: wish.name, description: wish.description ?? '' });
+        return `The role is called ${after.name}.`;
+      },
+    },
+    {
+      path: '/admin/manage_users_and_groups_for_role',
+      async show(id) {
+        const { name, users } = role(id);
+        return {
+          title: `Users and groups with the role ${name}`,
+          inputs: [await userChoice(accounts, users), groupChoice(accounts, withRole(id))],
+        };
+      },
+      async save(id, body) {
+        const { name, users } = role(id);
+        const wish = parse(members, body);
+        await roles.change(id, { users: await chosenUsers(accounts, users, wish.in_users) });
+        for (const other of changedIn(withRole(id), wish.in_groups)) {
+          await roles.changeGroup(other, { roles: toggled(group(other).roles, id) });
+        }
+        return `The role ${name} is given to ${wish.in_users.length} users and ${wish.in_groups.length} groups.`;
+      },
+    },
+    {
+      path: '/admin/create_group',
+      isNew: true,
+      async show() {
+        return {
+          title: 'Create Group',
+          inputs: [
+            textInput('name', ''),
+            choice('in_roles', 'Roles', roleOptions(accounts), []),
+            await userChoice(accounts, []),
+            {
+              name: 'auto_create_role',
+              label: 'Create a new role of the same name for this group',
+              type: 'boolean',
+              value: 'false',
+              optional: true,
+            },
+          ],
+        };
+      },
+      async save(_id, body) {
+        const wish = parse(groupForm, body);
+        const users = await chosenUsers(accounts, [], wish.in_users);
+        const given = wish.in_roles.map((id) => role(id).id);
+        const ownRole = wish.auto_create_role ?? false;
+        const made = await roles.createGroup({ name: wish.name, users, roles: given }, { ownRole });
+        return `The group ${made.name} has been created with ${users.length} users and ${made.roles.length} roles.`;
+      },
+    },
+    {
+      path: '/admin/rename_group',
+      async show(id) {
+        return { title: `Group ${group(id).name}`, inputs: [textInput('name', group(id).name)] };
+      },
+      async save(id, body) {
+        const after = await roles.changeGroup(id, { name: parse(z.object({ name }), body).name });
+        return `The group is called ${after.name}.`;
+      },
+    },
+    {
+      path: '/admin/manage_users_and_roles_for_group',
+      async show(id) {
+        const { name, users, roles: given } = group(id);
+        return {
+          title: `Users and roles of the group ${name}`,
+          inputs: [await userChoice(accounts, users), choice('in_roles', 'Roles', roleOptions(accounts), given)],
+        };
+      },
+      async save(id, body) {
+        const before = group(id);
+        const wish = parse(members, body);
+        const users = await chosenUsers(accounts, before.users, wish.in_users);
+        // Deleted ones are not shown, and may be restored.
+        const unseen = before.roles.filter((one) => roles.get(one)?.deleted);
+        await roles.changeGroup(id, { users, roles: [...unseen, ...wish.in_roles.map((one) => role(one).id)] });
+        return `The group ${before.name} has ${users.length} users and ${wish.in_roles.length} roles.`;
+      },
+    },
+  ];
+}
+
+function quotaForms(accounts: Accounts): AdminForm[] {
+  const quota = (id: string) => existing(accounts.quotas.get(id), 'quota', id);
+  const amount = (value: string) => ({
+    ...textInput('amount', value),
+    help: 'Examples: "10000MB", "99 gb", "unlimited"',
+  });
+  const oneOf = (field: string, label: string, options: Option[], value: string) => ({
+    ...{ name: field, label, type: 'select', options, value },
+  });
+  const operation = (value: string) =>
+    oneOf('operation', 'Assign, increase by amount, or decrease by amount?', OPERATIONS, value);
+  const byDefault = (value: string) =>
+    oneOf('default', 'Is this quota a default for a class of users?', DEFAULTS, value);
+  return [
+    {
+      path: '/admin/create_quota',
+      isNew: true,
+      async show() {
+        return {
+          title: 'Create Quota',
+          inputs: [
+            ...[textInput('name', ''), textInput('description', ''), amount(''), operation('='), byDefault('no')],
+            ...[await userChoice(accounts, []), groupChoice(accounts, [])],
+          ],
+        };
+      },
+      save: async (_id, body) => (await createQuota(accounts, body)).message,
+    },
+    {
+      path: '/admin/rename_quota',
+      async show(id) {
+        const { name, description } = quota(id);
+        return { title: `Quota ${name}`, inputs: [textInput('name', name), textInput('description', description)] };
+      },
+      save: (id, body) => changeQuota(accounts, id, body),
+    },
+    {
+      path: '/admin/edit_quota',
+      async show(id) {
+        const before = quota(id);
+        const value = before.amount === null ? 'unlimited' : niceSize(before.amount);
+        return { title: `Size of the quota ${before.name}`, inputs: [amount(value), operation(before.operation)] };
+      },
+      save: (id, body) => changeQuota(accounts, id, body),
+    },
+    {
+      path: '/admin/set_quota_default',
+      async show(id) {
+        const { name, defaultFor } = quota(id);
+        return { title: `Whose default is ${name}?`, inputs: [byDefault(defaultFor ?? 'no')] };
+      },
+      save: (id, body) => changeQuota(accounts, id, body),
+    },
+    {
+      path: '/admin/manage_users_and_groups_for_quota',
+      async show(id) {
+        const { name, users, groups } = quota(id);
+        return {
+          title: `Users and groups under the quota ${name}`,
+          inputs: [await userChoice(accounts, users), groupChoice(accounts, groups)],
+        };
+      },
+      async save(id, body) {
+        const wish = parse(members, body);
+        const users = await chosenUsers(accounts, quota(id).users, wish.in_users);
+        return changeQuota(accounts, id, { in_users: users, in_groups: wish.in_groups });
+      },
+    },
+  ];
+}
+
+const OPERATIONS: Option[] = [
+  ['= (set the limit)', '='],
+  ['+ (add to it)', '+'],
+  ['- (take from it)', '-'],
+];
+const DEFAULTS: Option[] = [
+  ['No', 'no'],
+  ['Registered Users', 'registered'],
+  ['Unregistered Users', 'unregistered'],
+];
+
+function textInput(field: string, value: string) {
+  const label = field.charAt(0).toUpperCase() + field.slice(1);
+  return { name: field, label, type: 'text', value, optional: field === 'description' };
+}
+
+function choice(field: string, label: string, options: Option[], value: readonly string[]) {
+  return { name: field, label, type: 'select', multiple: true, optional: true, options, value: [...value] };
+}
+
+function roleOptions({ roles }: Accounts): Option[] {
+  return roles.list({ deleted: false }).map(({ name, id }) => [name, id]);
+}
+
+function groupChoice({ roles }: Accounts, value: readonly string[]) {
+  const options = roles.listGroups({ deleted: false }).map(({ name, id }): Option => [name, id]);
+  return choice('in_groups', 'Groups', options, value);
+}
+
+async function userChoice(accounts: Accounts, value: readonly string[]) {
+  return choice('in_users', 'Users', await userOptions(accounts, value), value);
+}
+
+/** Everybody who is at home here, and of those who are not, whoever is a member already. */
+async function userOptions(accounts: Accounts, users: readonly string[]): Promise<Option[]> {
+  const here = (await accounts.list({ deleted: false })).map(({ email, id }): Option => [email, id]);
+  const listed = new Set(here.map(([, id]) => id));
+  const others: Option[] = [];
+  for (const id of users.filter((user) => !listed.has(user)).slice(0, OTHERS_SHOWN_MAX)) {
+    const person = await accounts.person(id).catch(() => undefined);
+    if (person !== undefined) others.push([person.email, id]);
+  }
+  return [...here, ...others];
+}
+
+/** Members that the form did not show stay. Errors: `api/bad-parameter` for somebody who was not offered. */
+async function chosenUsers(accounts: Accounts, before: readonly string[], wish: readonly string[]): Promise<string[]> {
+  const offered = new Set((await userOptions(accounts, before)).map(([, id]) => id));
+  const stranger = wish.find((id) => !offered.has(id));
+  if (stranger !== undefined) {
+    throw apiErrors('bad-parameter', { parameter: `The user ${stranger}`, reason: 'does not exist' });
+  }
+  return [...new Set([...before.filter((id) => !offered.has(id)), ...wish])];
+}
+
+function ofUser({ roles }: Accounts, id: string) {
+  const given = roles.list({ deleted: false }).filter(({ users }) => users.includes(id));
+  return { given: given.map((role) => role.id), groups: roles.groupsOf(id).map((group) => group.id) };
+}
+
+/** What is in one of the two and not in both. */
+function changedIn(before: readonly string[], after: readonly string[]): string[] {
+  return [...before.filter((id) => !after.includes(id)), ...new Set(after.filter((id) => !before.includes(id)))];
+}
+
+function toggled(all: readonly string[], one: string): string[] {
+  return all.includes(one) ? all.filter((id) => id !== one) : [...all, one];
+}

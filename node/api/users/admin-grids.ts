@@ -1,0 +1,193 @@
+/**
+ * The tables of the client's administration pages. Each asks with a search text, an order and a page, and wants rows and
+ * their number.
+ */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { AccountRecord } from '../../../protocol/account/records.js';
+import { requireAdmin } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { parse, whole } from '../http/validation.js';
+import { galaxyTime, niceSize } from '../serializers/time.js';
+
+type Uses = 'accounts' | 'tables' | 'datatypes' | 'toolbox' | 'jobs';
+type Row = Record<string, unknown> & { id: string; deleted: boolean };
+
+const query = z.object({
+  limit: whole({ min: 1, max: 1000 }).default(25),
+  offset: whole({ min: 0, max: 10_000_000 }).default(0),
+  search: z.string().max(1000).default(''),
+  sort_by: z.string().max(64).default('name'),
+  sort_desc: z.enum(['true', 'false']).default('false'),
+});
+const lock = z.object({ active: z.boolean() });
+
+export const adminGridRoutes: Routes<Uses> = (app, deps) => {
+  const { accounts, tables, datatypes, toolbox, jobs } = deps;
+  const { roles, quotas } = accounts;
+  const groupNames = (ids: readonly string[]) => ids.map((id) => roles.group(id)?.name ?? id).join(', ');
+
+  const grids: [path: string, rows: () => Promise<Row[]> | Row[]][] = [
+    ['/admin/roles_list', () => both((deleted) => roles.list({ deleted })).map(named)],
+    [
+      '/admin/groups_list',
+      () =>
+        both((deleted) => roles.listGroups({ deleted })).map((group) => ({
+          ...named(group),
+          roles: group.roles.map((id) => roles.get(id)?.name ?? id).join(', '),
+        })),
+    ],
+    [
+      '/admin/quotas_list',
+      () =>
+        both((deleted) => quotas.list({ deleted })).map((quota) => ({
+          ...named(quota),
+          amount: `${quota.operation} ${quota.amount === null ? 'unlimited' : niceSize(quota.amount)}`,
+          groups: groupNames(quota.groups),
+          default_type: quota.defaultFor,
+        })),
+    ],
+    // Forms that administrators write for their users to fill in are not offered.
+    ['/forms/forms_list', () => []],
+  ];
+  for (const [path, rows] of grids) {
+    app.get(path, async (request) => {
+      requireAdmin(request);
+      return paged(request, await rows());
+    });
+  }
+
+  app.get('/admin/users_list', async (request) => {
+    requireAdmin(request);
+    const all = [...(await accounts.list({ deleted: false })), ...(await accounts.list({ deleted: true }))];
+    const { rows, rows_total } = paged(request, all.map(userRow));
+    // What it takes to know how much one has is done for the page that is shown.
+    for (const row of rows) {
+      row.disk_usage = niceSize((await accounts.viewOf(row.id)).usage().bytes);
+      row.groups = roles
+        .groupsOf(row.id)
+        .map(({ name }) => name)
+        .join(', ');
+      row.roles = [...roles.of(row.id)].map((id) => roles.get(id)?.name ?? id).join(', ');
+    }
+    return { rows, rows_total };
+  });
+
+  app.get('/admin/data_tables_list', async (request) => {
+    requireAdmin(request);
+    const data = tables.names().map((name) => ({
+      name,
+      files: (tables.definition(name)?.files ?? []).map((filename) => ({ filename })),
+      tool_data_path: null,
+      errors: null,
+    }));
+    return { data, message: '', status: '' };
+  });
+  for (const path of ['/data_manager/tool_data_table_items', '/data_manager/reload_tool_data_table']) {
+    app.get(path, async (request) => {
+      requireAdmin(request);
+      const { table_name: name } = parse(z.object({ table_name: z.string().max(1024) }), request.query);
+      const table = tables.table(name);
+      if (table === undefined) return { message: `There is no data table "${name}".`, status: 'error' };
+      const columns = [...table.columns].map(([column]) => column);
+      const items = table.rows.map((row) =>
+        Object.fromEntries([...table.columns].map(([column, place]) => [column, row[place] ?? ''])),
+      );
+      return { data: { columns, items }, message: '', status: '' };
+    });
+  }
+  app.get('/data_manager/data_managers_list', async (request) => {
+    requireAdmin(request);
+    const managers = toolbox.tools().filter((tool) => tool.dataManager !== undefined);
+    const managed = new Set(managers.flatMap((tool) => tool.dataManager?.tables.map(({ name }) => name) ?? []));
+    const dataManagers = managers.map(({ id, name, description }) => {
+      return { id, name, description, toolUrl: `/?tool_id=${encodeURIComponent(id)}` };
+    });
+    const dataTables = [...managed].sort().map((name) => ({ name, managed: true }));
+    return { dataManagers, dataTables, viewOnly: false, message: '', status: '' };
+  });
+
+  app.get('/admin/data_types_list', async (request) => {
+    requireAdmin(request);
+    const data = datatypes.all().map(({ extension, className, mimetype, displayInUpload }) => ({
+      extension,
+      type: className,
+      mimetype,
+      display_in_upload: displayInUpload,
+    }));
+    return { keys: ['extension', 'type', 'mimetype', 'display_in_upload'], data, message: '', status: '' };
+  });
+
+  // Wrappers that could not be loaded, newest knowledge first.
+  app.get('/api/tools/error_stack', async (request) => {
+    requireAdmin(request);
+    return toolbox.problems().map(({ file, line, message }) => ({
+      file: line === undefined ? file : `${file}:${line}`,
+      time: '',
+      phase: 'loading',
+      error: message,
+    }));
+  });
+
+  app.get('/api/job_lock', async (request) => {
+    requireAdmin(request);
+    return { active: jobs.isLocked };
+  });
+  app.put('/api/job_lock', async (request) => {
+    requireAdmin(request);
+    jobs.lock(parse(lock, request.body).active);
+    return { active: jobs.isLocked };
+  });
+};
+
+function both<T>(list: (deleted: boolean) => T[]): T[] {
+  return [...list(false), ...list(true)];
+}
+
+function named({ id, name, deleted, users, ...more }: Named): Row {
+  const { description = '', type = '' } = more;
+  return { id, name, deleted, description, type, users: String(users.length), update_time: null };
+}
+
+interface Named {
+  id: string;
+  name: string;
+  deleted: boolean;
+  users: readonly string[];
+  description?: string;
+  type?: string;
+}
+
+function userRow(record: AccountRecord): Row {
+  return {
+    id: record.id,
+    email: record.email,
+    username: record.username,
+    deleted: record.deleted ?? false,
+    purged: record.purged,
+    active: true,
+    external: false,
+    status: record.deleted ? 'deleted' : 'ok',
+    last_login: null,
+    create_time: galaxyTime(record.createdAt),
+  };
+}
+
+/** The search text as the client writes it: words, `name:word`, `is:deleted`. What is deleted is shown when it is asked for. */
+function paged(request: FastifyRequest, rows: Row[]): { rows: Row[]; rows_total: number } {
+  const { limit, offset, search, sort_by: by, sort_desc } = parse(query, request.query);
+  const words: string[] = search.toLowerCase().match(/(?:[^\s"']+|"[^"]*"|'[^']*')+/g) ?? [];
+  const wantsDeleted = words.includes('is:deleted');
+  const fits = (row: Row) =>
+    row.deleted === wantsDeleted &&
+    words.every((word) => {
+      if (word.startsWith('is:')) return true;
+      const [, field, text = ''] = /^(?:(\w+):)?(.*)$/.exec(word.replace(/["']/g, '')) ?? [];
+      const values = field === undefined ? Object.values(row) : [row[field]];
+      return values.some((value) => typeof value === 'string' && value.toLowerCase().includes(text));
+    });
+  const key = (row: Row) => String(row[by] ?? '').toLowerCase();
+  const found = rows.filter(fits).sort((a, b) => (key(a) < key(b) ? -1 : Number(key(a) > key(b))));
+  if (sort_desc === 'true') found.reverse();
+  return { rows: found.slice(offset, offset + limit), rows_total: found.length };
+}

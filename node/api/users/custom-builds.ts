@@ -1,0 +1,55 @@
+/** /api/users/{id}/custom_builds: genomes that a user named herself, as the client's page "Manage Custom Builds" keeps them. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { GenomeBuildRecord } from '../../../protocol/account/records.js';
+import { buildsOf } from '../../data/datasets/genome-builds.js';
+import type { Routes } from '../http/context.js';
+import { entityId, entityIdParam, parse } from '../http/validation.js';
+import { ownOrAny } from './users.js';
+
+type CustomBuild = components['schemas']['CustomBuildModel'];
+
+const buildParams = z.object({ key: z.string().trim().min(1).max(255) });
+const buildBody = z.object({
+  name: z.string().trim().min(1).max(1024),
+  'len|type': z.enum(['file', 'fasta', 'text']),
+  'len|value': z.string().min(1),
+});
+
+export const customBuildRoutes: Routes<'accounts' | 'histories' | 'datasets' | 'genomeBuilds'> = (app, deps) => {
+  const { accounts, histories, datasets, genomeBuilds } = deps;
+  const owner = (request: FastifyRequest) => accounts.viewOf(ownOrAny(request));
+
+  app.get('/api/users/:id/custom_builds', async (request) => buildsOf(await owner(request)).map(customBuild));
+
+  app.put('/api/users/:id/custom_builds/:key', async (request, reply) => {
+    const view = await owner(request);
+    const { key } = parse(buildParams, request.params);
+    const { name, 'len|type': type, 'len|value': value } = parse(buildBody, request.body);
+    const source = type === 'fasta' ? { fasta: parse(entityId, value) } : { text: value };
+    await genomeBuilds.add(view, { key, name }, source);
+    return reply.code(204).send();
+  });
+
+  app.delete('/api/users/:id/custom_builds/:key', async (request) => {
+    const { account } = await owner(request);
+    const { key } = parse(buildParams, request.params);
+    await genomeBuilds.remove(account, key);
+    return { message: `Deleted ${key}.` };
+  });
+
+  // What that page offers to make one of.
+  app.get('/api/histories/:id/custom_builds_metadata', async (request) => {
+    const { view, record } = await histories.readable(request.caller, entityIdParam(request.params));
+    const fasta = (await datasets.allItems(view, record.id))
+      .filter((one) => one.kind === 'dataset' && one.extension === 'fasta' && !one.deleted && one.state === 'ok')
+      .sort((a, b) => b.hid - a.hid)
+      .map(({ id, hid, record: { name } }) => ({ label: `${hid}: ${name}`, value: id }));
+    return { installed_builds: [], fasta_hdas: fasta };
+  });
+};
+
+function customBuild({ key, name, lengths, chromosomes, fasta }: GenomeBuildRecord): CustomBuild {
+  return { id: key, name, len: lengths.blob, count: String(chromosomes), ...(fasta ? { fasta } : {}) };
+}

@@ -1,0 +1,94 @@
+/** /api/users/{id}/favorites: tools and groups of tools that a user keeps at hand, and in which order. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { parse } from '../http/validation.js';
+import { ownOrAny } from './users.js';
+
+type Favorites = Required<components['schemas']['FavoriteObjectsSummary']>;
+
+const TYPES = ['tools', 'tags', 'edam_operations', 'edam_topics'] as const;
+type FavoriteType = (typeof TYPES)[number];
+
+const objectId = z.string().min(1).max(255);
+const typeParams = z.object({ type: z.enum(TYPES) });
+const favoriteBody = z.object({ object_id: objectId });
+const order = z.array(z.object({ object_type: z.enum(TYPES), object_id: objectId })).max(1000);
+const ids = z.array(objectId).catch([]).default([]);
+const stored = z.object({
+  tools: ids,
+  tags: ids,
+  edam_operations: ids,
+  edam_topics: ids,
+  order: order.catch([]).default([]),
+});
+/** For each type of favourite. */
+const FAVORITES_MAX = 500;
+
+export const favoriteRoutes: Routes<'accounts'> = (app, { accounts }) => {
+  const changed = async (request: FastifyRequest, change: (now: Favorites) => Favorites): Promise<Favorites> => {
+    // A text that holds JSON: so Galaxy keeps it, and so the client reads it.
+    const value = await accounts.changePreference(ownOrAny(request), 'favorites', (old) =>
+      JSON.stringify(withoutEmpty(change(favoritesIn(old)))),
+    );
+    return favoritesIn(value);
+  };
+
+  app.get('/api/users/:id/favorites', async (request) =>
+    favoritesIn((await accounts.record(ownOrAny(request))).preferences.favorites),
+  );
+
+  app.put('/api/users/:id/favorites/order', (request) => {
+    const body = parse(z.object({ order: order.default([]) }), request.body);
+    return changed(request, (now) => ({ ...now, order: known(now, body.order) }));
+  });
+
+  app.put('/api/users/:id/favorites/:type', (request) => {
+    const { type } = parse(typeParams, request.params);
+    const { object_id: id } = parse(favoriteBody, request.body);
+    return changed(request, (now) => {
+      if (now[type].includes(id)) return now;
+      if (now[type].length < FAVORITES_MAX) return { ...now, [type]: [...now[type], id] };
+      throw apiErrors('bad-parameter', {
+        parameter: 'object_id',
+        reason: 'cannot be added: there are too many favorites',
+      });
+    });
+  });
+
+  // Tool ids of the Tool Shed have slashes.
+  app.delete('/api/users/:id/favorites/:type/*', (request) => {
+    const { type } = parse(typeParams, request.params);
+    const { '*': id } = request.params as { '*': string };
+    return changed(request, (now) => {
+      const left = { ...now, [type]: now[type].filter((one) => one !== id) };
+      return { ...left, order: known(left, left.order) };
+    });
+  });
+};
+
+function withoutEmpty(all: Favorites): object {
+  return Object.fromEntries(Object.entries(all).filter(([type, list]) => type === 'tools' || list.length > 0));
+}
+
+/** What is stored came from here, or from another version: what cannot be read is no favorite. */
+function favoritesIn(text: unknown): Favorites {
+  try {
+    return stored.parse(typeof text === 'string' ? JSON.parse(text) : {});
+  } catch {
+    return stored.parse({});
+  }
+}
+
+/** Each favorite once; what is none has no place. */
+function known(now: Record<FavoriteType, string[]>, wanted: Favorites['order']): Favorites['order'] {
+  const seen = new Set<string>();
+  return wanted.filter(({ object_type: type, object_id: id }) => {
+    const name = `${type} ${id}`;
+    if (seen.has(name) || !now[type].includes(id)) return false;
+    seen.add(name);
+    return true;
+  });
+}

@@ -1,0 +1,31 @@
+/**
+ * An administrator acts as a user: "Impersonate User" in the client's list of users, which loads a page. The client shows
+ * a line above everything else with the way back (configuration.ts).
+ */
+import { z } from 'zod';
+import { requireAdmin, setSessionCookie } from '../http/auth.js';
+import { apiErrors } from '../http/errors.js';
+import type { RouteFile } from '../http/route-file.js';
+import { entityId, parse } from '../http/validation.js';
+
+export const OWN_ACCOUNT_PATH = '/admin/own_account';
+
+export const impersonationRoutes: RouteFile = (app, context) => {
+  const { options, impersonations } = context;
+
+  app.get('/admin/impersonate', { exposeHeadRoute: false }, async (request, reply) => {
+    requireAdmin(request);
+    if (!options.allowUserImpersonation) throw apiErrors('no-impersonation');
+    // A key has its own way: the header `run-as`.
+    if (request.session === undefined) throw apiErrors('sign-in-needed');
+    const { id } = parse(z.object({ id: entityId }), request.query);
+    setSessionCookie(request, reply, await impersonations.begin(request.session, id), context);
+    return reply.header('cache-control', 'no-store').redirect('/', 303);
+  });
+
+  app.get(OWN_ACCOUNT_PATH, { exposeHeadRoute: false }, async (request, reply) => {
+    const token = request.session && (await impersonations.end(request.session));
+    if (token !== undefined) setSessionCookie(request, reply, token, context);
+    return reply.header('cache-control', 'no-store').redirect(token === undefined ? '/' : '/admin/users', 303);
+  });
+};

@@ -1,0 +1,226 @@
+/** /api/notifications: what users are told, what they choose about it, and what administrators tell them. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
+import type { Broadcast } from '../../accounts/notifications/broadcasts.js';
+import { preferencesOf } from '../../accounts/notifications/notifications.js';
+import {
+  broadcastContent,
+  CATEGORIES,
+  messageContent,
+  preferences,
+  variant,
+} from '../../accounts/notifications/shapes.js';
+import { requireAccount, requireAdmin } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, entityIdParam, parse, whole } from '../http/validation.js';
+import { galaxyTime } from '../serializers/time.js';
+
+type Schemas = components['schemas'];
+
+const RECIPIENTS_MAX = 10_000;
+/** Galaxy's times have no zone and are UTC. */
+const time = z
+  .string()
+  .max(64)
+  .transform((text, context) => {
+    const at = Date.parse(/(Z|[+-]\d\d:?\d\d)$/.test(text) ? text : `${text}Z`);
+    if (!Number.isNaN(at)) return at;
+    context.addIssue('is not a time like 2026-01-31T12:00:00');
+    return z.NEVER;
+  });
+const source = z.string().min(1).max(255);
+const ids = z.array(entityId).max(RECIPIENTS_MAX);
+const times = { publication_time: time.nullish(), expiration_time: time.nullish() };
+const messageBody = z.object({
+  recipients: z.object({ user_ids: ids.default([]), group_ids: ids.default([]), role_ids: ids.default([]) }),
+  notification: z.object({ source, variant, category: z.enum(CATEGORIES), content: messageContent, ...times }),
+});
+const broadcastBody = z.object({ source, variant, content: broadcastContent, ...times });
+const broadcastChange = broadcastBody.partial().extend({
+  source: source.nullish(),
+  variant: variant.nullish(),
+  content: broadcastContent.nullish(),
+});
+const changes = z.object({ seen: z.boolean().nullish(), deleted: z.boolean().nullish() });
+const listQuery = z.object({
+  limit: whole({ min: 1, max: 1000 }).optional(),
+  offset: whole({ min: 0, max: 1_000_000 }).optional(),
+});
+const SHOWN_MAX = 1000;
+
+type Uses = 'accounts' | 'notifications' | 'broadcasts' | 'mail' | 'clock';
+
+export const notificationRoutes: Routes<Uses> = (app, deps) => {
+  const { accounts, notifications, broadcasts, mail, clock } = deps;
+
+  app.get('/api/notifications', async (request): Promise<Schemas['UserNotificationListResponse']> => {
+    const { offset = 0, limit = SHOWN_MAX } = parse(listQuery, request.query);
+    // The client asks before anybody has signed in, as well.
+    const { view } = request.caller;
+    const shown = view === undefined ? [] : notifications.shown(view);
+    return shown.slice(offset, offset + limit).map(ofUser);
+  });
+
+  app.get('/api/notifications/status', async (request): Promise<Schemas['NotificationStatusSummary']> => {
+    const { since } = parse(z.object({ since: time.optional() }), request.query);
+    const isNew = (changedAt: number) => since === undefined || changedAt >= since;
+    const { view } = request.caller;
+    const mine = view === undefined ? [] : notifications.shown(view);
+    return {
+      total_unread_count: mine.filter(({ seenAt }) => seenAt == null).length,
+      // What was published meanwhile is news, whenever it was written.
+      notifications: mine.filter((one) => isNew(Math.max(one.applied, one.publishedAt))).map(ofUser),
+      broadcasts: broadcasts
+        .list({ waiting: false })
+        .filter((one) => isNew(Math.max(one.updatedAt, one.publishedAt)))
+        .map(ofEverybody),
+    };
+  });
+
+  app.post('/api/notifications', async (request): Promise<Schemas['NotificationCreatedResponse']> => {
+    requireAdmin(request);
+    const { recipients, notification } = parse(messageBody, request.body);
+    const { publication_time, expiration_time, ...said } = notification;
+    const wish = { ...said, publishedAt: publication_time ?? undefined, expiresAt: expiration_time };
+    let sent = 0;
+    for (const account of recipientsOf(accounts, recipients)) if (await notifications.send(account, wish)) sent += 1;
+    const now = clock.now();
+    const answer = { ...said, id: '0'.repeat(16), createdAt: now, publishedAt: publication_time ?? now };
+    return {
+      total_notifications_sent: sent,
+      notification: { ...shown({ ...answer, expiresAt: expiration_time ?? null }, now), ...said },
+    };
+  });
+
+  app.put('/api/notifications', async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
+    const { account } = requireAccount(request);
+    const body = parse(z.object({ notification_ids: ids, changes }), request.body);
+    return { updated_count: await notifications.change(account, body.notification_ids, body.changes) };
+  });
+  app.delete('/api/notifications', async (request): Promise<Schemas['NotificationsBatchUpdateResponse']> => {
+    const { account } = requireAccount(request);
+    const { notification_ids } = parse(z.object({ notification_ids: ids }), request.body);
+    return { updated_count: await notifications.change(account, notification_ids, { deleted: true }) };
+  });
+
+  app.get('/api/notifications/preferences', async (request, reply) => {
+    const { view } = requireAccount(request);
+    reply.header('supported-channels', mail.isOn ? 'push,email' : 'push');
+    return { preferences: preferencesOf(view) } satisfies Schemas['UserNotificationPreferences'];
+  });
+  app.put('/api/notifications/preferences', async (request): Promise<Schemas['UserNotificationPreferences']> => {
+    const { account } = requireAccount(request);
+    const wish = parse(z.object({ preferences }), request.body).preferences;
+    const unknown = Object.keys(wish).find((category) => !CATEGORIES.some((known) => known === category));
+    if (unknown !== undefined) {
+      throw apiErrors('bad-parameter', { parameter: 'preferences', reason: `has no category "${unknown}"` });
+    }
+    return { preferences: await notifications.choose(account, wish) };
+  });
+
+  app.get(
+    '/api/notifications/broadcast',
+    async (request): Promise<Schemas['BroadcastNotificationListResponse']> =>
+      broadcasts.list({ waiting: request.caller.admin }).map(ofEverybody),
+  );
+  app.post('/api/notifications/broadcast', async (request): Promise<Schemas['NotificationCreatedResponse']> => {
+    requireAdmin(request);
+    const { publication_time, expiration_time, ...said } = parse(broadcastBody, request.body);
+    const publishedAt = publication_time ?? clock.now();
+    const made = await broadcasts.create({ ...said, publishedAt, expiresAt: expiration_time ?? null });
+    return { total_notifications_sent: 1, notification: ofEverybody(made) };
+  });
+  app.get('/api/notifications/broadcast/:id', async (request) =>
+    ofEverybody(broadcasts.get(entityIdParam(request.params), { waiting: request.caller.admin })),
+  );
+  app.put('/api/notifications/broadcast/:id', async (request, reply) => {
+    requireAdmin(request);
+    const body = parse(broadcastChange, request.body);
+    await broadcasts.change(entityIdParam(request.params), {
+      ...(body.source == null ? {} : { source: body.source }),
+      ...(body.variant == null ? {} : { variant: body.variant }),
+      ...(body.content == null ? {} : { content: body.content }),
+      ...(body.publication_time == null ? {} : { publishedAt: body.publication_time }),
+      ...(body.expiration_time === undefined ? {} : { expiresAt: body.expiration_time }),
+    });
+    return reply.code(204).send();
+  });
+
+  const known = (view: Parameters<typeof notifications.shown>[0], id: string): NotificationRecord => {
+    const found = notifications.shown(view).find((one) => one.id === id);
+    if (found === undefined) throw apiErrors('not-found', { what: 'notification', id });
+    return found;
+  };
+  app.get('/api/notifications/:id', async (request) =>
+    ofUser(known(requireAccount(request).view, entityIdParam(request.params))),
+  );
+  app.put('/api/notifications/:id', async (request, reply) => {
+    const { account, view } = requireAccount(request);
+    const { id } = known(view, entityIdParam(request.params));
+    await notifications.change(account, [id], parse(changes, request.body));
+    return reply.code(204).send();
+  });
+  app.delete('/api/notifications/:id', async (request, reply) => {
+    const { account, view } = requireAccount(request);
+    const { id } = known(view, entityIdParam(request.params));
+    await notifications.change(account, [id], { deleted: true });
+    return reply.code(204).send();
+  });
+};
+
+function recipientsOf(
+  { roles }: ApiDeps['accounts'],
+  { user_ids, group_ids, role_ids }: { user_ids: string[]; group_ids: string[]; role_ids: string[] },
+): Set<string> {
+  const groups = roles.listGroups({ deleted: false });
+  const named = groups.filter(
+    (group) => group_ids.includes(group.id) || group.roles.some((id) => role_ids.includes(id)),
+  );
+  return new Set([
+    ...user_ids,
+    ...named.flatMap(({ users }) => users),
+    ...role_ids.flatMap((id) => roles.get(id)?.users ?? []),
+  ]);
+}
+
+interface Told {
+  id: string;
+  source: string;
+  variant: Schemas['NotificationVariant'];
+  createdAt: number;
+  publishedAt: number;
+  expiresAt: number | null;
+}
+
+function shown({ id, source, variant, createdAt, publishedAt, expiresAt }: Told, updatedAt: number) {
+  return {
+    id,
+    source,
+    variant,
+    create_time: galaxyTime(createdAt),
+    update_time: galaxyTime(updatedAt),
+    publication_time: galaxyTime(publishedAt),
+    expiration_time: expiresAt === null ? null : galaxyTime(expiresAt),
+  };
+}
+
+function ofUser(record: NotificationRecord): Schemas['UserNotificationResponse'] {
+  return {
+    ...shown(record, record.applied),
+    category: record.category as 'message',
+    content: record.content as JsonObject & Schemas['MessageNotificationContent'],
+    seen_time: record.seenAt == null ? null : galaxyTime(record.seenAt),
+    deleted: record.deleted ?? false,
+  };
+}
+
+function ofEverybody(one: Broadcast): Schemas['BroadcastNotificationResponse'] {
+  return {
+    ...shown(one, one.updatedAt),
+    category: 'broadcast',
+    content: { ...one.content, action_links: one.content.action_links ?? null },
+  };
+}

@@ -1,0 +1,127 @@
+/** /authnz: sign-in by OpenID Connect providers, and the identities that open an account, as Galaxy's client asks for them. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import type { SignedIn } from '../../accounts/accounts.js';
+import { linkedTo } from '../../accounts/auth/identities.js';
+import { accountErrors } from '../../accounts/errors.js';
+import { cookieOptions, isNobody, letIn, requireAccount } from '../http/auth.js';
+import { entryPage } from '../http/entry-page.js';
+import { readForm, releaseAll } from '../http/form-body.js';
+import { addressHere, beginHandOff, leaveToNextPage } from '../http/hand-off.js';
+import type { RouteFile } from '../http/route-file.js';
+import { parse } from '../http/validation.js';
+import { ownPath } from './user-legacy.js';
+
+const COOKIE = 'galaxyopenid';
+const COOKIE_SECONDS = 600;
+const loginForm = z.object({ next: z.string().max(2048).nullish() });
+
+export const openIdRoutes: RouteFile = (app, context) => {
+  const { entrance, identities, options, server, siteUrl, uploads, log } = context;
+  const providerOf = (request: FastifyRequest) => (request.params as { provider: string }).provider;
+  const cookie = (request: FastifyRequest) => ({ ...cookieOptions(request, options.publicUrl), path: '/authnz' });
+  const keep = (request: FastifyRequest, reply: FastifyReply, value: string) =>
+    reply.setCookie(COOKIE, value, { ...cookie(request), maxAge: COOKIE_SECONDS });
+
+  /** To a visitor's account no identity is linked: it ends with her cookie. */
+  const userOf = ({ caller }: FastifyRequest) => (isNobody(caller) ? undefined : caller.account);
+
+  /** In a network by way of its address, as after a password. */
+  const leadOn = async (request: FastifyRequest, reply: FastifyReply, signedIn: SignedIn, to: string) => {
+    const { here, handOff } = signedIn;
+    const way = handOff === undefined ? undefined : beginHandOff(request, reply, context, handOff, to);
+    if (!here && way === undefined) throw accountErrors('elsewhere');
+    await letIn(request, reply, signedIn, context);
+    return way?.url ?? to;
+  };
+
+  app.get('/authnz', async (request) =>
+    linkedTo(requireAccount(request).view).map(({ id, provider, email }) => ({
+      ...{ id, provider, email },
+      provider_label: labelOf(provider),
+    })),
+  );
+
+  app.post('/authnz/:provider/login', async (request, reply) => {
+    const { fields, files } = request.body || request.isMultipart() ? await readForm(request, uploads) : NOTHING;
+    await releaseAll(files.values());
+    const to = ownPath(parse(loginForm, fields).next);
+    const provider = providerOf(request);
+    const here = addressHere(request, server.networkUrl?.() ?? siteUrl(), options.publicUrl) ?? siteUrl();
+    const redirectUri = `${here.replace(/\/$/, '')}/authnz/${provider}/callback`;
+    const begun = await entrance.begin(provider, redirectUri, { account: userOf(request), to });
+    keep(request, reply, begun.keep);
+    return { redirect_uri: begun.url };
+  });
+
+  app.get('/authnz/:provider/callback', { exposeHeadRoute: false }, async (request, reply) => {
+    const provider = providerOf(request);
+    reply.headers({ 'cache-control': 'no-store', 'referrer-policy': 'no-referrer' });
+    try {
+      const query = request.url.split('?').slice(1).join('?');
+      const entered = await entrance.finish(provider, request.cookies[COOKIE] ?? '', query, userOf(request));
+      reply.clearCookie(COOKIE, cookie(request));
+      switch (entered.what) {
+        case 'signed-in':
+          return reply.redirect(await leadOn(request, reply, entered.signedIn, entered.to ?? '/'), 303);
+        case 'linked':
+          return reply.redirect(`/user/external_ids?${new URLSearchParams({ notification: LINKED })}`, 303);
+        case 'has-account':
+          return reply.redirect(
+            `/login/start?${new URLSearchParams({
+              connect_external_provider: provider,
+              connect_external_email: entered.email,
+              connect_external_label: labelOf(provider),
+            })}`,
+            303,
+          );
+        case 'new': {
+          if (!options.allowRegistration) throw accountErrors('no-registration');
+          keep(request, reply, entered.keep);
+          const asked = new URLSearchParams({ confirm: 'true', provider, provider_token: entered.token });
+          return reply.redirect(`/login/start?${asked}`, 303);
+        }
+      }
+    } catch (error) {
+      if (!isDomainError(error)) throw error;
+      log.info({ request: request.id, provider, reason: describeError(error) }, 'a sign-in by a provider was refused');
+      const text = [error.message, error.mend].filter((sentence) => sentence !== '');
+      const link = { url: '/login/start', text: 'Go to the sign-in' };
+      const page = entryPage({ title: 'You are not signed in', text, link, request: request.id });
+      return reply.code(403).type('text/html; charset=utf-8').send(page);
+    }
+  });
+
+  app.post('/authnz/:provider/create_user', async (request, reply) => {
+    if (!options.allowRegistration) throw accountErrors('no-registration');
+    const { token } = parse(z.object({ token: z.string().max(64) }), request.query);
+    const { caller } = request;
+    const visitor = caller.via === 'visitor' ? caller.account : undefined;
+    const signedIn = await entrance.create(providerOf(request), request.cookies[COOKIE] ?? '', token, visitor);
+    reply.clearCookie(COOKIE, cookie(request));
+    // The client goes on within its page, which cannot lead through the network's address: the next page load does.
+    if ((await leadOn(request, reply, signedIn, '/')) !== '/') leaveToNextPage(request, reply, options.publicUrl);
+    return { redirect_uri: '/' };
+  });
+
+  for (const url of ['/authnz/:provider/disconnect', '/authnz/:provider/disconnect/:email']) {
+    app.delete(url, async (request) => {
+      const { account } = requireAccount(request);
+      const provider = providerOf(request);
+      if ((await identities.unlink(account, provider)) === 0) throw accountErrors('no-identity', { provider });
+      return { message: 'The identity does not open this account any more.' };
+    });
+  }
+
+  // The client asks after it has signed out here. Nobody is signed out at the provider: others use that as well.
+  app.get('/authnz/logout', async () => {
+    const network = server.networkUrl?.();
+    return network === undefined ? {} : { redirect_uri: `${network}/network/signed-out?to=/` };
+  });
+
+  const labelOf = (id: string) => options['openid.providers'].find((one) => one.id === id)?.label ?? id;
+};
+
+const LINKED = 'From now on this identity opens your account.';
+const NOTHING = { fields: {}, files: new Map<string, never>() };

@@ -1,0 +1,225 @@
+/** /api/quotas: how much users may keep on this node. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { parseAmount, type Quota } from '../../accounts/quotas.js';
+import { requireAdmin } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors, existing, requireDeleted } from '../http/errors.js';
+import { purgeFlag } from '../http/queries.js';
+import { sendText } from '../http/text.js';
+import { entityIdParam, flag, parse } from '../http/validation.js';
+import { niceSize } from '../serializers/time.js';
+import { plainUser } from '../serializers/user.js';
+
+type Details = components['schemas']['QuotaDetails'];
+type Summary = components['schemas']['QuotaSummary'];
+
+const name = z.string().trim().min(1).max(255);
+const members = z.array(z.string().max(255)).max(10_000).nullish();
+const defaultFor = z.enum(['no', 'registered', 'unregistered']).nullish();
+const amount = z.string().max(100);
+const operation = z.enum(['=', '+', '-']);
+const creation = z.object({
+  name,
+  description: z.string().max(2048),
+  amount,
+  operation: operation.default('='),
+  default: defaultFor,
+  in_users: members,
+  in_groups: members,
+});
+const change = z.object({
+  name: name.nullish(),
+  description: z.string().max(2048).nullish(),
+  amount: amount.nullish(),
+  operation: operation.nullish(),
+  default: defaultFor,
+  in_users: members,
+  in_groups: members,
+});
+
+export const quotaRoutes: Routes<'accounts'> = (app, { accounts }) => {
+  const { quotas } = accounts;
+
+  const named = (request: FastifyRequest): Quota => {
+    requireAdmin(request);
+    const id = entityIdParam(request.params);
+    return existing(quotas.get(id), 'quota', id);
+  };
+
+  app.get('/api/quotas', async (request) => {
+    requireAdmin(request);
+    const { deleted } = parse(z.object({ deleted: flag.optional() }), request.query);
+    return quotas.list({ deleted: deleted ?? false }).map(summary);
+  });
+  app.get('/api/quotas/deleted', async (request) => {
+    requireAdmin(request);
+    return quotas.list({ deleted: true }).map(summary);
+  });
+
+  app.post('/api/quotas', async (request) => {
+    requireAdmin(request);
+    const { quota, message } = await createQuota(accounts, request.body);
+    return { ...summary(quota), message };
+  });
+
+  for (const path of ['/api/quotas/:id', '/api/quotas/deleted/:id']) {
+    app.get(path, async (request) => details(accounts, named(request)));
+  }
+
+  app.put('/api/quotas/:id', async (request, reply) =>
+    sendText(reply, await changeQuota(accounts, named(request).id, request.body)),
+  );
+
+  app.delete('/api/quotas/:id', async (request, reply) => {
+    const quota = named(request);
+    refuseDefault(quota);
+    await quotas.change(quota.id, { deleted: true });
+    const purge = parse(purgeFlag, request.query).purge ?? parse(purgeFlag, request.body).purge ?? false;
+    if (purge) await quotas.remove(quota.id);
+    return sendText(reply, `${purge ? 'Purged' : 'Deleted'} 1 quotas: ${quota.name}`);
+  });
+  app.post('/api/quotas/:id/purge', async (request, reply) => {
+    const quota = named(request);
+    requireDeleted('quota', quota, 'purged');
+    await quotas.remove(quota.id);
+    return sendText(reply, `Purged 1 quotas: ${quota.name}`);
+  });
+  app.post('/api/quotas/deleted/:id/undelete', async (request, reply) => {
+    const found = named(request);
+    requireDeleted('quota', found, 'undeleted');
+    const quota = await quotas.change(found.id, { deleted: false });
+    return sendText(reply, `Undeleted 1 quotas: ${quota.name}`);
+  });
+};
+
+/** From what a form or a script says. `message`: in Galaxy's words. */
+export async function createQuota(
+  accounts: ApiDeps['accounts'],
+  wished: unknown,
+): Promise<{ quota: Quota; message: string }> {
+  const body = parse(creation, wished);
+  const wish = {
+    name: body.name,
+    description: body.description,
+    amount: bytesOf(body.amount),
+    operation: body.operation,
+    defaultFor: body.default && body.default !== 'no' ? body.default : null,
+    users: await usersOf(accounts, body.in_users ?? []),
+    groups: groupsOf(accounts, body.in_groups ?? []),
+  };
+  refuseOddDefault(wish);
+  const quota = await accounts.quotas.create(wish);
+  const message = wish.defaultFor
+    ? `Default quota '${quota.name}' has been created.`
+    : `Quota '${quota.name}' has been created with ${quota.users.length} associated users and ${quota.groups.length} associated groups.`;
+  return { quota, message };
+}
+
+/** Resolves with what has changed. Errors: `accounts/no-quota`, `accounts/name-taken`. */
+export async function changeQuota(accounts: ApiDeps['accounts'], id: string, wished: unknown): Promise<string> {
+  const before = accounts.quotas.get(id);
+  const body = parse(change, wished);
+  const after = await accounts.quotas.change(id, {
+    ...(body.name ? { name: body.name } : {}),
+    ...(body.description == null ? {} : { description: body.description }),
+    ...(body.amount == null ? {} : { amount: bytesOf(body.amount) }),
+    ...(body.operation == null ? {} : { operation: body.operation }),
+    ...(body.default == null ? {} : { defaultFor: body.default === 'no' ? null : body.default }),
+    ...(body.in_users ? { users: await usersOf(accounts, body.in_users) } : {}),
+    ...(body.in_groups ? { groups: groupsOf(accounts, body.in_groups) } : {}),
+  });
+  return said(before ?? after, after);
+}
+
+function summary({ id, name }: Quota): Summary {
+  return { model_class: 'Quota', id, name, quota_source_label: null, url: `/api/quotas/${id}` };
+}
+
+async function details(accounts: ApiDeps['accounts'], quota: Quota): Promise<Details> {
+  const users = await Promise.all(quota.users.map((id) => accounts.record(id).catch(() => undefined)));
+  return {
+    model_class: 'Quota',
+    id: quota.id,
+    name: quota.name,
+    description: quota.description,
+    bytes: quota.amount ?? -1,
+    display_amount: quota.amount === null ? 'unlimited' : niceSize(quota.amount),
+    operation: quota.operation,
+    quota_source_label: null,
+    default: quota.defaultFor ? [{ model_class: 'DefaultQuotaAssociation', type: quota.defaultFor }] : [],
+    users: users.flatMap((user) => (user ? [{ model_class: 'UserQuotaAssociation', user: plainUser(user) }] : [])),
+    groups: quota.groups.flatMap((id) => {
+      const group = accounts.roles.group(id);
+      return group
+        ? [{ model_class: 'GroupQuotaAssociation', group: { model_class: 'Group', id, name: group.name } }]
+        : [];
+    }),
+  };
+}
+
+/** What has changed, in Galaxy's sentences: scripts read them. */
+function said(before: Quota, after: Quota): string {
+  const { name } = after;
+  const amount = after.amount === null ? 'unlimited' : niceSize(after.amount);
+  const isOther = before.amount !== after.amount || before.operation !== after.operation;
+  return [
+    ...(before.name === name ? [] : [`Quota '${before.name}' has been renamed to '${name}'`]),
+    ...(before.description === after.description ? [] : [`Quota '${name}' has another description`]),
+    ...(isOther ? [`Quota '${name}' is now '${after.operation === '=' ? '' : after.operation}${amount}'`] : []),
+    ...(before.defaultFor === after.defaultFor
+      ? []
+      : [
+          after.defaultFor
+            ? `Quota '${name}' is now the default for ${after.defaultFor} users`
+            : `Quota '${name}' is no longer the default for ${before.defaultFor} users.`,
+        ]),
+    ...(sameMembers(before, after) ? [] : [`Quota '${name}' has other members`]),
+  ].join('; ');
+}
+
+function sameMembers(a: Quota, b: Quota): boolean {
+  return a.users.join() === b.users.join() && a.groups.join() === b.groups.join();
+}
+
+function bytesOf(text: string): number | null {
+  const bytes = parseAmount(text);
+  if (bytes === undefined) {
+    throw apiErrors('bad-parameter', { parameter: 'amount', reason: 'is not a size like "10 GB" or "unlimited"' });
+  }
+  return bytes;
+}
+
+function refuseOddDefault({ defaultFor, operation }: Pick<Quota, 'defaultFor' | 'operation'>): void {
+  if (defaultFor === null || operation === '=') return;
+  throw apiErrors('bad-parameter', { parameter: 'operation', reason: "must be '=' for a default quota" });
+}
+
+function refuseDefault({ name, defaultFor }: Quota): void {
+  if (defaultFor === null) return;
+  throw apiErrors('bad-parameter', { parameter: `The quota "${name}"`, reason: 'is a default and cannot be deleted' });
+}
+
+/** By address or id. */
+async function usersOf(accounts: ApiDeps['accounts'], named: readonly string[]): Promise<string[]> {
+  const found = new Set<string>();
+  for (const text of named) {
+    const person = await accounts.person(text);
+    if (!person)
+      throw apiErrors('bad-parameter', { parameter: 'in_users', reason: `names "${text}", who does not exist` });
+    found.add(person.account);
+  }
+  return [...found];
+}
+
+/** By name or id. */
+function groupsOf(accounts: ApiDeps['accounts'], named: readonly string[]): string[] {
+  const groups = accounts.roles.listGroups({ deleted: false });
+  return named.map((text) => {
+    const group = groups.find(({ id, name }) => id === text || name === text);
+    if (!group)
+      throw apiErrors('bad-parameter', { parameter: 'in_groups', reason: `names "${text}", which does not exist` });
+    return group.id;
+  });
+}

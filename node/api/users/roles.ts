@@ -1,0 +1,225 @@
+/** /api/roles and /api/groups: what administrators put together, and what a user may choose for her permissions. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { Group, Role } from '../../accounts/roles.js';
+import { requireAdmin, requireCaller } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors, existing, requireDeleted } from '../http/errors.js';
+import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+
+type RoleAnswer = components['schemas']['RoleModelResponse'];
+type GroupAnswer = components['schemas']['GroupResponse'];
+
+const name = z.string().trim().min(1).max(255);
+const members = z.array(entityId).max(10_000).nullish();
+const roleBody = z.object({
+  name,
+  description: z.string().max(2048).nullish(),
+  role_type: z.string().max(64).nullish(),
+  user_ids: members,
+  group_ids: members,
+});
+const groupBody = z.object({ name, user_ids: members, role_ids: members, auto_create_role: flag.nullish() });
+const groupChange = z.object({ name: name.nullish(), user_ids: members, role_ids: members });
+
+export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
+  const { roles } = accounts;
+
+  app.get('/api/roles', async (request) => {
+    const { view, admin } = requireCaller(request);
+    if (admin && isDeleted(request)) return roles.list({ deleted: true }).map(roleAnswer);
+    return choosableRoles(accounts, view).map(roleAnswer);
+  });
+
+  app.post('/api/roles', async (request) => {
+    requireAdmin(request);
+    const body = parse(roleBody, request.body);
+    const groups = (body.group_ids ?? []).map((id) => existing(roles.group(id), 'group', id));
+    await requireUsers(accounts, body.user_ids ?? []);
+    const role = await roles.create({
+      name: body.name,
+      description: body.description ?? '',
+      type: body.role_type ?? 'admin',
+      users: [...new Set(body.user_ids)],
+    });
+    for (const group of groups) await roles.changeGroup(group.id, { roles: [...group.roles, role.id] });
+    return roleAnswer(role);
+  });
+
+  app.get('/api/roles/:id', async (request) => {
+    const { view } = requireCaller(request);
+    const id = entityIdParam(request.params);
+    const choosable = choosableRoles(accounts, view).find((role) => role.id === id);
+    return roleAnswer(choosable ?? existing(roles.get(id), 'role', id));
+  });
+
+  app.delete('/api/roles/:id', async (request) => {
+    requireAdmin(request);
+    return roleAnswer(await roles.change(entityIdParam(request.params), { deleted: true }));
+  });
+  app.post('/api/roles/:id/undelete', async (request) => {
+    requireAdmin(request);
+    const id = entityIdParam(request.params);
+    requireDeleted('role', existing(roles.get(id), 'role', id), 'undeleted');
+    return roleAnswer(await roles.change(id, { deleted: false }));
+  });
+  app.post('/api/roles/:id/purge', async (request) => {
+    requireAdmin(request);
+    const id = entityIdParam(request.params);
+    const role = existing(roles.get(id), 'role', id);
+    requireDeleted('role', role, 'purged');
+    await roles.remove(role.id);
+    return roleAnswer(role);
+  });
+
+  app.get('/api/groups', async (request) => {
+    requireAdmin(request);
+    return roles.listGroups({ deleted: isDeleted(request) }).map(groupAnswer);
+  });
+
+  app.post('/api/groups', async (request) => {
+    requireAdmin(request);
+    const body = parse(groupBody, request.body);
+    const given = (body.role_ids ?? []).map((id) => existing(roles.get(id), 'role', id).id);
+    await requireUsers(accounts, body.user_ids ?? []);
+    const wish = { name: body.name, users: [...new Set(body.user_ids)], roles: [...new Set(given)] };
+    return [groupAnswer(await roles.createGroup(wish, { ownRole: body.auto_create_role ?? false }))];
+  });
+
+  const group = (request: FastifyRequest): Group => {
+    requireAdmin(request);
+    const id = entityIdParam(request.params);
+    return existing(roles.group(id), 'group', id);
+  };
+  app.get('/api/groups/:id', async (request) => groupAnswer(group(request)));
+  app.put('/api/groups/:id', async (request) => {
+    const { id } = group(request);
+    const body = parse(groupChange, request.body);
+    const given = body.role_ids?.map((role) => existing(roles.get(role), 'role', role).id);
+    await requireUsers(accounts, body.user_ids ?? []);
+    const changed = await roles.changeGroup(id, {
+      ...(body.name ? { name: body.name } : {}),
+      ...(body.user_ids ? { users: [...new Set(body.user_ids)] } : {}),
+      ...(given ? { roles: [...new Set(given)] } : {}),
+    });
+    return groupAnswer(changed);
+  });
+  app.delete('/api/groups/:id', async (request) =>
+    groupAnswer(await roles.changeGroup(group(request).id, { deleted: true })),
+  );
+  app.post('/api/groups/:id/undelete', async (request) => {
+    const found = group(request);
+    requireDeleted('group', found, 'undeleted');
+    return groupAnswer(await roles.changeGroup(found.id, { deleted: false }));
+  });
+  app.post('/api/groups/:id/purge', async (request) => {
+    const found = group(request);
+    requireDeleted('group', found, 'purged');
+    await roles.removeGroup(found.id);
+    return groupAnswer(found);
+  });
+
+  app.get('/api/groups/:id/users', async (request) => {
+    const { id, users } = group(request);
+    return Promise.all(users.map((user) => memberAnswer(accounts, id, user)));
+  });
+  app.get('/api/groups/:id/roles', async (request) => {
+    const { id, roles: given } = group(request);
+    return given.flatMap((role) => roles.get(role) ?? []).map((role) => groupRoleAnswer(id, role));
+  });
+
+  // Scripts say `users`, Galaxy's own client `user`.
+  for (const path of ['/api/groups/:id/users/:member', '/api/groups/:id/user/:member']) {
+    const member = async (request: FastifyRequest) => {
+      const found = group(request);
+      const user = entityIdParam(request.params, 'member');
+      await requireUsers(accounts, [user]);
+      return { found, user };
+    };
+    app.get(path, async (request) => {
+      const { found, user } = await member(request);
+      if (!found.users.includes(user)) throw apiErrors('not-found', { what: 'user of this group', id: user });
+      return memberAnswer(accounts, found.id, user);
+    });
+    app.put(path, async (request) => {
+      const { found, user } = await member(request);
+      await roles.changeGroup(found.id, { users: [...new Set([...found.users, user])] });
+      return memberAnswer(accounts, found.id, user);
+    });
+    app.delete(path, async (request) => {
+      const { found, user } = await member(request);
+      await roles.changeGroup(found.id, { users: found.users.filter((id) => id !== user) });
+      return memberAnswer(accounts, found.id, user);
+    });
+  }
+
+  const groupRole = (request: FastifyRequest) => {
+    const id = entityIdParam(request.params, 'role');
+    return { found: group(request), role: existing(roles.get(id), 'role', id) };
+  };
+  app.get('/api/groups/:id/roles/:role', async (request) => {
+    const { found, role } = groupRole(request);
+    if (!found.roles.includes(role.id)) throw apiErrors('not-found', { what: 'role of this group', id: role.id });
+    return groupRoleAnswer(found.id, role);
+  });
+  app.put('/api/groups/:id/roles/:role', async (request) => {
+    const { found, role } = groupRole(request);
+    await roles.changeGroup(found.id, { roles: [...new Set([...found.roles, role.id])] });
+    return groupRoleAnswer(found.id, role);
+  });
+  app.delete('/api/groups/:id/roles/:role', async (request) => {
+    const { found, role } = groupRole(request);
+    await roles.changeGroup(found.id, { roles: found.roles.filter((id) => id !== role.id) });
+    return groupRoleAnswer(found.id, role);
+  });
+};
+
+type NamedRole = Pick<Role, 'id' | 'name' | 'description' | 'type'>;
+
+/** What a user may choose for her datasets: her own role, those that came of sharing, and this node's. */
+export function choosableRoles(accounts: ApiDeps['accounts'], view: AccountView | undefined): NamedRole[] {
+  const own = view?.get('account', view.account);
+  const shared = view ? [...view.list('role')] : [];
+  return [
+    ...(own ? [{ id: own.id, name: own.email, description: ownRole(own.email), type: 'private' }] : []),
+    ...shared.map(({ id, name }) => ({ id, name, description: 'Made by sharing', type: 'sharing' })),
+    ...accounts.roles.list({ deleted: false }),
+  ];
+}
+
+/** Errors: `api/bad-parameter` for an id that is nobody's, here or in the network. */
+export async function requireUsers(accounts: ApiDeps['accounts'], ids: readonly string[]): Promise<void> {
+  for (const id of ids) {
+    if ((await accounts.person(id)) === undefined) {
+      throw apiErrors('bad-parameter', { parameter: `The user ${id}`, reason: 'does not exist' });
+    }
+  }
+}
+
+export function roleAnswer({ id, name, description, type }: NamedRole): RoleAnswer {
+  return { model_class: 'Role', id, name, description, type, url: `/api/roles/${id}` };
+}
+
+function groupAnswer({ id, name, deleted }: Group): GroupAnswer & { deleted: boolean } {
+  const url = `/api/groups/${id}`;
+  return { model_class: 'Group', id, name, deleted, url, users_url: `${url}/users`, roles_url: `${url}/roles` };
+}
+
+function groupRoleAnswer(group: string, { id, name }: Role) {
+  return { id, name, url: `/api/groups/${group}/roles/${id}` };
+}
+
+async function memberAnswer(accounts: ApiDeps['accounts'], group: string, user: string) {
+  const email = (await accounts.person(user))?.email ?? 'a deleted user';
+  return { id: user, email, url: `/api/groups/${group}/users/${user}` };
+}
+
+function isDeleted(request: FastifyRequest): boolean {
+  return parse(z.object({ deleted: flag.optional() }), request.query).deleted ?? false;
+}
+
+function ownRole(email: string): string {
+  return `Private role for ${email}`;
+}

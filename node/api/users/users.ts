@@ -1,0 +1,208 @@
+/** /api/users: accounts, their usage and what the client keeps with them. Keys and forms of preferences are beside. */
+import type { components } from '@galaxyproject/galaxy-api-client';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { type AccountRecord, type AccountView, isVisitor } from '../../../protocol/account/records.js';
+import type { Accounts } from '../../accounts/accounts.js';
+import type { Sought } from '../../accounts/homed-accounts.js';
+import { purgeUser } from '../../accounts/purge-user.js';
+import { requireAccount, requireAdmin, requireCaller } from '../http/auth.js';
+import type { ApiDeps, Caller } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { sendText } from '../http/text.js';
+import { entityIdParam, flag, parse, whole } from '../http/validation.js';
+import {
+  type AnonymousUser,
+  currentUser,
+  type DetailedUser,
+  detailedUser,
+  plainUser,
+  quotaOf,
+} from '../serializers/user.js';
+import { choosableRoles, roleAnswer } from './roles.js';
+
+type Usage = components['schemas']['UserQuotaUsage'];
+
+const text = z.string().max(1024);
+const listQuery = z.object({
+  deleted: flag.optional(),
+  f_email: text.optional(),
+  f_name: text.optional(),
+  f_any: text.optional(),
+  limit: whole({ min: 0, max: 1000 }).optional(),
+  offset: whole({ min: 0, max: 1_000_000 }).optional(),
+});
+const createBody = z.object({ email: text, username: text, password: text });
+const updateBody = z.object({ username: text.nullish(), active: z.boolean().nullish() });
+const THEME = /^[\w.-]{1,64}$/;
+
+export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'histories'>): void {
+  const { accounts, histories } = deps;
+
+  const current = (request: FastifyRequest): DetailedUser | AnonymousUser => {
+    return currentUser(request.caller.view, accounts);
+  };
+
+  const list = async (request: FastifyRequest, deleted: boolean | undefined) => {
+    const query = parse(listQuery, request.query);
+    const caller = requireCaller(request);
+    const filter = {
+      deleted: deleted ?? query.deleted ?? false,
+      ...(query.f_email ? { email: query.f_email } : {}),
+      ...(query.f_name ? { name: query.f_name } : {}),
+      ...(query.f_any ? { any: query.f_any } : {}),
+    };
+    if (filter.deleted) requireAdmin(request);
+    // E-mail addresses are nobody else's business: an ordinary user finds herself.
+    const found = caller.admin ? await accounts.list(filter) : ownRecord(caller.view, filter);
+    const offset = query.offset ?? 0;
+    return found.slice(offset, query.limit === undefined ? undefined : offset + query.limit).map(plainUser);
+  };
+
+  app.get('/api/users', (request) => list(request, undefined));
+  app.get('/api/users/deleted', (request) => list(request, true));
+
+  app.post('/api/users', async (request) => {
+    requireAdmin(request);
+    const { account } = await accounts.signUp(parse(createBody, request.body));
+    const { last_password_change } = plainUser(await accounts.record(account));
+    return { ...(await shown(accounts, account)), last_password_change };
+  });
+
+  app.get('/api/users/current', async (request) => current(request));
+  app.get('/api/whoami', async (request) => {
+    const { view } = request.caller;
+    const record = view?.get('account', view.account);
+    return record && !isVisitor(record) ? plainUser(record) : null;
+  });
+
+  app.get('/api/users/:id', async (request) => {
+    if (isCurrent(request)) return current(request);
+    return shown(accounts, ownOrAny(request));
+  });
+  app.get('/api/users/deleted/:id', async (request) => {
+    requireAdmin(request);
+    return shown(accounts, entityIdParam(request.params));
+  });
+
+  app.put('/api/users/:id', async (request) => {
+    const account = ownOrAny(request);
+    const body = parse(updateBody, request.body);
+    if (body.username != null) await accounts.rename(account, { username: body.username });
+    return shown(accounts, account);
+  });
+
+  app.delete('/api/users/:id', async (request) => {
+    const account = ownOrAny(request);
+    const { purge } = parse(z.object({ purge: flag.optional() }), {
+      ...(request.query as object),
+      ...(request.body as object | undefined),
+    });
+    if (purge) {
+      requireAdmin(request);
+      await purgeUser({ accounts, histories }, account);
+    } else await accounts.setDeleted(account, true);
+    return shown(accounts, account);
+  });
+
+  app.post('/api/users/deleted/:id/undelete', async (request) => {
+    requireAdmin(request);
+    const account = entityIdParam(request.params);
+    await accounts.setDeleted(account, false);
+    return shown(accounts, account);
+  });
+
+  app.get('/api/users/:id/roles', async (request) => {
+    const account = ownOrAny(request);
+    const own = choosableRoles(accounts, await accounts.viewOf(account));
+    const given = accounts.roles.of(account);
+    return own.filter(({ id, type }) => type === 'private' || type === 'sharing' || given.has(id)).map(roleAnswer);
+  });
+
+  const usage = async (request: FastifyRequest): Promise<Usage> => {
+    const account = ownOrAny(request);
+    const view = await accounts.viewOf(account);
+    const { bytes } = view.usage();
+    return { quota_source_label: null, total_disk_usage: bytes, ...quotaOf(accounts, view, bytes) };
+  };
+  app.get('/api/users/:id/usage', async (request) => [await usage(request)]);
+  app.get('/api/users/:id/usage/:label', (request) => usage(request));
+  app.get('/api/users/:id/objectstore_usage', async (request) => {
+    const { bytes } = (await accounts.viewOf(ownOrAny(request))).usage();
+    return [{ object_store_id: 'default', total_disk_usage: bytes }];
+  });
+  // Usage is derived at each question, so there is nothing to compute again: 204 is Galaxy's "done".
+  app.put('/api/users/:id/recalculate_disk_usage', async (request, reply) => {
+    ownOrAny(request);
+    return reply.code(204).send();
+  });
+  // The caller's own.
+  for (const path of ['/api/users/current/recalculate_disk_usage', '/api/users/recalculate_disk_usage']) {
+    app.put(path, async (request, reply) => {
+      requireAccount(request);
+      return reply.code(204).send();
+    });
+  }
+
+  app.put('/api/users/:id/theme/:theme', async (request, reply) => {
+    const account = ownOrAny(request);
+    const { theme } = request.params as { theme: string };
+    if (!THEME.test(theme)) throw apiErrors('bad-parameter', { parameter: 'theme', reason: 'is not a name' });
+    await accounts.setPreferences(account, { theme });
+    return sendText(reply, theme);
+  });
+
+  app.get('/api/users/:id/credentials', async (request) => {
+    ownOrAny(request);
+    return [];
+  });
+  app.get('/api/users/:id/beacon', async (request) => {
+    ownOrAny(request);
+    return { enabled: false };
+  });
+}
+
+/** The account in the path: one's own (also as `current`), or any for an administrator. */
+export function ownOrAny(request: FastifyRequest): string {
+  const caller = requireCaller(request);
+  if (isCurrent(request)) return requireAccount(request).account;
+  const account = entityIdParam(request.params);
+  if (account !== caller.account && !caller.admin) throw apiErrors('no-access', { what: 'user' });
+  return account;
+}
+
+/** Whose things a list shows: one's own; to an administrator those of the user that is named, or of everybody at home here. */
+export async function* viewsAsked(
+  accounts: Pick<Accounts, 'viewOf' | 'views'>,
+  { view, admin }: Caller,
+  user: string | null | undefined,
+  sought: Sought,
+): AsyncIterable<AccountView> {
+  if (!admin) {
+    if (view !== undefined) yield view;
+  } else if (user) yield await accounts.viewOf(user);
+  else yield* accounts.views(sought);
+}
+
+function isCurrent(request: FastifyRequest): boolean {
+  return (request.params as { id?: string }).id === 'current';
+}
+
+async function shown(accounts: Accounts, account: string): Promise<DetailedUser> {
+  const view = await accounts.viewOf(account);
+  return detailedUser(view.get('account', account) as AccountRecord, view, accounts);
+}
+
+function ownRecord(
+  view: AccountView | undefined,
+  filter: { email?: string; name?: string; any?: string },
+): AccountRecord[] {
+  const record = view?.get('account', view.account);
+  if (!record) return [];
+  const has = (whole: string, part: string | undefined) => part === undefined || whole.includes(part);
+  const fits =
+    has(record.email, filter.email) &&
+    has(record.username, filter.name) &&
+    (has(record.email, filter.any) || has(record.username, filter.any));
+  return fits ? [record] : [];
+}

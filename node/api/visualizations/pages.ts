@@ -1,0 +1,120 @@
+/** /api/pages */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { page } from '../../data/histories/query.js';
+import { type PageText, revisionIn } from '../../data/pages/pages.js';
+import { requireAccount } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { selected, shownTo } from '../http/shown-lists.js';
+import { tagTexts } from '../http/tag-texts.js';
+import { entityId, entityIdParam, flag, parse, whole } from '../http/validation.js';
+import { pageDetails, pageSummary, revisionDetails, revisionSummary } from '../serializers/page.js';
+
+const listQuery = z.object({
+  deleted: flag.default(false),
+  show_own: flag.default(true),
+  show_published: flag.default(true),
+  show_shared: flag.default(false),
+  user_id: entityId.optional(),
+  history_id: entityId.optional(),
+  search: z.string().max(1000).optional(),
+  sort_by: z.enum(['create_time', 'title', 'update_time', 'username']).default('update_time'),
+  sort_desc: flag.default(true),
+  limit: whole({ min: 1, max: 1000 }).default(100),
+  offset: whole({ min: 0, max: 1_000_000 }).default(0),
+});
+
+const fields = {
+  title: z.string().max(1024).nullish(),
+  slug: z.string().max(255).nullish(),
+  annotation: z.string().max(65_535).nullish(),
+  content: z.string().nullish(),
+  content_format: z.enum(['markdown', 'html']).nullish(),
+  edit_source: z.string().max(255).nullish(),
+};
+const createBody = z.object({ ...fields, history_id: entityId.nullish() });
+const updateBody = z.object({ ...fields, tags: tagTexts.nullish() });
+const revisionsQuery = z.object({ sort_desc: flag.optional() });
+
+export const pageRoutes: Routes<'pages' | 'histories'> = (app, { pages, histories }) => {
+  const readable = (request: FastifyRequest) => pages.shown.readable(request.caller, entityIdParam(request.params));
+  const own = async (request: FastifyRequest) => {
+    const caller = requireAccount(request);
+    await pages.shown.changeable(caller, entityIdParam(request.params));
+    return caller;
+  };
+
+  app.get('/api/pages', async (request, reply) => {
+    const query = parse(listQuery, request.query);
+    const shown = await shownTo(request.caller, pages.shown, query);
+    const all = shown.flatMap(({ view, ids }) => pages.list(view, ids).map((one) => ({ view, one })));
+    const ofHistory = all.filter(({ one }) => !query.history_id || one.record.history === query.history_id);
+    const found = selected(ofHistory, request.caller, query);
+    reply.header('total_matches', found.length);
+    return page(found, query.offset, query.limit).map(({ view, one }) => pageSummary(view, one));
+  });
+
+  app.post('/api/pages', async (request) => {
+    const { account, view } = requireAccount(request);
+    const { title, slug, annotation, history_id: history, ...rest } = parse(createBody, request.body);
+    if (history) histories.own(view, history);
+    const given = { title: title ?? '', slug, annotation, history: history ?? undefined };
+    const text = { text: rest.content ?? '', format: rest.content_format ?? 'html', source: rest.edit_source };
+    return pageDetails(view, await pages.create(account, plain(given), plain(text) as PageText));
+  });
+
+  app.get('/api/pages/:id', async (request) => {
+    const { view, record } = await readable(request);
+    return pageDetails(view, pages.get(view, record.id));
+  });
+
+  app.put('/api/pages/:id', async (request) => {
+    const { account, view } = await own(request);
+    const page = pages.get(view, entityIdParam(request.params));
+    const { content, content_format, edit_source: source, ...change } = parse(updateBody, request.body);
+    const format = content_format ?? page.revisions.at(-1)?.format ?? 'markdown';
+    const text = content == null ? undefined : (plain({ text: content, format, source }) as PageText);
+    return pageDetails(view, await pages.update(account, page.record.id, plain(change), text));
+  });
+
+  for (const [method, path, deleted] of [
+    ['DELETE', '/api/pages/:id', true],
+    ['PUT', '/api/pages/:id/undelete', false],
+  ] as const) {
+    app.route({
+      method,
+      url: path,
+      handler: async (request, reply) => {
+        const { account } = await own(request);
+        await pages.update(account, entityIdParam(request.params), { deleted });
+        return reply.code(204).send();
+      },
+    });
+  }
+
+  app.get('/api/pages/:id/revisions', async (request) => {
+    const { view, record } = await readable(request);
+    const { revisions } = pages.get(view, record.id);
+    const { sort_desc: newestFirst } = parse(revisionsQuery, request.query);
+    return (newestFirst ? [...revisions].reverse() : revisions).map(revisionSummary);
+  });
+
+  app.get('/api/pages/:id/revisions/:revision', async (request) => {
+    const { view, record } = await readable(request);
+    const page = pages.get(view, record.id);
+    return revisionDetails(revisionIn(page, entityIdParam(request.params, 'revision')));
+  });
+
+  app.post('/api/pages/:id/revisions/:revision/revert', async (request) => {
+    const { account, view } = await own(request);
+    const [id, revision] = [entityIdParam(request.params), entityIdParam(request.params, 'revision')];
+    const { revisions } = await pages.revert(account, view, id, revision);
+    return revisionDetails(revisions.at(-1) as (typeof revisions)[number]);
+  });
+};
+
+/** Without what was not said; clients send null for it. */
+function plain<T extends object>(given: T): { [K in keyof T]: Exclude<T[K], null> } {
+  const said = Object.entries(given).filter(([, value]) => value !== null && value !== undefined);
+  return Object.fromEntries(said) as { [K in keyof T]: Exclude<T[K], null> };
+}

@@ -1,0 +1,83 @@
+/** /api/plugins: the visualisations of this node, and the page in which one shows a dataset. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { DatasetFacts } from '../../data/datasets/facts.js';
+import { shows } from '../../data/visualizations/plugin-xml.js';
+import { genomeSource, startOf } from '../../data/visualizations/start.js';
+import { requireHistory } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, flag, parse } from '../http/validation.js';
+import { type PluginAnswer, pluginAnswer } from '../serializers/plugin.js';
+import { inFrame, sendVisualization } from './visualization-page.js';
+
+const listQuery = z.object({ dataset_id: entityId.optional(), embeddable: flag.default(false) });
+const oneQuery = z.object({ history_id: entityId.optional() });
+const showQuery = z.object({ dataset_id: entityId.optional() });
+
+/** So many of a history are offered, the newest first: the client lets choose among them. */
+const DATASETS_MAX = 500;
+
+type Uses = 'histories' | 'datasets' | 'visualizations' | 'tables';
+
+export const pluginRoutes: Routes<Uses> = (app, deps) => {
+  const { visualizations, datasets, histories } = deps;
+  const answer = (plugin: Parameters<typeof pluginAnswer>[0]) => pluginAnswer(plugin, visualizations.logo(plugin.name));
+
+  app.get('/api/plugins', async (request): Promise<PluginAnswer[]> => {
+    const query = parse(listQuery, request.query);
+    const facts = query.dataset_id && (await datasetOf(deps, request, query.dataset_id)).facts;
+    const all = !facts ? visualizations.list() : isReadable(facts) ? visualizations.for(facts.extension) : [];
+    return all.filter(({ embeddable }) => embeddable || !query.embeddable).map(answer);
+  });
+
+  app.get('/api/plugins/:name', async (request) => {
+    const plugin = pluginOf(deps, request);
+    const { history_id: history } = parse(oneQuery, request.query);
+    if (history === undefined) return answer(plugin);
+    const { view } = requireHistory(request);
+    await histories.catchUp(view, [histories.own(view, history)]);
+    const { items } = datasets.list(view, history, {
+      q: ['deleted', 'visible', 'history_content_type'],
+      qv: ['false', 'true', 'dataset'],
+      limit: DATASETS_MAX,
+      offset: 0,
+      order: 'hid-dsc',
+    });
+    const shown = items
+      .filter((item): item is DatasetFacts => item.kind === 'dataset')
+      .filter((facts) => isReadable(facts) && shows(plugin, facts.extension));
+    return { hdas: shown.map(({ id, hid, record }) => ({ id, hid, name: record.name })) };
+  });
+
+  app.get('/plugins/visualizations/:name/show', (request, reply) =>
+    inFrame(reply, async () => {
+      const plugin = answer(pluginOf(deps, request));
+      const { dataset_id: id } = parse(showQuery, request.query);
+      if (id === undefined) {
+        return sendVisualization(reply, plugin, { id: null, title: plugin.html, config: {} });
+      }
+      const { view, facts } = await datasetOf(deps, request, id);
+      const mayRead = ({ record }: typeof facts) => histories.items.mayRead(request.caller, view, record);
+      const config = startOf(plugin.name, facts, genomeSource(datasets, view, mayRead), deps.tables);
+      return sendVisualization(reply, plugin, { id: null, title: facts.record.name, config });
+    }),
+  );
+};
+
+/** Not what is not fetched yet, failed, or stays at another node: there is nothing that could be shown. */
+function isReadable({ state, purged, staysAt }: DatasetFacts): boolean {
+  return (state === 'ok' || state === 'failed_metadata') && !purged && staysAt === undefined;
+}
+
+async function datasetOf({ histories, datasets }: Pick<ApiDeps, Uses>, request: FastifyRequest, id: string) {
+  const view = datasets.held(await histories.holderOf(request.caller, id), id);
+  return { view, facts: datasets.get(view, id) };
+}
+
+function pluginOf({ visualizations }: Pick<ApiDeps, Uses>, request: FastifyRequest) {
+  const { name } = request.params as { name: string };
+  const plugin = visualizations.get(name);
+  if (plugin === undefined) throw apiErrors('no-such', { what: 'visualization', id: name });
+  return plugin;
+}

@@ -1,0 +1,196 @@
+/** /api/visualizations: what users saved of their visualisations, the page that shows one, and the form of its attributes. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { page } from '../../data/histories/query.js';
+import type { SavedVisualization } from '../../data/visualizations/saved.js';
+import { genomeBuilds } from '../datasets/genomes.js';
+import { requireAccount } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { selected, shownTo } from '../http/shown-lists.js';
+import { entityId, entityIdParam, flag, parse, shallow, whole } from '../http/validation.js';
+import { pluginAnswer } from '../serializers/plugin.js';
+import { savedDetails, savedSummary } from '../serializers/visualization.js';
+import { inFrame, sendVisualization } from './visualization-page.js';
+
+const listQuery = z.object({
+  deleted: flag.default(false),
+  show_own: flag.default(true),
+  show_published: flag.default(true),
+  show_shared: flag.default(false),
+  user_id: entityId.optional(),
+  search: z.string().max(1000).nullish(),
+  sort_by: z.enum(['create_time', 'title', 'update_time', 'username']).default('update_time'),
+  sort_desc: flag.default(true),
+  limit: whole({ min: 1, max: 1000 }).default(100),
+  offset: whole({ min: 0, max: 1_000_000 }).default(0),
+});
+
+const title = z.string().max(1024);
+const build = z.string().max(255);
+/** Some clients send it as text. */
+const config = z.union([z.record(z.string(), z.unknown()), z.string().max(1_000_000).transform(readObject)]);
+const createBody = z.object({
+  type: z.string().min(1).max(255),
+  title: title.nullish(),
+  dbkey: build.nullish(),
+  slug: z.string().max(255).nullish(),
+  annotation: z.string().max(65_535).nullish(),
+  config: config.nullish(),
+});
+const updateBody = z.object({
+  title: title.nullish(),
+  dbkey: build.nullish(),
+  deleted: flag.nullish(),
+  config: config.nullish(),
+});
+const importQuery = z.object({ import_id: entityId.nullish() });
+const idQuery = z.object({ id: entityId });
+const editBody = z.object({
+  title,
+  slug: z.string().max(255).nullish(),
+  dbkey: build.nullish(),
+  annotation: z.string().max(65_535).nullish(),
+});
+
+type Uses = 'visualizations' | 'savedVisualizations';
+
+export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVisualizations: saved }) => {
+  const pluginOf = (name: string) => {
+    const plugin = visualizations.get(name);
+    return plugin && pluginAnswer(plugin, visualizations.logo(name));
+  };
+
+  /** What somebody shows, as one's own. Errors: those of `ShownThings.readable`. */
+  const copy = async (request: FastifyRequest, account: string, original: string): Promise<string> => {
+    const { view, record } = await saved.shown.readable(request.caller, original);
+    const { type, genomeBuild, annotation, tags } = record;
+    const given = {
+      type,
+      title: `Copy of '${record.title}'`.slice(0, 1024),
+      ...(genomeBuild == null ? {} : { genomeBuild }),
+      ...(annotation == null ? {} : { annotation }),
+      ...(tags === undefined ? {} : { tags }),
+    };
+    return (await saved.create(account, given, saved.get(view, record.id).revisions.at(-1)?.config ?? {})).record.id;
+  };
+
+  app.get('/api/visualizations', async (request, reply) => {
+    const query = parse(listQuery, request.query);
+    const shown = await shownTo(request.caller, saved.shown, query);
+    const all = shown.flatMap(({ view, ids }) => saved.list(view, ids).map((one) => ({ view, one })));
+    const found = selected(all, request.caller, query);
+    reply.header('total_matches', found.length);
+    return page(found, query.offset, query.limit).map(({ view, one }) => savedSummary(view, one));
+  });
+
+  app.post('/api/visualizations', async (request) => {
+    const { account } = requireAccount(request);
+    const { import_id: original } = parse(importQuery, request.query);
+    if (original) return { id: await copy(request, account, original) };
+    const body = parse(createBody, request.body);
+    const made = await saved.create(
+      account,
+      {
+        type: body.type,
+        title: body.title ?? 'Untitled Visualization',
+        ...(body.dbkey == null ? {} : { genomeBuild: body.dbkey }),
+        ...(body.slug == null ? {} : { slug: body.slug }),
+        ...(body.annotation == null ? {} : { annotation: body.annotation }),
+      },
+      (body.config ?? {}) as JsonObject,
+    );
+    return { id: made.record.id };
+  });
+
+  app.get('/api/visualizations/:id', async (request) => {
+    const { view, record } = await saved.shown.readable(request.caller, entityIdParam(request.params));
+    const found = saved.get(view, record.id);
+    return savedDetails(view, found, pluginOf(found.record.type));
+  });
+
+  app.put('/api/visualizations/:id', async (request, reply) => {
+    const caller = requireAccount(request);
+    const { account } = caller;
+    const id = entityIdParam(request.params);
+    await saved.shown.changeable(caller, id);
+    const body = parse(updateBody, request.body);
+    const change = {
+      ...(body.title ? { title: body.title } : {}),
+      ...(body.dbkey ? { genomeBuild: body.dbkey } : {}),
+      ...(body.deleted == null ? {} : { deleted: body.deleted }),
+    };
+    const shown =
+      body.config == null || Object.keys(body.config).length === 0 ? undefined : (body.config as JsonObject);
+    const result = await saved.update(account, id, change, shown);
+    if (result.revised) return { id, revision: result.saved.revisions.at(-1)?.id };
+    return reply.type('application/json').send('null');
+  });
+
+  const show = (request: FastifyRequest, reply: FastifyReply) =>
+    inFrame(reply, async () => {
+      const { view, record } = await saved.shown.readable(request.caller, parse(idQuery, request.query).id);
+      const { revisions } = saved.get(view, record.id);
+      const plugin = pluginOf(record.type);
+      if (plugin === undefined) throw apiErrors('no-such', { what: 'visualization', id: record.type });
+      const { config: shown = {} } = revisions.at(-1) ?? {};
+      return sendVisualization(reply, plugin, { id: record.id, title: record.title, config: shown });
+    });
+  app.get('/plugins/visualizations/:name/saved', show);
+  app.get('/visualization/saved', show);
+
+  // The client's page "Edit Attributes", which is older than Galaxy's API.
+  app.get('/visualization/edit', async (request) => {
+    const caller = requireAccount(request);
+    const { id } = await saved.shown.changeable(caller, parse(idQuery, request.query).id);
+    return editForm(saved.get(caller.view, id), caller.view);
+  });
+  app.put('/visualization/edit', async (request) => {
+    const caller = requireAccount(request);
+    const { id } = await saved.shown.changeable(caller, parse(idQuery, request.query).id);
+    const { dbkey, slug, annotation, ...rest } = parse(editBody, request.body);
+    const change = { ...rest, annotation: annotation ?? null, genomeBuild: dbkey ?? null, ...(slug ? { slug } : {}) };
+    const result = await saved.update(caller.account, id, change);
+    return { message: `Attributes of '${result.saved.record.title}' successfully saved.`, status: 'success' };
+  });
+};
+
+function editForm({ record }: SavedVisualization, view: AccountView): object {
+  return {
+    title: 'Edit visualization attributes',
+    inputs: [
+      { name: 'title', label: 'Name', type: 'text', value: record.title },
+      {
+        name: 'slug',
+        label: 'Identifier',
+        type: 'text',
+        value: record.slug ?? '',
+        optional: true,
+        help: 'Part of its address when it is shared: lower-case letters, digits and single hyphens.',
+      },
+      {
+        name: 'dbkey',
+        label: 'Build',
+        type: 'select',
+        optional: true,
+        value: record.genomeBuild ?? '?',
+        options: genomeBuilds(view),
+        help: 'The genome that it shows.',
+      },
+      { name: 'annotation', label: 'Annotation', type: 'text', optional: true, value: record.annotation ?? '' },
+    ],
+  };
+}
+
+function readObject(text: string, context: z.RefinementCtx): Record<string, JsonValue> {
+  try {
+    const value = shallow(JSON.parse(text)) as JsonValue;
+    if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
+  } catch {
+    // Said below.
+  }
+  context.addIssue({ code: 'custom', message: 'must be a JSON object' });
+  return z.NEVER;
+}

@@ -1,0 +1,67 @@
+/** The page behind "Extract Workflow" in the menu of a history, which the client leaves to the server. Pure. */
+import { escapeHtml } from '../../../protocol/runtime/text/text.js';
+import { formPage } from '../http/form-page.js';
+import type { ExtractionJob } from '../serializers/extraction.js';
+
+export interface ExtractionPage {
+  history: { id: string; name: string };
+  jobs: readonly ExtractionJob[];
+  /** There are more than these. */
+  isCut: boolean;
+  message?: string;
+}
+
+export function extractionPage({ history, jobs, isCut, message }: ExtractionPage): string {
+  const steps = jobs.filter(({ step_type: type }) => type === 'tool').map(toolRow);
+  const inputs = jobs.filter(({ step_type: type }) => type !== 'tool').flatMap(inputRows);
+  const list = (rows: string[], nothing: string) => `<ul>${rows.join('\n') || `<li>${nothing}</li>`}</ul>`;
+  return formPage(
+    'Extract a workflow',
+    `${message === undefined ? '' : `<p role="alert">${escapeHtml(message)}</p>`}
+<p>Each tool that was run in the history "${escapeHtml(history.name)}" can be a step, and the data that was there before an input.</p>
+<form method="post" action="/workflow/build_from_current_history">
+<input type="hidden" name="history_id" value="${escapeHtml(history.id)}">
+<p><label>Name <input type="text" name="workflow_name" size="60" maxlength="1024" required value="${escapeHtml(`Workflow constructed from history '${history.name}'`)}"></label></p>
+<fieldset><legend>Inputs</legend>${list(inputs, 'No data was there before.')}</fieldset>
+<fieldset><legend>Steps</legend>${list(steps, 'No tool was run in this history.')}</fieldset>
+${isCut ? `<p>Only the first ${jobs.length} are shown.</p>` : ''}
+<p><button type="submit">Create the workflow</button></p>
+</form>`,
+  );
+}
+
+function toolRow(job: ExtractionJob): string {
+  const {
+    id,
+    implicit_collection_jobs_id: mapped,
+    invalid,
+    checked,
+    tool_name: name,
+    tool_version_warning: warning,
+  } = job;
+  const [field, value] = mapped ? ['implicit_collection_jobs_ids', mapped] : ['job_ids', id ?? ''];
+  const made = (job.outputs ?? []).map(({ hid, name: output }) => `${hid}: ${output}`).join(', ');
+  const state = invalid ? ' disabled' : checked ? ' checked' : '';
+  const notes = [invalid ? 'this tool is not installed here' : undefined, warning ?? undefined].filter(Boolean);
+  const text = `${name ?? job.tool_id ?? ''} → ${made}${notes.length > 0 ? ` (${notes.join('; ')})` : ''}`;
+  return `<li><label><input type="checkbox" name="${field}" value="${escapeHtml(value)}"${state}> ${escapeHtml(text)}</label></li>`;
+}
+
+function inputRows({ outputs = [], checked }: ExtractionJob): string[] {
+  return outputs.map(({ id, hid, name, history_content_type: type }) => {
+    const field = type === 'dataset' ? 'hda_ids' : 'hdca_ids';
+    const box = `<input type="checkbox" name="${field}" value="${escapeHtml(id)}"${checked ? ' checked' : ''}>`;
+    return `<li><label>${box} ${escapeHtml(`${hid}: ${name}`)}</label>
+<label>called <input type="text" name="name|${escapeHtml(id)}" maxlength="1024" value="${escapeHtml(name)}"></label></li>`;
+  });
+}
+
+export function extractedPage({ id, name }: { id: string; name: string }): string {
+  return formPage(
+    'Extract a workflow',
+    `<p role="status">The workflow "${escapeHtml(name)}" was created.</p>
+<p><a target="_top" href="/workflows/edit?id=${escapeHtml(id)}">Edit it</a>,
+<a target="_top" href="/workflows/run?id=${escapeHtml(id)}">run it</a>, or see
+<a target="_top" href="/workflows/list">all workflows</a>.</p>`,
+  );
+}

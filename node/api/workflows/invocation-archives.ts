@@ -1,0 +1,119 @@
+/** Invocations as files: an archive with what they read and made, a Research Object Crate, a BioCompute Object. */
+import type { FastifyReply } from 'fastify';
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { historyMembers } from '../../data/model-store/export.js';
+import { exportName, type InvocationFormat, type Wanted } from '../../data/model-store/exports.js';
+import { Crate } from '../../data/model-store/ro-crate.js';
+import { isWanted, runLines, thingsIn, workflowMembers } from '../../workflows/invocations/archive.js';
+import { describeRun } from '../../workflows/invocations/crate.js';
+import { attachment, closedSignal } from '../datasets/display.js';
+import { type ImportUses, storeBody, storeNamed } from '../histories/history-import.js';
+import {
+  ARCHIVE_FORMATS,
+  crateRoot,
+  datasetDescriber,
+  exportOptions,
+  prepared,
+  refuseWriting,
+  sendStore,
+  storeChoices,
+} from '../histories/store-download.js';
+import { requireAccount } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { biocomputeObject } from '../serializers/biocompute.js';
+import { invocationDetails, invocationSummary } from '../serializers/invocation.js';
+
+export type InvocationArchiveUses =
+  | ('invocations' | 'histories' | 'datasets' | 'collections' | 'datatypes')
+  | ('toolbox' | 'clock' | 'siteUrl');
+
+const FORMATS = { ...ARCHIVE_FORMATS, 'bco.json': 'bco.json' } as const satisfies Record<string, InvocationFormat>;
+
+const body = storeChoices.extend({
+  model_store_format: z.enum(['tgz', 'tar.gz', 'tar', 'rocrate.zip', 'bco.json']).nullish(),
+});
+
+const fromStoreBody = storeBody.extend({
+  history_id: entityId,
+  view: z.enum(['collection', 'element']).nullish(),
+  step_details: flag.nullish(),
+});
+
+export const invocationArchiveRoutes: Routes<InvocationArchiveUses | ImportUses | 'workflows'> = (app, deps) => {
+  const { invocations, histories, workflows } = deps;
+
+  app.post('/api/invocations/from_store', async (request, reply) => {
+    const caller = requireAccount(request);
+    const said = parse(fromStoreBody, request.body);
+    const history = await histories.target(caller.view, said.history_id);
+    const store = await storeNamed(deps, caller, said, closedSignal(reply));
+    const made = await invocations.importStore(caller.account, history.id, store, {
+      ...{ node: deps.identity.peerId, discarded: said.discarded_data ?? undefined },
+      keep: (view, definition) => workflows.kept(view, definition),
+    });
+    return made.map(({ id }) => {
+      const invocation = invocations.get(caller.view, id);
+      return said.view === 'element' || said.step_details
+        ? invocationDetails(invocation, deps.jobs, { withJobs: said.step_details ?? false })
+        : invocationSummary(invocation.view, invocation.record);
+    });
+  });
+
+  app.post('/api/invocations/:invocation/prepare_store_download', async (request) => {
+    const { view } = requireAccount(request);
+    const { record } = invocations.get(view, entityIdParam(request.params, 'invocation'));
+    const said = parse(body, request.body ?? {});
+    const format = FORMATS[said.model_store_format ?? 'tar.gz'];
+    return prepared(exportName({ of: 'invocation', invocation: record.id, format, ...exportOptions(said) }));
+  });
+
+  app.post('/api/invocations/:invocation/write_store', async (request) => {
+    invocations.get(requireAccount(request).view, entityIdParam(request.params, 'invocation'));
+    return refuseWriting(request.body);
+  });
+};
+
+/** Errors: `invocations/not-found`. */
+export function sendInvocation(
+  deps: Pick<ApiDeps, InvocationArchiveUses>,
+  reply: FastifyReply,
+  view: AccountView,
+  wanted: Wanted & { of: 'invocation' },
+): unknown {
+  const { invocations, histories, datasets, collections, toolbox } = deps;
+  const invocation = invocations.get(view, wanted.invocation);
+  const { definition, record } = invocation;
+  const { format } = wanted;
+  if (format === 'bco.json') {
+    reply.type('application/json').header('content-disposition', attachment(`${definition.name}.bco.json`));
+    return reply.send(biocomputeObject(invocation, { ...deps, site: deps.siteUrl() }));
+  }
+  const items = thingsIn(invocation).flatMap((thing) => {
+    if (view.get(thing.kind, thing.id) === undefined) return [];
+    const item = thing.kind === 'dataset' ? datasets.get(view, thing.id) : collections.get(view, thing.id);
+    return isWanted(item, thing, wanted) ? [item] : [];
+  });
+  items.sort((a, b) => a.hid - b.hid);
+  const options = { includeDeleted: true, includeHidden: true, includeFiles: wanted.includeFiles };
+  const history = histories.own(view, record.history);
+  const facts = (id: string) => datasets.get(view, id);
+  const things = historyMembers(view, history, items, facts, options, runLines(invocation));
+  const [workflow, format2] = workflowMembers(invocation);
+  const members = [...things, format2];
+  if (format !== 'zip') {
+    return sendStore(deps, reply, view, { name: definition.name, format, members: [...members, workflow] });
+  }
+  const { license } = definition.rest;
+  const root = crateRoot(deps, view, {
+    name: `Run of ${definition.name}`,
+    description:
+      definition.annotation || `A run of the Galaxy workflow "${definition.name}", with what it read and made`,
+    license: typeof license === 'string' ? license : undefined,
+  });
+  const crate = new Crate(root, members, datasetDescriber(deps, view));
+  describeRun(crate, invocation, { workflow, toolbox });
+  const all = [crate.member(), workflow, ...members];
+  return sendStore(deps, reply, view, { name: definition.name, format, members: all });
+}

@@ -1,0 +1,27 @@
+/** What a user tells the administrator about an invocation that went wrong. */
+import { z } from 'zod';
+import { invocationReport } from '../../workflows/invocations/error-report.js';
+import { invocationErrors } from '../../workflows/invocations/errors.js';
+import { requireAccount } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { entityIdParam, parse } from '../http/validation.js';
+
+const body = z.object({ message: z.string().max(16_384).nullish() });
+const REPORT_LIFE_MS = 7 * 24 * 3_600_000;
+
+export const invocationReportRoutes: Routes<'invocations' | 'options' | 'mail' | 'clock' | 'siteUrl'> = (app, deps) => {
+  const { invocations, options, mail, clock, siteUrl } = deps;
+
+  app.post('/api/invocations/:invocation/error', async (request, reply) => {
+    const { view } = requireAccount(request);
+    const invocation = invocations.get(view, entityIdParam(request.params, 'invocation'));
+    const { message } = parse(body, request.body ?? {});
+    const to = options['mail.reportsTo'];
+    if (!mail.isOn || to === null) throw invocationErrors('no-reports');
+    const report = invocationReport(invocation, { message: message ?? '', url: siteUrl() });
+    const replyTo = view.get('account', view.account)?.email;
+    const until = clock.now() + REPORT_LIFE_MS;
+    await mail.send({ id: `report-${invocation.record.id}`, to, until, ...(replyTo ? { replyTo } : {}), ...report });
+    return reply.code(204).send();
+  });
+};

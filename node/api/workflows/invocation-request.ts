@@ -1,0 +1,351 @@
+/** POST /api/workflows/{id}/invocations: from what clients send to invocations that can run. */
+
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
+import { derivedId } from '../../../protocol/wire/ids.js';
+import { toolContext } from '../../jobs/submit/tool-context.js';
+import { readReferences } from '../../toolbox/parameters/data-reference.js';
+import { installHint } from '../../toolbox/shed/names.js';
+import { toolAddress } from '../../toolbox/tool-address.js';
+import type { WorkflowDefinition } from '../../workflows/definition.js';
+import { invocationErrors } from '../../workflows/invocations/errors.js';
+import type { NewInvocation } from '../../workflows/invocations/invocations.js';
+import { type RequestedRun, requestedRuns } from '../../workflows/invocations/request.js';
+import { checkParameters } from '../../workflows/invocations/said-parameters.js';
+import { toolOf } from '../../workflows/invocations/step-run.js';
+import { wantsTidying } from '../../workflows/invocations/tidying.js';
+import { definitionOf, draftsOfVersion } from '../../workflows/versions.js';
+import { requireAccount } from '../http/auth.js';
+import type { ApiDeps } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, flag, parse } from '../http/validation.js';
+import { planTargets } from '../uploads/fetch-request.js';
+import { type RemoteThing, remoteThing, targetsOf } from '../uploads/landing-files.js';
+import { checkShape, resolveItems, submitUpload, type UploadUses } from '../uploads/uploads.js';
+
+const object = z.record(z.string(), z.json());
+
+const body = z.object({
+  inputs: object.nullish(),
+  inputs_by: z.string().max(200).nullish(),
+  ds_map: object.nullish(),
+  parameters: object.nullish(),
+  step_parameters: object.nullish(),
+  parameters_normalized: flag.nullish(),
+  history: z.string().max(1024).nullish(),
+  history_id: z.string().max(64).nullish(),
+  new_history_name: z.string().max(1024).nullish(),
+  replacement_params: object.nullish(),
+  use_cached_job: flag.nullish(),
+  batch: flag.nullish(),
+  require_exact_tool_versions: flag.nullish(),
+  allow_tool_state_corrections: flag.nullish(),
+  no_add_to_history: z.unknown().optional(),
+  instance: flag.nullish(),
+  version: z.coerce.number().int().nonnegative().nullish(),
+  scheduler: z.string().max(255).nullish(),
+  effective_outputs: z.unknown().optional(),
+  on_complete: z.array(z.record(z.string(), z.unknown())).max(100).nullish(),
+});
+type Body = z.output<typeof body>;
+
+export type RequestUses =
+  | UploadUses
+  | ('workflows' | 'histories' | 'datasets' | 'collections' | 'libraries')
+  | ('toolbox' | 'blobs' | 'tables');
+
+export interface AskedInvocations {
+  invocations: NewInvocation[];
+  /** What has to be in the caller's log before. */
+  drafts: Draft[];
+  isBatch: boolean;
+}
+
+/** Nothing is written but new histories, and copies of inputs from other histories. */
+export async function askedInvocations(
+  deps: Pick<ApiDeps, RequestUses>,
+  request: FastifyRequest,
+  id: string,
+): Promise<AskedInvocations> {
+  const caller = requireAccount(request);
+  const asked = parse(body, request.body);
+  const { view, record } = await deps.workflows.readable(request.caller, id);
+  const { versions } = deps.workflows.get(view, record.id);
+  const isVersion = asked.version == null && versions.some((one) => one.id === id);
+  const version = isVersion ? id : versions.at(asked.version ?? -1)?.id;
+  if (version === undefined)
+    throw apiErrors('not-found', { what: 'version of that workflow', id: String(asked.version) });
+  const definition = definitionOf(view, version);
+  const runs = runsIn(asked, definition);
+  if (!asked.batch && runs.length !== 1) {
+    throw apiErrors('bad-parameter', { parameter: 'batch', reason: 'must be specified to use batch parameters' });
+  }
+  requireTools(deps, caller.view, definition, asked.require_exact_tool_versions ?? true);
+  const replacements = replacementsIn(asked);
+  const isTold = wantsNotice(asked);
+  // Nothing is made of any of them before all have been looked at.
+  const context = toolContext(caller.view, '', deps);
+  for (const run of runs) {
+    await requireThings(deps, caller, definition, run);
+    checkParameters(deps.toolbox, caller.view, context, definition, run.parameters);
+  }
+  const invocations: NewInvocation[] = [];
+  for (const run of runs) {
+    const history = await historyFor(deps, caller, asked, record.name, run);
+    invocations.push({
+      ...{ workflow: record.id, history, replacements, parameters: run.parameters },
+      // The caller keeps the version that she runs of somebody else's workflow.
+      version: view.account === caller.account ? version : derivedId(caller.account, version),
+      inputs: await inputsFor(deps, request, definition, run, {
+        history,
+        isCopied: !('no_add_to_history' in (request.body as object)),
+      }),
+      useCached: asked.use_cached_job ?? false,
+      isCorrected: asked.allow_tool_state_corrections ?? false,
+      isTidy: wantsTidying(definition),
+      isTold,
+    });
+  }
+  return {
+    invocations,
+    drafts: foreignVersion(caller, view, version, record.id, definition),
+    isBatch: asked.batch ?? false,
+  };
+}
+
+function runsIn(asked: Body, definition: WorkflowDefinition): RequestedRun[] {
+  if (asked.parameters && asked.step_parameters) {
+    throw apiErrors('bad-parameter', { parameter: 'step_parameters', reason: 'cannot be specified beside parameters' });
+  }
+  if (asked.inputs && asked.ds_map && Object.keys(asked.ds_map).length > 0) {
+    throw apiErrors('bad-parameter', { parameter: 'ds_map', reason: 'cannot be specified beside inputs' });
+  }
+  if (asked.effective_outputs) {
+    throw apiErrors('bad-parameter', { parameter: 'effective_outputs', reason: 'cannot be declared in this way' });
+  }
+  if (asked.scheduler) {
+    throw apiErrors('bad-parameter', {
+      parameter: 'scheduler',
+      reason: `names "${asked.scheduler}", which is unknown`,
+    });
+  }
+  return requestedRuns(definition, {
+    inputs: (asked.inputs ?? asked.ds_map ?? {}) as JsonObject,
+    inputsBy: asked.inputs_by || undefined,
+    parameters: (asked.parameters ?? asked.step_parameters ?? {}) as JsonObject,
+    isNormalized: asked.parameters_normalized ?? false,
+  });
+}
+
+/** Whether the caller is told when it has ended. */
+function wantsNotice({ on_complete: actions }: Body): boolean {
+  const names = (actions ?? []).flatMap((action) => Object.keys(action));
+  for (const name of names) {
+    if (name === 'send_notification') continue;
+    const reason =
+      name === 'export_to_file_source'
+        ? 'cannot write to a file source: none here takes files. Export the invocation from its page when it has ended'
+        : `names "${name.slice(0, 100)}", which is unknown: possible is send_notification`;
+    throw apiErrors('bad-parameter', { parameter: 'on_complete', reason });
+  }
+  return names.length > 0;
+}
+
+function replacementsIn({ replacement_params: given }: Body): Record<string, string> {
+  const entries = Object.entries(given ?? {});
+  const wrong = entries.find(([, value]) => typeof value !== 'string');
+  if (wrong) {
+    throw apiErrors('bad-parameter', {
+      parameter: `The replacement parameter "${wrong[0]}"`,
+      reason: 'must be a text',
+    });
+  }
+  return Object.fromEntries(entries) as Record<string, string>;
+}
+
+/**
+ * As in Galaxy only a tool that is named by its whole address, which has the version in it, can be wanted exactly: another
+ * version of one with a short id does. Errors: `invocations/tools-missing`, with all of them.
+ */
+function requireTools(
+  { toolbox }: Pick<ApiDeps, 'toolbox'>,
+  view: AccountView,
+  definition: WorkflowDefinition,
+  isExact: boolean,
+): void {
+  const missing = new Map<string, string>();
+  const look = ({ steps }: WorkflowDefinition) => {
+    for (const { tool, subworkflow } of steps) {
+      if (subworkflow) look(subworkflow);
+      if (tool === undefined) continue;
+      const found = toolOf(toolbox, view, tool);
+      const address = isExact ? toolAddress(tool.id) : undefined;
+      const isOther = address !== undefined && found?.version !== (tool.version || address.version);
+      if (found === undefined || isOther)
+        missing.set(isExact ? `${tool.id} (version ${tool.version})` : tool.id, tool.id);
+    }
+  };
+  look(definition);
+  if (missing.size === 0) return;
+  const tools = [...missing.keys()].join(', ');
+  throw invocationErrors('tools-missing', { tools, install: installHint(missing.values()) });
+}
+
+async function historyFor(
+  { histories }: Pick<ApiDeps, 'histories'>,
+  { account, view }: { account: string; view: AccountView },
+  asked: Body,
+  workflow: string,
+  { chosen }: RequestedRun,
+): Promise<string> {
+  const { history, history_id: id, new_history_name: name } = asked;
+  if ([history, id, name].filter((one) => one != null).length > 1) {
+    const reason = 'is said in several ways: give one of history, history_id and new_history_name';
+    throw apiErrors('bad-parameter', { parameter: 'The history', reason });
+  }
+  const existing = id || (history?.startsWith('hist_id=') ? history.slice('hist_id='.length) : undefined);
+  if (existing) return (await histories.target(view, parse(entityId, existing))).id;
+  const names = chosen.flatMap((value) => {
+    const read = readReferences(value);
+    const [first] = 'references' in read ? read.references : [];
+    return first ? (view.get(first.src === 'hdca' ? 'collection' : 'dataset', first.id)?.name ?? []) : [];
+  });
+  const base = name || history || `History from ${workflow} workflow`;
+  const last = names.pop();
+  const on = names.length > 0 ? `${names.join(', ')} and ${last}` : last;
+  const created = await histories.create(account, { name: on === undefined ? base : `${base} on ${on}` });
+  return created.id;
+}
+
+/** Before anything is written: what stands for data must name some that is there, and of the right kind. */
+async function requireThings(
+  deps: Pick<ApiDeps, 'histories'>,
+  caller: ReturnType<typeof requireAccount>,
+  { steps }: WorkflowDefinition,
+  { inputs }: RequestedRun,
+): Promise<void> {
+  for (const [index, value] of Object.entries(inputs)) {
+    const step = steps[Number(index)];
+    if (step?.type === 'parameter_input' || value === null) continue;
+    const parameter = `The input ${step?.label ?? Number(index) + 1}`;
+    const remote = remoteInput(value);
+    if (remote?.class === 'File' && step?.type === 'data_collection_input') {
+      throw apiErrors('bad-parameter', { parameter, reason: 'takes a collection, and was given a file' });
+    }
+    if (remote || libraryDataset(value) !== undefined) continue;
+    const read = readReferences(value);
+    if ('wrong' in read)
+      throw apiErrors('bad-parameter', { parameter, reason: `cannot be read: ${read.wrong.replace(/\.$/, '')}` });
+    if (read.references.length > 1) throw apiErrors('bad-parameter', { parameter, reason: 'takes one dataset' });
+    for (const { src, id } of read.references) {
+      const reason = wrongKind(caller.view, { src, id: parse(entityId, id) }, step?.type);
+      if (reason !== undefined) throw apiErrors('bad-parameter', { parameter, reason });
+      const holder = src === 'hdca' ? undefined : await deps.histories.holderOf(caller, id);
+      const isThere = src === 'hdca' ? caller.view.get('collection', id) : holder?.get('dataset', id);
+      if (!isThere) {
+        const what = `${src === 'hdca' ? 'collection' : 'dataset'} for ${parameter.replace('The', 'the')}`;
+        throw invocationErrors('not-found', { what, id });
+      }
+    }
+  }
+}
+
+/** A dataset that is called a collection, or the reverse, or a dataset where a collection is wanted. */
+function wrongKind(
+  view: AccountView,
+  { src, id }: { src: string; id: string },
+  type: WorkflowDefinition['steps'][number]['type'] | undefined,
+): string | undefined {
+  if (src === 'hdca') {
+    return view.get('dataset', id) ? `names the dataset ${id} as a collection: its src is hda` : undefined;
+  }
+  if (view.get('collection', id)) return `names the collection ${id} as a dataset: its src is hdca`;
+  return type === 'data_collection_input' && src === 'hda' ? 'takes a collection, and was given a dataset' : undefined;
+}
+
+async function inputsFor(
+  deps: Pick<ApiDeps, RequestUses>,
+  request: FastifyRequest,
+  { steps }: WorkflowDefinition,
+  run: RequestedRun,
+  to: { history: string; isCopied: boolean },
+): Promise<NewInvocation['inputs']> {
+  const inputs: NewInvocation['inputs'] = {};
+  for (const [index, value] of Object.entries(run.inputs)) {
+    const isValue = steps[Number(index)]?.type === 'parameter_input' || value === null;
+    inputs[index] = isValue ? { kind: 'value', value } : await thingFor(deps, request, value, to);
+  }
+  return inputs;
+}
+
+/** One of another history is copied into that of the invocation, as in Galaxy. */
+async function thingFor(
+  deps: Pick<ApiDeps, RequestUses>,
+  request: FastifyRequest,
+  value: JsonValue,
+  { history, isCopied }: { history: string; isCopied: boolean },
+): Promise<InvocationInput> {
+  const { histories, datasets, collections, libraries } = deps;
+  const caller = requireAccount(request);
+  const remote = remoteInput(value);
+  if (remote) return fetched(deps, caller, history, remote);
+  const place = libraryDataset(value);
+  if (place !== undefined) {
+    const found = await libraries.dataset(caller, parse(entityId, place));
+    const [copy] = await libraries.copyDatasets(caller, found, [found.dataset], history);
+    return { kind: 'dataset', id: copy?.id ?? '' };
+  }
+  const read = readReferences(value);
+  const [named] = 'references' in read ? read.references : [];
+  if (named === undefined) return { kind: 'value', value: null };
+  const id = parse(entityId, named.id);
+  if (named.src === 'hdca') {
+    const record = collections.record(caller.view, id);
+    if (!isCopied || record.history === history) return { kind: 'collection', id };
+    return { kind: 'collection', id: (await collections.copy(caller.account, id, { history, copyElements: true })).id };
+  }
+  const source = datasets.held(await histories.holderOf(caller, id), id);
+  const isHere = source.account === caller.account && (!isCopied || source.get('dataset', id)?.history === history);
+  return { kind: 'dataset', id: isHere ? id : (await datasets.copy(caller.account, source, id, history)).id };
+}
+
+/** A file or collection at addresses: `src: url`, or as landing requests and CWL have it (`class: File`). */
+function remoteInput(value: JsonValue): RemoteThing | undefined {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
+  return remoteThing.safeParse(value.src === 'url' ? { to_posix_lines: true, ...value, class: 'File' } : value).data;
+}
+
+/** Fetched by an upload; the steps that read it wait for that. */
+async function fetched(
+  deps: Pick<ApiDeps, RequestUses>,
+  caller: ReturnType<typeof requireAccount>,
+  history: string,
+  remote: RemoteThing,
+): Promise<InvocationInput> {
+  const { items: planned, collections } = planTargets({ targets: targetsOf([remote]) });
+  const files = new Map();
+  const items = await resolveItems(deps, caller, planned, {}, files);
+  for (const { name, collectionType } of collections) checkShape(name, collectionType, items);
+  const made = await submitUpload(deps, caller, { history, tool: '__DATA_FETCH__', items, collections }, files);
+  const [collection] = made.output_collections;
+  return collection ? { kind: 'collection', id: collection.id } : { kind: 'dataset', id: made.outputs[0]?.id ?? '' };
+}
+
+function libraryDataset(value: JsonValue): string | undefined {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
+  return (value.src === 'ld' || value.src === 'ldda') && typeof value.id === 'string' ? value.id : undefined;
+}
+
+function foreignVersion(
+  caller: { account: string; view: AccountView },
+  view: AccountView,
+  version: string,
+  workflow: string,
+  definition: WorkflowDefinition,
+): Draft[] {
+  const id = derivedId(caller.account, version);
+  if (view.account === caller.account || caller.view.get('workflowVersion', id)) return [];
+  return draftsOfVersion({ id, workflow, createdAt: view.get('workflowVersion', version)?.createdAt ?? 0 }, definition);
+}

@@ -1,0 +1,280 @@
+/** /api/invocations, and the same below /api/workflows/{id}, where older clients look for it. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { type AccountView, type InvocationRecord, lastChange } from '../../../protocol/account/records.js';
+import type { Sought } from '../../accounts/homed-accounts.js';
+import { page } from '../../data/histories/query.js';
+import { GALAXY_VERSION } from '../../version.js';
+import { invocationErrors } from '../../workflows/invocations/errors.js';
+import {
+  type Invocation,
+  jobsIn,
+  jobsWithin,
+  openJobs,
+  stepId,
+  withInner,
+} from '../../workflows/invocations/progress.js';
+import { reportOf } from '../../workflows/invocations/report.js';
+import { newestVersions } from '../../workflows/versions.js';
+import { requireAccount, requireCaller, requireSomebody } from '../http/auth.js';
+import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { entityId, entityIdParam, flag, parse, whole } from '../http/validation.js';
+import { biocomputeObject } from '../serializers/biocompute.js';
+import {
+  invocationDetails,
+  invocationJobs,
+  invocationRequest,
+  invocationStep,
+  invocationSummary,
+  stepJobs,
+} from '../serializers/invocation.js';
+import { jobMetrics } from '../serializers/job.js';
+import { galaxyTime } from '../serializers/time.js';
+import { viewsAsked } from '../users/users.js';
+import { askedInvocations, type RequestUses } from './invocation-request.js';
+
+const listQuery = z.object({
+  workflow_id: entityId.nullish(),
+  history_id: entityId.nullish(),
+  job_id: entityId.nullish(),
+  user_id: entityId.nullish(),
+  sort_by: z.enum(['create_time', 'update_time', 'None']).nullish(),
+  sort_desc: flag.nullish(),
+  include_terminal: flag.nullish(),
+  include_nested_invocations: flag.nullish(),
+  limit: whole({ min: 1, max: 1000 }).nullish(),
+  offset: whole({ min: 0, max: 1_000_000 }).nullish(),
+  view: z.enum(['collection', 'element']).nullish(),
+  step_details: flag.nullish(),
+});
+type ListQuery = z.output<typeof listQuery>;
+const showQuery = z.object({ step_details: flag.nullish(), view: z.enum(['collection', 'element']).nullish() });
+const reviewBody = z.object({ action: flag });
+
+type Uses = RequestUses | 'jobs' | 'invocations' | 'accounts' | 'datatypes' | 'siteUrl';
+
+export const invocationRoutes: Routes<Uses> = (app, deps) => {
+  const { invocations, jobs, histories, accounts } = deps;
+  /** The caller's own, or anybody's for an administrator. */
+  const found = async (request: FastifyRequest): Promise<Invocation> => {
+    const id = entityIdParam(request.params, 'invocation');
+    const view = await histories.items.invocationHolder(requireCaller(request), id);
+    if (view === undefined) throw invocationErrors('not-found', { what: 'invocation', id });
+    return invocations.get(view, id);
+  };
+
+  app.get('/api/invocations', async (request, reply) => {
+    const query = parse(listQuery, request.query);
+    // The client asks this of every job that it shows.
+    const { total, answers } = await list(deps, requireSomebody(request), query);
+    reply.header('total_matches', total);
+    return answers;
+  });
+
+  app.get('/api/invocations/steps/:step', async (request) => {
+    const { view: own, admin } = requireCaller(request);
+    const id = entityIdParam(request.params, 'step');
+    const within = (view: AccountView) => stepNamed(deps, view, invocations.list(view, { nested: true }), id);
+    const step = own && within(own);
+    if (step) return step;
+    if (admin) {
+      for await (const view of accounts.views({ has: (tally) => tally.invocations > 0 })) {
+        const others = within(view);
+        if (others) return others;
+      }
+    }
+    throw noStep(id);
+  });
+
+  for (const word of ['invocations', 'usage']) {
+    app.post(`/api/workflows/:workflow/${word}`, async (request) => {
+      const caller = requireAccount(request);
+      const { workflow } = request.params as { workflow: string };
+      const { drafts, invocations: wanted, isBatch } = await askedInvocations(deps, request, workflow);
+      const records = await invocations.create(caller.account, wanted, drafts);
+      const answers = records.map((record) =>
+        invocationDetails(invocations.get(caller.view, record.id), jobs, { isNew: true }),
+      );
+      return isBatch ? answers : answers[0];
+    });
+
+    app.get(`/api/workflows/:workflow/${word}`, async (request, reply) => {
+      const { workflow } = request.params as { workflow: string };
+      const { record } = await deps.workflows.readable(request.caller, workflow);
+      const query = { ...parse(listQuery, request.query), workflow_id: record.id };
+      const { total, answers } = await list(deps, requireCaller(request), query);
+      reply.header('total_matches', total);
+      return answers;
+    });
+  }
+
+  for (const path of ['/api/invocations', '/api/workflows/:workflow/invocations', '/api/workflows/:workflow/usage']) {
+    const one = `${path}/:invocation`;
+
+    app.get(one, async (request) => {
+      const { step_details: withJobs, view } = parse(showQuery, request.query);
+      const invocation = await found(request);
+      if (view === 'collection') return invocationSummary(invocation.view, invocation.record);
+      return invocationDetails(invocation, jobs, { withJobs: withJobs ?? false });
+    });
+
+    app.delete(one, async (request) => {
+      const { view, record } = await found(request);
+      await invocations.cancel(view.account, record.id);
+      return invocationDetails(invocations.get(view, record.id), jobs);
+    });
+
+    app.get(`${one}/jobs_summary`, async (request) => invocationJobs(await found(request), jobs));
+    app.get(`${one}/step_jobs_summary`, async (request) => stepJobs(await found(request), jobs));
+
+    app.get(`${one}/report`, async (request) => report(await found(request)));
+
+    app.get(`${one}/report.pdf`, async (request) => {
+      await found(request);
+      throw invocationErrors('no-pdf');
+    });
+
+    app.get(`${one}/steps/:step`, async (request) => {
+      const { view, record } = await found(request);
+      const id = entityIdParam(request.params, 'step');
+      const step = stepNamed(deps, view, [record], id);
+      if (step === undefined) throw noStep(id);
+      return step;
+    });
+
+    app.put(`${one}/steps/:step`, async (request) => {
+      const { view, record, definition } = await found(request);
+      const { action } = parse(reviewBody, request.body);
+      const id = entityIdParam(request.params, 'step');
+      const index = definition.steps.findIndex((_, step) => stepId(record.id, step) === id);
+      if (index < 0) throw apiErrors('not-found', { what: 'step of this invocation', id });
+      await invocations.review(view.account, record.id, index, action);
+      return invocationStep(invocations.get(view, record.id), index, jobs);
+    });
+  }
+
+  app.get('/api/invocations/:invocation/biocompute', async (request) =>
+    biocomputeObject(await found(request), { ...deps, site: deps.siteUrl() }),
+  );
+
+  app.get('/api/invocations/:invocation/request', async (request) => invocationRequest(await found(request)));
+
+  app.get('/api/invocations/:invocation/completion', async (request) => {
+    const invocation = await found(request);
+    const { ended } = invocation.record;
+    const all = withInner(invocation);
+    if (!ended || all.some((one) => openJobs(one).length > 0)) return null;
+    const ends = jobsWithin(invocation).map((id) => invocation.view.get('job', id)?.outcome?.endedAt ?? 0);
+    return {
+      completion_time: galaxyTime(ends.reduce((last, end) => Math.max(last, end), ended.endedAt)),
+      job_state_summary: invocationJobs(invocation, jobs).states,
+      hooks_executed: [],
+    };
+  });
+
+  app.get('/api/invocations/:invocation/metrics', async (request) =>
+    withInner(await found(request)).flatMap((one) =>
+      one.definition.steps.flatMap((step, index) =>
+        jobsIn(one, index).flatMap((id) => {
+          const job = one.view.get('job', id);
+          if (job === undefined) return [];
+          const place = { job_id: id, tool_id: job.tool, step_index: index, step_label: step.label ?? null };
+          return jobMetrics(job).map((metric) => ({ ...metric, ...place }));
+        }),
+      ),
+    ),
+  );
+};
+
+function noStep(id: string): Error {
+  return apiErrors('not-found', { what: 'invocation step', id });
+}
+
+function stepNamed(
+  { invocations, jobs }: Pick<ApiDeps, 'invocations' | 'jobs'>,
+  view: AccountView,
+  among: readonly InvocationRecord[],
+  id: string,
+) {
+  for (const record of among) {
+    const invocation = invocations.get(view, record.id);
+    const index = invocation.definition.steps.findIndex((_, step) => stepId(record.id, step) === id);
+    const step = index < 0 ? undefined : invocationStep(invocation, index, jobs);
+    if (step) return step;
+  }
+  return undefined;
+}
+
+async function list(deps: Pick<ApiDeps, 'invocations' | 'jobs' | 'accounts'>, caller: Caller, query: ListQuery) {
+  const { invocations, jobs, accounts } = deps;
+  const { user_id: user, include_nested_invocations: nested } = query;
+  if (user && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');
+  const all: { view: AccountView; record: InvocationRecord }[] = [];
+  const sought: Sought = {
+    ownerOf: query.job_id || query.history_id,
+    has: (tally) => (query.include_terminal === false ? tally.openInvocations : tally.invocations) > 0,
+  };
+  for await (const view of viewsAsked(accounts, caller, user, sought)) {
+    const fits = fitting(invocations, view, query);
+    for (const record of invocations.list(view, { nested: nested ?? true }))
+      if (fits(record)) all.push({ view, record });
+  }
+  const isSorted = query.sort_by === 'create_time' || query.sort_by === 'update_time';
+  const at = (record: InvocationRecord) => (query.sort_by === 'update_time' ? lastChange(record) : record.createdAt);
+  all.sort((a, b) => at(b.record) - at(a.record) || (a.record.id < b.record.id ? 1 : -1));
+  // As in Galaxy: newest first, unless an order was asked for and not that it be turned.
+  if (isSorted && !query.sort_desc) all.reverse();
+  const shown = page(all, query.offset ?? undefined, query.limit ?? undefined);
+  const newestIn = new Map([...new Set(shown.map(({ view }) => view))].map((view) => [view, newestVersions(view)]));
+  const answers = shown.map(({ view, record }) => {
+    const options = { withJobs: query.step_details ?? false, newest: newestIn.get(view) ?? new Map() };
+    return query.view === 'element' || query.step_details
+      ? invocationDetails(invocations.get(view, record.id), jobs, options)
+      : invocationSummary(view, record, options);
+  });
+  return { total: all.length, answers };
+}
+
+function fitting(
+  invocations: ApiDeps['invocations'],
+  view: AccountView,
+  query: ListQuery,
+): (record: InvocationRecord) => boolean {
+  const job = query.job_id ? view.get('job', query.job_id) : undefined;
+  return (record) => {
+    if (query.workflow_id && query.workflow_id !== record.workflow && query.workflow_id !== record.version)
+      return false;
+    if (query.history_id && query.history_id !== record.history) return false;
+    if (query.include_terminal === false && record.ended) return false;
+    if (!query.job_id) return true;
+    // Its jobs are in its history, and younger.
+    if (job === undefined || job.history !== record.history || job.createdAt < record.createdAt) return false;
+    const invocation = invocations.get(view, record.id);
+    return invocation.definition.steps.some((_, index) => jobsIn(invocation, index).includes(job.id));
+  };
+}
+
+function report(invocation: Invocation) {
+  const { view, record, definition } = invocation;
+  const name = view.get('workflow', record.workflow)?.name ?? definition.name;
+  const markdown = reportOf(invocation);
+  return {
+    id: record.workflow,
+    model_class: 'Report',
+    render_format: 'markdown',
+    title: name,
+    username: view.get('account', view.account)?.username ?? '',
+    markdown,
+    invocation_markdown: markdown,
+    workflows: { [record.workflow]: { name } },
+    invocations: { [record.id]: { workflow_id: record.workflow } },
+    histories: {},
+    history_datasets: {},
+    history_dataset_collections: {},
+    jobs: {},
+    errors: [],
+    generate_version: GALAXY_VERSION.major,
+    generate_time: galaxyTime(lastChange(record)),
+  };
+}

@@ -1,0 +1,73 @@
+/** What Galaxy's editor asks while a workflow is drawn: the form and the connections of one step. */
+import { z } from 'zod';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { definitionFor } from '../../workflows/from-editor.js';
+import { inputState, nested } from '../../workflows/input-state.js';
+import { stepModel } from '../../workflows/step-model.js';
+import { requireAccount } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { jsonField } from '../http/form-body.js';
+import { parse } from '../http/validation.js';
+import { stepModelDeps, type WorkflowUses } from './workflows.js';
+
+const json = z.record(z.string(), z.json());
+const moduleBody = z.looseObject({
+  type: z.enum(['data_input', 'data_collection_input', 'parameter_input', 'tool', 'subworkflow', 'pause']).nullish(),
+  content_id: z.string().max(1000).nullish(),
+  tool_id: z.string().max(1000).nullish(),
+  tool_version: z.string().max(255).nullish(),
+  tool_uuid: z.string().max(64).nullish(),
+  tool_state: z.unknown().optional(),
+  inputs: z.unknown().optional(),
+});
+
+export const workflowEditorRoutes: Routes<WorkflowUses> = (app, deps) => {
+  app.post('/api/workflows/build_module', async (request) => {
+    const { view } = requireAccount(request);
+    const body = parse(moduleBody, request.body);
+    const type = body.type ?? 'tool';
+    const sent = (body.tool_state ? jsonField(body.tool_state, 'tool_state') : body.inputs) ?? {};
+    const given = parse(json, sent) as JsonObject;
+    const id = body.content_id ?? body.tool_id ?? '';
+    const model = stepModel(
+      {
+        type,
+        label: undefined,
+        connections: [],
+        // A tool's form reads both; the short forms of inputs are nested.
+        state: type === 'tool' ? given : inputState(type, nested(given)),
+        ...(type === 'tool'
+          ? {
+              tool: {
+                id,
+                version: body.tool_version ?? '',
+                ...(body.tool_uuid ? { uuid: body.tool_uuid } : {}),
+              },
+            }
+          : {}),
+        ...(type === 'subworkflow' ? { subworkflow: definitionFor(view, id) } : {}),
+      },
+      stepModelDeps(deps, request.caller),
+    );
+    const text = (name: string) => (typeof given[name] === 'string' ? given[name] : '');
+    return {
+      label: text('__label'),
+      annotation: text('__annotation'),
+      name: model.name,
+      tool_state: model.state,
+      content_id: model.tool?.id ?? (id || null),
+      tool_version: model.tool?.version ?? null,
+      inputs: model.inputs,
+      outputs: model.outputs,
+      config_form: model.form,
+      errors: model.errors ?? null,
+      post_job_actions: {},
+    };
+  });
+
+  // Galaxy guesses by a model that was trained on its own users; there is none here.
+  app.post('/api/workflows/get_tool_predictions', async (request) => {
+    const { tool_sequence: current } = parse(z.looseObject({ tool_sequence: z.unknown().optional() }), request.body);
+    return { current_tool: current ?? '', predicted_data: null };
+  });
+};

@@ -1,0 +1,177 @@
+/** A workflow out of what was done: by numbers in a history, by ids, and by the page that the client opens. */
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { hidOf } from '../../../protocol/account/records.js';
+import { jobsMaking } from '../../data/collections/places.js';
+import { type ChosenInput, type Extraction, extracted } from '../../workflows/extract.js';
+import { originsIn } from '../../workflows/extractable.js';
+import { readWorkflow } from '../../workflows/read.js';
+import type { Workflow } from '../../workflows/workflows.js';
+import { requireAccount } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { sendFormPage, several } from '../http/form-page.js';
+import { LongList } from '../http/long-json.js';
+import { entityId, entityIdParam, parse } from '../http/validation.js';
+import { extractionJob } from '../serializers/extraction.js';
+import { extractedPage, extractionPage } from './extraction-page.js';
+
+type Uses = 'workflows' | 'histories' | 'datasets' | 'toolbox';
+
+/** Steps of one workflow. */
+const STEPS_MAX = 3000;
+/** A long history shows its first. */
+const SHOWN_MAX = 1000;
+
+const name = z.string().trim().min(1).max(1024);
+const names = z.array(z.string().max(1024)).max(STEPS_MAX).nullish();
+const numbers = z.array(z.coerce.number().int().positive()).max(STEPS_MAX).nullish();
+const ids = z.array(entityId).max(STEPS_MAX).nullish();
+
+export const byNumbers = z.object({
+  workflow_name: name,
+  job_ids: ids,
+  dataset_hids: numbers,
+  dataset_names: names,
+  dataset_collection_hids: numbers,
+  dataset_collection_names: names,
+});
+const byIds = z.object({
+  workflow_name: name,
+  job_ids: ids,
+  implicit_collection_jobs_ids: ids,
+  hda_ids: ids,
+  hdca_ids: ids,
+  dataset_names: names,
+  dataset_collection_names: names,
+});
+const form = z.looseObject({
+  history_id: entityId,
+  workflow_name: z.string().trim().max(1024).optional(),
+  job_ids: several(entityId, STEPS_MAX),
+  implicit_collection_jobs_ids: several(entityId, STEPS_MAX),
+  hda_ids: several(entityId, STEPS_MAX),
+  hdca_ids: several(entityId, STEPS_MAX),
+});
+
+export const workflowExtractionRoutes: Routes<Uses> = (app, deps) => {
+  const { histories } = deps;
+
+  app.get('/api/histories/:id/extraction_summary', async (request) => {
+    const { view } = requireAccount(request);
+    const { id } = histories.own(view, entityIdParam(request.params));
+    const jobs = new LongList(await originsOf(deps, view, id), (origin) => extractionJob(origin, deps.toolbox));
+    return { history_id: id, jobs, warnings: [] };
+  });
+
+  app.post('/api/histories/:id/extract_workflow', async (request) => {
+    const { view } = requireAccount(request);
+    const history = histories.own(view, entityIdParam(request.params)).id;
+    const { record } = await extractByNumbers(deps, request, history, parse(byNumbers, request.body));
+    return { id: record.id };
+  });
+
+  app.post('/api/workflows/extract', async (request) => {
+    const wish = parse(byIds, request.body);
+    const { record } = await extract(deps, request, {
+      name: wish.workflow_name,
+      jobs: wish.job_ids ?? [],
+      mapped: wish.implicit_collection_jobs_ids ?? [],
+      inputs: [...named(wish.hda_ids, wish.dataset_names), ...named(wish.hdca_ids, wish.dataset_collection_names)],
+    });
+    return { id: record.id };
+  });
+
+  app.get('/workflow/build_from_current_history', async (request, reply) => {
+    const { view } = requireAccount(request);
+    const { history_id: id } = parse(z.object({ history_id: entityId.optional() }), request.query);
+    const history = id === undefined ? await histories.current(view.account) : histories.own(view, id);
+    return sendFormPage(reply, await shown(deps, view, history));
+  });
+
+  app.post('/workflow/build_from_current_history', async (request, reply) => {
+    const { view } = requireAccount(request);
+    const wish = parse(form, request.body);
+    const history = histories.own(view, wish.history_id);
+    const { job_ids: jobs, implicit_collection_jobs_ids: mapped } = wish;
+    if (!wish.workflow_name) return sendFormPage(reply, await shown(deps, view, history, 'The workflow needs a name.'));
+    if (jobs.length + mapped.length === 0) {
+      return sendFormPage(reply, await shown(deps, view, history, 'Choose at least one step.'));
+    }
+    const chosen = (id: string): ChosenInput => {
+      const given = wish[`name|${id}`];
+      return { id, name: typeof given === 'string' ? given.trim().slice(0, 1024) : undefined };
+    };
+    const { record } = await extract(deps, request, {
+      ...{ name: wish.workflow_name, jobs, mapped },
+      inputs: [...wish.hda_ids, ...wish.hdca_ids].map(chosen),
+    });
+    return sendFormPage(reply, extractedPage(record));
+  });
+};
+
+export async function extractByNumbers(
+  deps: Pick<ApiDeps, 'workflows'>,
+  request: FastifyRequest,
+  history: string,
+  wish: z.output<typeof byNumbers>,
+): Promise<Workflow> {
+  const { datasets, collections } = requireAccount(request).view.items(history);
+  const numbered = (hids: readonly number[], among: readonly { id: string; hid: number; settledHid?: number }[]) => {
+    const known = new Map(among.map((one) => [hidOf(one), one.id]));
+    return hids.map((hid) => {
+      const id = known.get(hid);
+      if (id !== undefined) return id;
+      const reason = 'is not in this history, or is no collection where one is wanted';
+      throw apiErrors('bad-parameter', { parameter: `Number ${hid}`, reason });
+    });
+  };
+  const inputs = [
+    ...named(numbered(wish.dataset_hids ?? [], [...collections, ...datasets]), wish.dataset_names),
+    ...named(numbered(wish.dataset_collection_hids ?? [], collections), wish.dataset_collection_names),
+  ];
+  return extract(deps, request, { name: wish.workflow_name, jobs: wish.job_ids ?? [], mapped: [], inputs });
+}
+
+/** `mapped`: collections by which the jobs of one run are known. Errors: `api/not-found`, for what is not the caller's. */
+async function extract(
+  deps: Pick<ApiDeps, 'workflows'>,
+  request: FastifyRequest,
+  { jobs, mapped, ...wish }: Extraction & { mapped: readonly string[] },
+): Promise<Workflow> {
+  const { account, view } = requireAccount(request);
+  const absent = (what: string, id: string) => apiErrors('not-found', { what, id });
+  for (const id of jobs) if (view.get('job', id) === undefined) throw absent('job', id);
+  for (const { id } of wish.inputs) {
+    if ((view.get('dataset', id) ?? view.get('collection', id)) === undefined)
+      throw absent('dataset or collection', id);
+  }
+  const first = mapped.map((id) => {
+    const record = view.get('collection', id);
+    const [job] = record ? jobsMaking(view, record) : [];
+    if (job === undefined) throw absent('run over a collection', id);
+    return job;
+  });
+  const definition = readWorkflow(extracted(view, { ...wish, jobs: [...jobs, ...first] }));
+  return deps.workflows.create(account, { ...definition, uuid: deps.workflows.newUuid() });
+}
+
+function named(ids: readonly string[] | null | undefined, given: readonly string[] | null | undefined): ChosenInput[] {
+  return (ids ?? []).map((id, index) => ({ id, name: given?.[index] }));
+}
+
+async function originsOf({ datasets }: Pick<ApiDeps, Uses>, view: AccountView, history: string) {
+  return originsIn(view, await datasets.allItems(view, history));
+}
+
+async function shown(
+  deps: Pick<ApiDeps, Uses>,
+  view: AccountView,
+  history: { id: string; name: string },
+  message?: string,
+): Promise<string> {
+  const origins = await originsOf(deps, view, history.id);
+  const jobs = origins.slice(0, SHOWN_MAX).map((origin) => extractionJob(origin, deps.toolbox));
+  return extractionPage({ history, jobs, isCut: origins.length > SHOWN_MAX, ...(message ? { message } : {}) });
+}

@@ -1,0 +1,244 @@
+/** Ways to a new workflow: from a file, a text, a link, somebody else's, or with nothing in it yet. */
+
+import { readFile } from 'node:fs/promises';
+import type { FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { fetchText } from '../../remote/text.js';
+import { installHint } from '../../toolbox/shed/names.js';
+import { findIn } from '../../workflows/from-editor.js';
+import { replacedVersions } from '../../workflows/missing.js';
+import { readWorkflow } from '../../workflows/read.js';
+import { descriptor, descriptorUrl, registryOf, toolUrl } from '../../workflows/registries.js';
+import { missingTools } from '../../workflows/step-model.js';
+import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
+import type { Workflow } from '../../workflows/workflows.js';
+import { closedSignal } from '../datasets/display.js';
+import { requireAccount } from '../http/auth.js';
+import type { ApiDeps, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { type FormBody, jsonField, readForm, releaseAll } from '../http/form-body.js';
+import { entityId, flag, parse } from '../http/validation.js';
+import { workflowSummary } from '../serializers/workflow.js';
+import { refusePrivate } from '../uploads/upload-source.js';
+import { byNumbers, extractByNumbers } from './workflow-extraction.js';
+import { stepModelDeps, type WorkflowUses, withVersion } from './workflows.js';
+
+type Uses = WorkflowUses | 'uploads';
+
+const WAYS = [
+  'archive_source',
+  'archive_file',
+  'from_path',
+  'from_history_id',
+  'shared_workflow_id',
+  'workflow',
+] as const;
+const FETCH_MS = 60_000;
+
+const marks = z.looseObject({ publish: flag.nullish(), importable: flag.nullish(), hidden: flag.nullish() });
+const registered = z.object({
+  trs_url: z.string().max(4096).nullish(),
+  trs_server: z.string().max(255).nullish(),
+  trs_tool_id: z.string().max(1000).nullish(),
+  trs_version_id: z.string().max(255).nullish(),
+});
+const created = z.object({
+  workflow_name: z.string().max(1024).nullish(),
+  workflow_annotation: z.string().max(65_535).nullish(),
+});
+
+export const workflowImportRoutes: Routes<Uses> = (app, deps) => {
+  const { workflows } = deps;
+
+  app.post('/api/workflows', async (request, reply) => {
+    requireAccount(request);
+    const form = await readForm(request, deps.uploads);
+    try {
+      return await make(deps, request, form, closedSignal(reply));
+    } finally {
+      await releaseAll(form.files.values());
+    }
+  });
+
+  // As older clients and BioBlend send a file's content.
+  app.post('/api/workflows/upload', async (request) => {
+    const body = parse(z.looseObject({ workflow: z.unknown() }), request.body);
+    return summary(request, await add(deps, request, jsonField(body.workflow, 'workflow'), body));
+  });
+  app.post('/api/workflows/import', async (request) => {
+    const { workflow_id: id } = parse(z.object({ workflow_id: entityId }), request.body);
+    return summary(request, await copy(deps, request, id));
+  });
+
+  // The link "Import" of a shared workflow.
+  app.get('/workflow/imp', async (request, reply) => {
+    const { id } = parse(z.object({ id: entityId }), request.query);
+    await copy(deps, request, id);
+    return reply.redirect('/workflows/list', 302);
+  });
+
+  app.put('/workflow/create', async (request) => {
+    const { account } = requireAccount(request);
+    const { workflow_name: name, workflow_annotation: annotation } = parse(created, request.body);
+    if (!name?.trim()) throw apiErrors('bad-parameter', { parameter: 'workflow_name', reason: 'is missing' });
+    const definition = readWorkflow({ name, annotation: annotation ?? '', steps: {} });
+    const { record } = await workflows.create(account, { ...definition, uuid: workflows.newUuid() });
+    return { id: record.id, message: `Workflow ${record.name} has been created.` };
+  });
+};
+
+async function make(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+  { fields, files }: FormBody,
+  signal: AbortSignal,
+) {
+  const ways = WAYS.filter((way) => fields[way] || files.has(way));
+  const [way] = ways;
+  if (way === undefined) {
+    throw apiErrors('bad-parameter', { parameter: 'workflow', reason: `is missing: send one of ${WAYS.join(', ')}` });
+  }
+  if (way === 'from_path') {
+    throw apiErrors('bad-parameter', { parameter: 'from_path', reason: 'names a file of the server: send it instead' });
+  }
+  if (way === 'from_history_id') {
+    const { from_history_id: id, dataset_ids, dataset_collection_ids, ...wish } = fields;
+    const history = deps.histories.own(requireAccount(request).view, parse(entityId, id)).id;
+    // They are numbers in the history, whatever they are called here.
+    const numbers = { dataset_hids: dataset_ids, dataset_collection_hids: dataset_collection_ids };
+    return summary(request, await extractByNumbers(deps, request, history, parse(byNumbers, { ...wish, ...numbers })));
+  }
+  if (way === 'shared_workflow_id') return summary(request, await copy(deps, request, parse(entityId, fields[way])));
+  if (way === 'workflow') {
+    return summary(request, await add(deps, request, jsonField(fields.workflow, 'workflow'), fields));
+  }
+  const file = files.get('archive_file');
+  if (file) return imported(deps, request, await add(deps, request, await readFile(file.path, 'utf8'), fields));
+  const url = parse(z.string().max(4096), fields.archive_source);
+  if (url === 'trs_tool') {
+    const { text, source } = await registeredText(deps, parse(registered, fields), signal);
+    return imported(deps, request, await add(deps, request, text, { ...fields, source }));
+  }
+  const text = await textAt(deps, url, signal);
+  return imported(deps, request, await add(deps, request, text, { ...fields, source: url }));
+}
+
+/** By its address in a registry, as tutorials link to it; `trs_url` is that of a version, at any registry. */
+async function registeredText(
+  deps: Pick<ApiDeps, 'clock' | 'options'>,
+  wish: z.output<typeof registered>,
+  signal: AbortSignal,
+): Promise<{ text: string; source: string }> {
+  const { trs_url: url, trs_server: server, trs_tool_id: tool, trs_version_id: version } = wish;
+  if (!url && !(server && tool && version)) {
+    const reason = 'is missing: send it with trs_server and trs_version_id, or trs_url';
+    throw apiErrors('bad-parameter', { parameter: 'trs_tool_id', reason });
+  }
+  const address =
+    url ||
+    `${toolUrl(registryOf(deps.options['workflows.registries'], server ?? ''), tool ?? '')}/versions/${encodeURIComponent(version ?? '')}`;
+  const { content } = parse(
+    descriptor,
+    jsonField(await textAt(deps, descriptorUrl(address), signal), 'The registry’s answer'),
+  );
+  return { text: content, source: url || `trs:${server}:${tool}:${version}` };
+}
+
+/** The version of the caller's own workflow that came from there; imported when she has none. */
+export async function importedFrom(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+  by: 'trs_url' | 'url',
+  address: string,
+  signal: AbortSignal,
+): Promise<string> {
+  const { view } = requireAccount(request);
+  const known = [...view.list('workflow')].find(({ source, deleted }) => source === address && !deleted);
+  if (known) return newestId(deps.workflows.get(view, known.id));
+  const { text, source } =
+    by === 'trs_url'
+      ? await registeredText(deps, { trs_url: address }, signal)
+      : { text: await textAt(deps, address, signal), source: address };
+  return newestId(await add(deps, request, text, { source }));
+}
+
+function newestId({ record, versions }: Workflow): string {
+  return versions.at(-1)?.id ?? record.id;
+}
+
+export async function textAt(
+  { clock, options }: Pick<ApiDeps, 'clock' | 'options'>,
+  url: string,
+  signal: AbortSignal,
+): Promise<string> {
+  if (!/^https?:\/\//i.test(url)) {
+    throw apiErrors('bad-parameter', { parameter: 'archive_source', reason: 'must be a URL of http or https' });
+  }
+  const privateHosts = options['uploads.privateHosts'];
+  refusePrivate({ kind: 'url', url }, privateHosts);
+  try {
+    return await within(clock, FETCH_MS, signal, (limit) =>
+      fetchText({ clock }, { url }, { privateHosts, bytesMax: WORKFLOW_BYTES_MAX, signal: limit }),
+    );
+  } catch (cause) {
+    const reason = `cannot be fetched: ${cause instanceof Error ? cause.message : 'the connection broke'}`;
+    throw apiErrors('bad-parameter', { parameter: 'archive_source', reason }, { cause });
+  }
+}
+
+async function add(
+  deps: Pick<ApiDeps, Uses>,
+  request: FastifyRequest,
+  given: unknown,
+  fields: Record<string, unknown>,
+): Promise<Workflow> {
+  const { account, view } = requireAccount(request);
+  const { publish, importable, hidden } = parse(marks, fields);
+  if (publish && importable === false) {
+    throw apiErrors('bad-parameter', { parameter: 'importable', reason: 'must be true for a published workflow' });
+  }
+  const definition = readWorkflow(given, findIn(view));
+  const steps = definition.steps.map((step) => withVersion(deps, step));
+  return deps.workflows.create(
+    account,
+    { ...definition, steps },
+    {
+      ...(publish ? { published: true } : {}),
+      ...(importable ? { importable } : {}),
+      ...(hidden ? { hidden } : {}),
+      ...(typeof fields.source === 'string' ? { source: fields.source } : {}),
+    },
+  );
+}
+
+/** Somebody else's as one's own. */
+async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: string): Promise<Workflow> {
+  const { account } = requireAccount(request);
+  const { view, record } = await deps.workflows.readable(request.caller, id);
+  const { definition } = deps.workflows.definition(view, record.id);
+  return deps.workflows.create(account, { ...definition, name: `imported: ${definition.name}` });
+}
+
+function summary(request: FastifyRequest, workflow: Workflow) {
+  return workflowSummary(requireAccount(request).view, workflow);
+}
+
+/** Missing tools are named, and the workflow is kept all the same. */
+function imported(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, { record }: Workflow) {
+  const { view } = requireAccount(request);
+  const { definition } = deps.workflows.definition(view, record.id);
+  const tools = stepModelDeps(deps, request.caller);
+  const missing = missingTools(definition, tools);
+  const named = missing.map(({ id, version }) => (version ? `${id} (${version})` : id)).join(', ');
+  if (missing.length > 0) {
+    const hint = installHint(missing.map(({ id }) => id));
+    const message = `Workflow '${record.name}' was imported, but these tools are not installed here: ${named}${hint && `.${hint}`}`;
+    return { id: record.id, status: 'error', message };
+  }
+  if (definition.steps.length === 0) {
+    return { id: record.id, status: 'error', message: `Workflow '${record.name}' was imported, but it has no steps.` };
+  }
+  const words = [`Workflow '${record.name}' imported successfully.`, ...replacedVersions(definition, tools)];
+  return { id: record.id, status: 'success', message: words.join(' ') };
+}

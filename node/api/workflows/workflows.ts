@@ -1,0 +1,407 @@
+/** /api/workflows: what there is, one of them in each form, changes and versions. Making one is in workflow-imports.ts. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { page } from '../../data/histories/query.js';
+import { toolContext } from '../../jobs/submit/tool-context.js';
+import { lineageOf } from '../../toolbox/tool-address.js';
+import type { WorkflowDefinition } from '../../workflows/definition.js';
+import { format2Text, toFormat2 } from '../../workflows/format2-write.js';
+import { findIn, newestOf } from '../../workflows/from-editor.js';
+import { writeGa } from '../../workflows/ga.js';
+import { missingRepositories } from '../../workflows/missing.js';
+import { pictureOf } from '../../workflows/picture.js';
+import { readWorkflow } from '../../workflows/read.js';
+import { refactorAction, refactored } from '../../workflows/refactor.js';
+import { missingTools, type StepModelDeps, titleOf } from '../../workflows/step-model.js';
+import type { Workflow, WorkflowChange } from '../../workflows/workflows.js';
+import { requireAccount } from '../http/auth.js';
+import type { ApiDeps, Caller, Routes } from '../http/context.js';
+import { apiErrors } from '../http/errors.js';
+import { searched, searchFor, shownTo } from '../http/shown-lists.js';
+import { tagTexts } from '../http/tag-texts.js';
+import { sendText } from '../http/text.js';
+import { entityId, flag, parse, whole } from '../http/validation.js';
+import { invocationState } from '../serializers/invocation.js';
+import { galaxyTime } from '../serializers/time.js';
+import { changedAt, editorWorkflow, workflowDetails, workflowSummary } from '../serializers/workflow.js';
+import { previewWorkflow, runnableWorkflow } from '../serializers/workflow-run.js';
+
+export type WorkflowUses =
+  | 'workflows'
+  | 'invocations'
+  | 'toolbox'
+  | 'userTools'
+  | 'datatypes'
+  | 'histories'
+  | 'blobs'
+  | 'tables'
+  | 'clock'
+  | 'options';
+
+const listQuery = z.object({
+  show_deleted: flag.nullish(),
+  show_hidden: flag.nullish(),
+  show_published: flag.nullish(),
+  show_shared: flag.nullish(),
+  missing_tools: flag.nullish(),
+  skip_step_counts: flag.nullish(),
+  search: z.string().max(1000).nullish(),
+  sort_by: z.enum(['create_time', 'update_time', 'name']).nullish(),
+  sort_desc: flag.nullish(),
+  limit: whole({ min: 0, max: 10_000 }).nullish(),
+  offset: whole({ min: 0, max: 1_000_000 }).nullish(),
+});
+
+/** The client's editor has no number yet for a workflow that it has just made, and asks for the version "NaN". */
+const versionNumber = z
+  .union([z.enum(['', 'NaN']).transform(() => undefined), whole({ min: 0, max: 1_000_000 })])
+  .nullish()
+  .transform((value) => value ?? undefined);
+const showQuery = z.object({ version: versionNumber, legacy: flag.nullish(), instance: flag.nullish() });
+const downloadQuery = z.object({
+  ...showQuery.shape,
+  style: z
+    .enum(['export', 'ga', 'editor', 'legacy', 'run', 'instance', 'preview', 'format2', 'format2_wrapped_yaml'])
+    .nullish(),
+  format: z.string().max(100).nullish(),
+  history_id: entityId.nullish(),
+});
+
+const changeBody = z.looseObject({
+  workflow: z.record(z.string(), z.unknown()).nullish(),
+  name: z.string().max(1024).nullish(),
+  annotation: z.string().max(65_535).nullish(),
+  tags: tagTexts.nullish(),
+  hidden: flag.nullish(),
+  published: flag.nullish(),
+  importable: flag.nullish(),
+  menu_entry: flag.nullish(),
+  show_in_tool_panel: flag.nullish(),
+});
+
+const refactorBody = z.object({
+  actions: z.array(refactorAction).max(1000),
+  dry_run: flag.nullish(),
+  style: z.string().max(100).nullish(),
+});
+
+/** A workflow is named by its id, by that of one of its versions, or by the UUID in one. */
+const idParam = z.object({
+  id: z.string().regex(/^([0-9a-f]{16}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$/i, 'malformed-id'),
+});
+
+const pictureQuery = z.object({ ...idParam.shape, version: versionNumber });
+
+export function workflowId(request: FastifyRequest): string {
+  return parse(idParam, request.params).id;
+}
+
+export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
+  const { workflows } = deps;
+
+  app.get('/api/workflows', async (request, reply) => {
+    const query = parse(listQuery, request.query);
+    const found = await listed(deps, request.caller, query);
+    reply.header('total_matches', found.length);
+    const shown = page(found, query.offset ?? undefined, query.limit ?? undefined);
+    if (!query.missing_tools) return shown.map(({ view, workflow }) => workflowSummary(view, workflow));
+    const tools = stepModelDeps(deps, request.caller);
+    return missingRepositories(
+      shown.map(({ view, workflow: { record } }) => {
+        const { definition } = workflows.definition(view, record.id);
+        return { name: record.name, missing: missingTools(definition, tools).map((one) => one.id) };
+      }),
+    );
+  });
+
+  app.get('/api/workflows/menu', async (request) => {
+    const { view } = requireAccount(request);
+    const own = workflows.list(view).filter(({ record }) => !record.deleted && !record.hidden);
+    return {
+      ids_in_menu: own.filter(({ record }) => record.showInToolPanel).map(({ record }) => record.id),
+      workflows: own.map((one) => workflowSummary(view, one)),
+    };
+  });
+
+  app.put('/api/workflows/menu', async (request) => {
+    const { account, view } = requireAccount(request);
+    const { workflow_ids: ids } = parse(
+      z.object({ workflow_ids: z.array(entityId).max(1000).nullish() }),
+      request.body,
+    );
+    const shown = new Set(ids ?? []);
+    for (const { record } of workflows.list(view)) {
+      const showInToolPanel = shown.has(record.id);
+      if ((record.showInToolPanel ?? false) !== showInToolPanel) {
+        await workflows.update(account, record.id, { showInToolPanel });
+      }
+    }
+    return { message: 'The workflows in the tool panel are those now.', status: 'done' };
+  });
+
+  app.get('/api/workflows/:id', async (request) => {
+    const { version } = parse(showQuery, request.query);
+    const { view, workflow, found, isInner } = await asked(deps, request, version);
+    // One that is only a step of another is asked for by the same id again.
+    return { ...workflowDetails(view, workflow, found), ...(isInner ? { id: workflowId(request) } : {}) };
+  });
+
+  // How often the caller ran it, by how that went.
+  app.get('/api/workflows/:id/counts', async (request) => {
+    const { record } = await workflows.readable(request.caller, workflowId(request));
+    const { view } = request.caller;
+    const counts: { [state: string]: number } = {};
+    if (view === undefined) return counts;
+    for (const one of deps.invocations.list(view)) {
+      if (one.workflow !== record.id) continue;
+      const state = invocationState(one);
+      counts[state] = (counts[state] ?? 0) + 1;
+    }
+    return counts;
+  });
+
+  app.get('/api/workflows/:id/versions', async (request) => {
+    const { view, record } = await workflows.readable(request.caller, workflowId(request));
+    return workflows.get(view, record.id).versions.map(({ createdAt, steps }, version) => ({
+      version,
+      update_time: galaxyTime(createdAt),
+      steps,
+    }));
+  });
+
+  const download = async (request: FastifyRequest, reply: FastifyReply) => {
+    const query = parse(downloadQuery, request.query);
+    const { view, workflow, found } = await asked(deps, request, query.version);
+    const { record } = workflow;
+    const { definition } = found;
+    switch (query.style ?? 'export') {
+      case 'editor':
+        return editorWorkflow(found, stepModelDeps(deps, request.caller));
+      case 'instance':
+      case 'legacy':
+        return workflowDetails(view, workflow, found);
+      case 'run': {
+        const history = await runHistory(deps, request.caller, query.history_id ?? undefined);
+        return runnableWorkflow(view, workflow, found, stepModelDeps(deps, request.caller, history));
+      }
+      case 'preview':
+        return previewWorkflow(definition, stepModelDeps(deps, request.caller));
+      case 'format2':
+        if (query.format === 'json-download') return toFormat2(definition);
+        return reply.type('text/yaml; charset=utf-8').send(format2Text(definition));
+      case 'format2_wrapped_yaml':
+        return { yaml_content: format2Text(definition) };
+      default: {
+        if (query.format === 'json-download') {
+          const name = record.name.replace(/[^\w.,^ @()-]/g, '_').slice(0, 150);
+          reply.header('content-disposition', `attachment; filename="Galaxy-Workflow-${name}.ga"`);
+          reply.type('application/galaxy-archive');
+        } else reply.type('application/json; charset=utf-8');
+        return reply.send(JSON.stringify({ ...writeGa(definition), version: found.version }, null, 4));
+      }
+    }
+  };
+  app.get('/api/workflows/:id/download', download);
+  // Where BioBlend looks for it.
+  app.get('/api/workflows/download/:id', download);
+
+  // What reports, pages and the page "Export" show of it.
+  app.get('/workflow/gen_image', async (request, reply) => {
+    const { id, version } = parse(pictureQuery, request.query);
+    const { found } = await asked(deps, request, version, id);
+    const tools = stepModelDeps(deps, request.caller);
+    const picture = pictureOf(found.definition, (step) => titleOf(step, tools));
+    return reply.type('image/svg+xml').header('cache-control', 'private, no-cache').send(picture);
+  });
+
+  app.put('/api/workflows/:id', async (request) => {
+    const { account, view, id } = await ownWorkflow(deps, request);
+    const { workflow, ...beside } = parse(changeBody, request.body);
+    const sent = parse(changeBody, { ...beside, ...workflow });
+    const known = Object.keys(changeBody.shape).concat('steps');
+    if (!known.some((name) => Object.hasOwn(sent, name))) {
+      throw apiErrors('bad-parameter', { parameter: 'workflow', reason: 'is missing: send what is to change' });
+    }
+    const definition = sent.steps === undefined ? undefined : saved(deps, view, id, sent);
+    const changed = await workflows.update(account, id, changeOf(sent), definition);
+    return workflowDetails(view, changed, workflows.definition(view, id));
+  });
+
+  app.put('/api/workflows/:id/refactor', async (request) => {
+    const { account, view, id } = await ownWorkflow(deps, request);
+    const { actions, dry_run: isTrial, style } = parse(refactorBody, request.body);
+    const { version, definition: before } = workflows.definition(view, id);
+    const file = refactored(writeGa(before), before, actions, {
+      newestVersion: (tool) => deps.toolbox.tool(lineageOf(tool))?.version,
+      newestWorkflow: (one) => newestOf(view, one),
+    });
+    const definition = readWorkflow(file, findIn(view, before));
+    if (!isTrial) {
+      const { name, annotation } = definition;
+      await workflows.update(account, id, { name, annotation }, definition);
+    }
+    const changed = isTrial ? { version, definition } : workflows.definition(view, id);
+    return {
+      action_executions: actions.map((action) => ({ action, messages: [] })),
+      workflow:
+        style === 'editor'
+          ? editorWorkflow(changed, stepModelDeps(deps, request.caller))
+          : { ...writeGa(changed.definition), version: changed.version },
+      dry_run: isTrial ?? false,
+    };
+  });
+
+  app.delete('/api/workflows/:id', async (request, reply) => {
+    const { account, id } = await ownWorkflow(deps, request);
+    const { record } = await workflows.update(account, id, { deleted: true });
+    // BioBlend 1.0, which names JSON in every request, fails unless it can read a text from the answer.
+    if (request.headers['content-type'] === 'application/json') {
+      return sendText(reply, `Workflow '${record.name}' successfully deleted`);
+    }
+    return reply.code(204).send();
+  });
+  app.post('/api/workflows/:id/undelete', async (request, reply) => {
+    const { account, id } = await ownWorkflow(deps, request);
+    await workflows.update(account, id, { deleted: false });
+    return reply.code(204).send();
+  });
+};
+
+export async function ownWorkflow({ workflows }: Pick<ApiDeps, 'workflows'>, request: FastifyRequest) {
+  const caller = requireAccount(request);
+  const { id } = await workflows.shown.changeable(caller, workflows.idOf(caller.view, workflowId(request)));
+  return { ...caller, id };
+}
+
+export function stepModelDeps(
+  deps: Pick<ApiDeps, 'toolbox' | 'userTools' | 'datatypes' | 'blobs' | 'tables'>,
+  caller: Caller,
+  history = '',
+): StepModelDeps & Pick<ApiDeps, 'datatypes'> {
+  const { toolbox, datatypes, userTools } = deps;
+  const { view } = caller;
+  return {
+    toolbox,
+    datatypes,
+    context: view ? toolContext(view, history, deps) : NO_CONTEXT,
+    ownTool: (uuid) => view && userTools.tool(view, caller, uuid),
+  };
+}
+
+/** What a tool sees of somebody who has nothing here. */
+const NO_CONTEXT = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: '' };
+
+async function runHistory({ histories }: Pick<ApiDeps, 'histories'>, { view }: Caller, asked: string | undefined) {
+  if (view === undefined) return '';
+  const history = asked ? histories.own(view, asked) : histories.pickCurrent(view);
+  if (history) await histories.catchUp(view, [history]);
+  return history?.id ?? '';
+}
+
+async function asked(
+  { workflows }: Pick<ApiDeps, 'workflows'>,
+  request: FastifyRequest,
+  number: number | undefined,
+  named = workflowId(request),
+): Promise<{
+  view: AccountView;
+  workflow: Workflow;
+  found: { version: number; definition: WorkflowDefinition };
+  isInner: boolean;
+}> {
+  const { view, record } = await workflows.readable(request.caller, named);
+  const workflow = workflows.get(view, record.id);
+  const inner = workflows.inner(view, record.id, named);
+  const found = inner
+    ? { version: 0, definition: inner }
+    : workflows.definition(view, record.id, versionAsked(workflow, number, named));
+  return { view, workflow, found, isInner: inner !== undefined };
+}
+
+/** The number that was asked for; that of the version by whose id the workflow was named; the newest. */
+function versionAsked({ versions }: Workflow, number: number | undefined, named: string): number | undefined {
+  const own = versions.findIndex(({ id }) => id === named);
+  return number ?? (own < 0 ? undefined : own);
+}
+
+/** A tool that the editor named without a version is the one that it showed. */
+function saved(
+  deps: Pick<ApiDeps, 'workflows' | 'toolbox'>,
+  view: AccountView,
+  id: string,
+  sent: object,
+): WorkflowDefinition {
+  const { definition: before } = deps.workflows.definition(view, id);
+  const definition = readWorkflow({ name: before.name, ...sent, uuid: undefined }, findIn(view, before));
+  return { ...definition, steps: definition.steps.map((step) => withVersion(deps, step)) };
+}
+
+export function withVersion(
+  { toolbox }: Pick<ApiDeps, 'toolbox'>,
+  step: WorkflowDefinition['steps'][number],
+): WorkflowDefinition['steps'][number] {
+  if (step.tool === undefined || step.tool.version !== '' || step.tool.uuid !== undefined) return step;
+  return { ...step, tool: { ...step.tool, version: toolbox.tool(step.tool.id)?.version ?? '' } };
+}
+
+function changeOf(sent: z.output<typeof changeBody>): WorkflowChange {
+  const { name, annotation, tags, hidden, published, importable } = sent;
+  const panel = sent.show_in_tool_panel ?? sent.menu_entry;
+  const change = {
+    name,
+    annotation,
+    tags,
+    hidden,
+    published,
+    importable,
+    showInToolPanel: panel,
+  };
+  return Object.fromEntries(Object.entries(change).filter(([, value]) => value != null)) as WorkflowChange;
+}
+
+interface Listed {
+  view: AccountView;
+  workflow: Workflow;
+}
+
+const ORDERS: Record<'create_time' | 'update_time' | 'name', (a: Workflow, b: Workflow) => number> = {
+  create_time: (a, b) => a.record.createdAt - b.record.createdAt,
+  update_time: (a, b) => changedAt(a) - changedAt(b),
+  name: (a, b) => a.record.name.localeCompare(b.record.name),
+};
+
+/** In order. What is in them is not read: that takes long, and a page shows few of all that are published. */
+async function listed(
+  { workflows }: Pick<ApiDeps, 'workflows'>,
+  caller: Caller,
+  query: z.output<typeof listQuery>,
+): Promise<Listed[]> {
+  const isSearched = searchFor(query.search);
+  const deleted = query.show_deleted ?? /\bis:deleted\b/.test(query.search ?? '');
+  const hidden = query.show_hidden ?? false;
+  if (query.show_shared && (query.show_deleted || hidden)) {
+    const reason = 'cannot be true beside show_deleted or show_hidden';
+    throw apiErrors('bad-parameter', { parameter: 'show_shared', reason });
+  }
+  const shown = await shownTo(caller, workflows.shown, {
+    show_own: true,
+    show_published: query.show_published ?? caller.view === undefined,
+    show_shared: query.show_shared ?? !(deleted || hidden),
+  });
+  const found = shown.flatMap(({ view, ids }) =>
+    workflows
+      .list(view, ids)
+      .filter(({ record }) => (record.deleted ?? false) === deleted && (record.hidden ?? false) === hidden)
+      .filter(({ record }) => isSearched(searched(view, record, caller)))
+      .map((workflow) => ({ view, workflow, isOwn: view.account === caller.account })),
+  );
+  const by = query.sort_by ?? 'update_time';
+  const turn = (query.sort_desc ?? by !== 'name') ? -1 : 1;
+  found.sort((a, b) => {
+    // Without a wish one's own come first.
+    if (query.sort_by == null && a.isOwn !== b.isOwn) return a.isOwn ? -1 : 1;
+    return turn * ORDERS[by](a.workflow, b.workflow);
+  });
+  return found;
+}

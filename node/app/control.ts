@@ -1,0 +1,82 @@
+/** What a running node does for the commands that reach it through its control socket. Part of the root (node.ts). */
+import { backupStatus, backupText } from '../../protocol/ops/backup/record.js';
+import { backupCommands } from '../../protocol/ops/backup/service.js';
+import { optionCommands } from '../../protocol/runtime/config/live-options.js';
+import type { ControlHandler } from '../../protocol/runtime/control.js';
+import { jobCommands } from '../commands/jobs.js';
+import { userAdminCommands } from '../commands/user-admin.js';
+import { linkCommands, userCommands } from '../commands/users.js';
+import { workflowCommands } from '../commands/workflows.js';
+import { awayCommand } from '../network/away/command.js';
+import { drainCommand } from '../network/drain/command.js';
+import type { Drain } from '../network/drain/drain.js';
+import { RECEIPT_FILE } from '../network/drain/receipt-file.js';
+import type { NetworkRecord } from '../network/network-record.js';
+import type { NodeStatus } from '../status/node-status.js';
+import type { Overview } from '../status/overview.js';
+import { statusText } from '../status/status-text.js';
+import type { NodeCore } from './core.js';
+import { joinCommand } from './join-command.js';
+import type { Domain } from './services.js';
+
+export interface ControlDeps {
+  core: NodeCore;
+  domain: Domain;
+  drain: Drain;
+  status: NodeStatus;
+  overview: Overview;
+  canStop: ControlHandler;
+  takePart: (record: NetworkRecord) => Promise<void>;
+  /** The address that the node listens on. */
+  url: () => string;
+  /** How long it is away when nobody says it. */
+  awayMs: () => number;
+  /** Ends the process once the answer has left. */
+  end: () => void;
+  /** The same, and a drain that is under way counts as interrupted. */
+  stop: () => void;
+}
+
+export function controlCommands(deps: ControlDeps): Record<string, ControlHandler> {
+  const { core, domain, drain, status } = deps;
+  const { folder, store, blobs, accounts, neighbours } = core;
+  const { toolbox, jobs, passwords, histories } = domain;
+  const { clock, logger } = core.runtime;
+  return {
+    ...backupCommands({ folder, store, blobs: () => blobs, clock, log: logger }),
+    ...userCommands(accounts),
+    ...linkCommands(accounts, passwords),
+    ...userAdminCommands({ accounts, histories }),
+    ...workflowCommands(accounts, toolbox, deps.url),
+    ...jobCommands({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
+    ...optionCommands(core.live),
+    drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),
+    away: awayCommand({
+      absence: () => neighbours.now.absence,
+      drainState: () => drain.state,
+      get usualMs() {
+        return deps.awayMs();
+      },
+      end: deps.end,
+    }),
+    'can-stop': deps.canStop,
+    join: joinCommand({ core, takePart: deps.takePart }),
+    stop: async () => {
+      deps.stop();
+      return {};
+    },
+    'usage-refresh': () => domain.usage.refresh(),
+    'reload-tools': async () => {
+      await toolbox.reload();
+      return { tools: toolbox.tools().length, problems: toolbox.problems() };
+    },
+    diagnosis: async () => neighbours.now.facts()?.diagnosis ?? null,
+    overview: async () => deps.overview.report(),
+    status: async () => {
+      const report = status.report({ admin: true });
+      const backups = backupStatus(folder.path);
+      const text = [...statusText(report, toolbox.problems()), ...backupText(backups)];
+      return { ...report, ...backups, addresses: neighbours.now.addresses(), fetched: neighbours.now.fetched, text };
+    },
+  };
+}

@@ -1,0 +1,314 @@
+/**
+ * The node without its doors: data folder, store, account log, blobs, accounts. Commands beside a stopped node
+ * (`user create`, `join`) work on this; a running node builds its doors around it (node.ts).
+ */
+
+import type { BlobStore } from '../../protocol/blobs/blob.js';
+import { openBlobStore } from '../../protocol/blobs/blob-store.js';
+import { settleBlobFolder } from '../../protocol/blobs/shared-folder.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import { viewRecordsIn } from '../../protocol/log/memory-bound.js';
+import { createSegmentTrust } from '../../protocol/log/segment-trust.js';
+import { openAccountLog } from '../../protocol/log/store-account-log.js';
+import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
+import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
+import type { ConfigSources } from '../../protocol/runtime/config/config.js';
+import { LiveOptions, NO_SOURCES } from '../../protocol/runtime/config/live-options.js';
+import { type DataFolder, type FolderInfo, folderErrors } from '../../protocol/runtime/data-folder.js';
+import { type OpenEventLoop, openEventLoop } from '../../protocol/runtime/event-loop.js';
+import { Lifecycle, type Part } from '../../protocol/runtime/lifecycle.js';
+import { createLogger, type Logger } from '../../protocol/runtime/logging/logger.js';
+import { type CreateHost, hostOnLibp2p } from '../../protocol/runtime/p2p/create-host.js';
+import { type Random, randomHex, systemRandom } from '../../protocol/runtime/random.js';
+import { Lineage } from '../../protocol/runtime/store/lineage.js';
+import { upgradeFolder } from '../../protocol/runtime/store/migrations/upgrade.js';
+import { levelStores, type Store, type Stores } from '../../protocol/runtime/store/store.js';
+import { loadNodeKey, type NodeKey } from '../../protocol/trust/identity.js';
+import { KEY_FILES } from '../../protocol/trust/init-folder.js';
+import { IdSource } from '../../protocol/wire/ids.js';
+import { Accounts } from '../accounts/accounts.js';
+import { openSealer } from '../accounts/auth/api-keys.js';
+import { KeyRing } from '../accounts/auth/key-ring.js';
+import type { Hasher } from '../accounts/auth/passwords.js';
+import type { SessionIssuers } from '../accounts/auth/session.js';
+import { HeldLeases } from '../accounts/held-leases.js';
+import { LocalDirectory } from '../accounts/local-directory.js';
+import { LocalLeases } from '../accounts/local-leases.js';
+import { admitsVisitors, visitorsIn } from '../accounts/visitors.js';
+import { HandlerPool, type HandlerPoolOptions } from '../jobs/handler/handler-pool.js';
+import type { Executor } from '../jobs/run-spec.js';
+import { NODE_NAMESPACE } from '../namespaces.js';
+import { GuestLeases } from '../network/failover/guest-leases.js';
+import { Origins } from '../network/homes/origins.js';
+import { Unmerged } from '../network/homes/unmerged.js';
+import { CurrentNeighbours } from '../network/neighbours.js';
+import { type NetworkRecord, readNetworkRecord } from '../network/network-record.js';
+import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
+import { NODE_MIGRATIONS } from './migrations.js';
+
+/** What time, chance and the log are, and what stands between a node and its machine; tests pass their own. */
+export interface NodeRuntime {
+  clock: Clock;
+  random: Random;
+  logger: Logger;
+  /** Where the options came from, and are read again at a reload. */
+  sources?: ConfigSources;
+  createHost?: CreateHost;
+  stores?: Stores;
+  openBlobs?: typeof openBlobStore;
+  /** False: the node has only the tools of `tools.folders`, and installed ones. */
+  bundledTools?: boolean;
+  /** False: it neither offers nor fetches visualisations. */
+  visualizations?: boolean;
+  /** True: the usage tables follow the log from the start on, and not only once somebody has asked. */
+  followsUsage?: boolean;
+  /** Without it the event loop is not watched. */
+  eventLoop?: OpenEventLoop | undefined;
+  /** Of passwords. */
+  hasher?: Hasher | undefined;
+  /** Runs the jobs. */
+  createExecutor?: (deps: { clock: Clock; log: Logger }, options: HandlerPoolOptions) => Executor & Part;
+}
+
+const MACHINE = {
+  sources: NO_SOURCES,
+  createHost: hostOnLibp2p,
+  stores: levelStores,
+  openBlobs: openBlobStore,
+  bundledTools: true,
+  visualizations: true,
+  followsUsage: false,
+  createExecutor: (...given) => new HandlerPool(...given),
+} satisfies Partial<NodeRuntime>;
+
+export interface NodeCore {
+  /** The values in force: live ones change in place. */
+  options: NodeOptions;
+  live: LiveNodeOptions;
+  runtime: Omit<Required<NodeRuntime>, 'hasher' | 'eventLoop'> & Pick<NodeRuntime, 'hasher'>;
+  folder: DataFolder;
+  info: FolderInfo;
+  key: NodeKey;
+  store: Store;
+  lineage: Lineage;
+  ids: IdSource;
+  log: AccountLog;
+  blobs: BlobStore;
+  leases: HeldLeases;
+  /** `leases`, and those of accounts for whose home this node stands in. */
+  guests: GuestLeases;
+  unmerged: Unmerged;
+  origins: Origins;
+  neighbours: CurrentNeighbours;
+  localDirectory: LocalDirectory;
+  keyRing: KeyRing;
+  accounts: Accounts;
+  /** Whose word on who somebody is counts here. */
+  sessionTrust: () => SessionIssuers;
+  membership: Membership;
+  /** Undefined for commands beside a stopped node. */
+  monitor: Monitor | undefined;
+  /** Registers parts; the root adds its doors to the same list, so that one stop reverses it all. */
+  lifecycle: Lifecycle;
+}
+
+/** Whether this node belongs to a network; changes once, when it joins. */
+export class Membership {
+  private isListed: (peer: string) => boolean = () => false;
+
+  constructor(private current: NetworkRecord | undefined) {}
+
+  get record(): NetworkRecord | undefined {
+    return this.current;
+  }
+
+  join(record: NetworkRecord): void {
+    this.current = record;
+  }
+
+  /** Whether the network's member list has the peer. */
+  admits(peer: string): boolean {
+    return this.isListed(peer);
+  }
+
+  useMembers(isListed: (peer: string) => boolean): void {
+    this.isListed = isListed;
+  }
+}
+
+export function systemRuntime(options: NodeOptions): NodeRuntime {
+  return {
+    clock: systemClock,
+    eventLoop: openEventLoop,
+    followsUsage: true,
+    random: systemRandom,
+    logger: createLogger({ level: options.logLevel, name: 'galaxy-node' }),
+  };
+}
+
+/** Takes the folder, opens everything in it, and starts it. The caller ends it with `lifecycle.stop()`. */
+export async function openNodeCore(
+  options: NodeOptions,
+  folder: DataFolder,
+  given: NodeRuntime = systemRuntime(options),
+  monitor?: Monitor,
+): Promise<NodeCore> {
+  const runtime = { ...MACHINE, ...given };
+  const { clock, random, logger, stores } = runtime;
+  const live = new LiveOptions({ log: logger, clock }, NODE_OPTIONS, options, runtime.sources);
+  const key = await loadNodeKey(folder.file(KEY_FILES.node));
+  if (key.peerId !== folder.info.peerId) {
+    throw folderErrors('other-owner', { folder: folder.path, found: folder.info.peerId, peer: key.peerId });
+  }
+  folder.lock(new Date(clock.now()).toISOString());
+  const lifecycle = new Lifecycle({ log: logger });
+  lifecycle.add('folder', { stop: async () => folder.unlock() });
+  // Opening a large folder takes a while, and whoever watches is told that it is starting.
+  if (monitor) lifecycle.add('monitor', monitor);
+  try {
+    // Each part is there as soon as it is registered; what failed to open leaves nothing running behind it.
+    await lifecycle.start();
+    await upgradeFolder({ folder, migrations: NODE_MIGRATIONS, stores, clock, log: logger });
+    const storeFolder = folder.file('store');
+    // What may refuse this start comes before the first change.
+    stores.refuseDamaged(storeFolder, { mustExist: folder.info.boot > 0, tables: false });
+    const sealer = await openSealer(folder.file('sealing.key'), { random });
+    const sharedFolder = options['storage.sharedFolder'];
+    const places = { dataFolder: folder.path, sharedFolder, peerId: key.peerId };
+    const blobFolder = await settleBlobFolder({ log: logger, random }, places);
+    const opened = await stores.open(storeFolder);
+    lifecycle.add('store', { stop: () => opened.close() });
+    monitor?.watchStore(opened, storeFolder);
+    const lineage = lifecycle.add('lineage', await Lineage.open(opened, clock, randomHex(random, 16)));
+    const { store } = lineage;
+    const info = folder.countStart();
+    await lifecycle.start();
+
+    const membership = new Membership(await readNetworkRecord(store));
+    const ids = lifecycle.add(
+      'ids',
+      new IdSource(
+        // Its horizon moves with the time, and a node at rest has no news for anybody.
+        { clock, random, store: lineage.uncounted, log: logger },
+        { namespace: NODE_NAMESPACE.ids, nodeNumber: membership.record?.nodeNumber },
+      ),
+    );
+    const unclaimed = new Set<string>();
+    const localDirectory = new LocalDirectory({
+      store,
+      peerId: key.peerId,
+      onClaimed: (account) => unclaimed.add(account),
+    });
+    const leases = lifecycle.add(
+      'leases',
+      new HeldLeases({
+        store,
+        own: new LocalLeases({ signer: key, clock }),
+        isOwn: (account) => membership.record === undefined || unclaimed.has(account),
+      }),
+    );
+    const guests = lifecycle.add('guest leases', new GuestLeases({ store, held: leases }));
+    for await (const account of localDirectory.accounts()) unclaimed.add(account);
+    // They are in no directory, and stay with this node when it joins a network.
+    for await (const account of visitorsIn(store)) unclaimed.add(account);
+    const neighbours = new CurrentNeighbours({ leases, directory: localDirectory });
+    membership.useMembers((peer) => neighbours.now.admits(peer));
+    const coordinator = () => membership.record?.coordinator;
+    const origins = new Origins({ leases, coordinator });
+    const trust = createSegmentTrust({ signer: key, coordinator, origin: (account) => origins.of(account) });
+    const unmerged = new Unmerged({ store, leases });
+    const log = lifecycle.add(
+      'account log',
+      await openAccountLog(
+        {
+          store,
+          clock,
+          random,
+          log: logger,
+          leases: guests,
+          trust,
+          withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
+        },
+        { folder: storeFolder, viewRecordsMax: viewRecordsIn(options['storage.memoryBytes']) },
+      ),
+    );
+    const blobs = lifecycle.add(
+      'blobs',
+      await runtime.openBlobs(
+        { store, clock, log: logger, random },
+        live.follow(() => ({
+          folder: blobFolder,
+          shared: sharedFolder === null ? undefined : { workFolder: folder.path },
+          minFreeBytes: options['storage.minFreeBytes'],
+          capacityBytes: options['storage.capacityBytes'],
+        })),
+      ),
+    );
+    const keyRing = new KeyRing(sealer, { random });
+    if (membership.record) keyRing.use(membership.record.networkKey);
+    const sessionTrust = (): SessionIssuers => {
+      const coordinator = membership.record?.coordinator;
+      return {
+        issuers: coordinator ? [coordinator, key.peerId] : [key.peerId],
+        coordinator,
+        admits: (peer) => membership.admits(peer),
+        takesDetours: neighbours.now.takesDetours,
+      };
+    };
+    const accounts = lifecycle.add(
+      'accounts',
+      new Accounts(
+        {
+          store,
+          accountLog: log,
+          leases: guests,
+          directory: neighbours.directory,
+          ids,
+          clock,
+          random,
+          signer: key,
+          sealer: keyRing,
+          log: logger,
+          hasher: runtime.hasher,
+          visitors: {
+            mayCome: () => membership.record === undefined && admitsVisitors(options),
+            mayStay: () => options.requireLogin !== true,
+            onCome: (account) => unclaimed.add(account),
+            elsewhere: () => neighbours.now.accountCalls,
+          },
+          trust: sessionTrust,
+        },
+        live.follow(() => ({ passwordHashing: options.passwordHashing, sessionHours: options.sessionHours })),
+      ),
+    );
+    await lifecycle.start();
+    return {
+      options,
+      live,
+      runtime,
+      folder,
+      info,
+      key,
+      store,
+      lineage,
+      ids,
+      log,
+      blobs,
+      leases,
+      guests,
+      unmerged,
+      origins,
+      neighbours,
+      localDirectory,
+      keyRing,
+      accounts,
+      sessionTrust,
+      monitor,
+      membership,
+      lifecycle,
+    };
+  } catch (error) {
+    await lifecycle.stop();
+    throw error;
+  }
+}

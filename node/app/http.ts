@@ -1,0 +1,79 @@
+/**
+ * Builds the web and API doors of a running node (node.ts): hands them the domain, and adds the routes that only the
+ * node itself can answer.
+ */
+
+import type { ControlHandler } from '../../protocol/runtime/control.js';
+import { userSummaries } from '../accounts/user-summary.js';
+import { RequestEffects } from '../api/http/effects.js';
+import { type OnRequest, requestsUnderWay } from '../api/http/requests-under-way.js';
+import { type ApiServer, createApiServer } from '../api/server.js';
+import { enterRoutes } from '../api/site/enter.js';
+import { nodeAdminRoutes } from '../api/site/node-admin.js';
+import { nodeStatusRoutes } from '../api/site/node-status.js';
+import { preferredNodeRoutes } from '../api/site/preferred-node.js';
+import { reachabilityRoutes } from '../api/site/reachability.js';
+import type { NodeStatus } from '../status/node-status.js';
+import type { Overview } from '../status/overview.js';
+import { createWeb } from '../web/web.js';
+import type { NodeCore } from './core.js';
+import type { Domain } from './services.js';
+
+export interface DoorsDeps {
+  core: NodeCore;
+  domain: Domain;
+  /** Its name changes when the node joins a network. */
+  identity: { name: string; peerId: string };
+  status: NodeStatus;
+  overview: Overview;
+  canStop: ControlHandler;
+  siteUrl: () => string;
+  /** Requests wait for it. */
+  opening: Promise<void>;
+  onRequest: OnRequest;
+  /** Checks an option's value, writes it durably into the configuration file, and applies it. `core.options` has the values. */
+  setOption: NodeCore['live']['set'];
+}
+
+/** The web door is added to the core's lifecycle; the server that is returned is the caller's to start and stop. */
+export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
+  const { core, domain, identity, siteUrl } = deps;
+  const { options, accounts, blobs, log, key: signer, lifecycle } = core;
+  const { clock, random, logger } = core.runtime;
+  const { homes, tickets, visualizations } = domain;
+  const networkUrl = () => core.neighbours.now.networkUrl;
+  const web = lifecycle.add('web', createWeb({ clock, log: logger, identity, options, visualizations, networkUrl }));
+  const effects = new RequestEffects(() => networkUrl() !== undefined);
+  log.onApplied(({ own }) => own && effects.note());
+  core.neighbours.directory.beforeChange(() => effects.note());
+  return createApiServer(
+    { ...domain, accounts, blobs, options, clock, random, log: logger, identity, siteUrl, web, effects },
+    {
+      listen: options.listen,
+      opening: deps.opening,
+      monitor: core.monitor,
+      networkUrl,
+      detour: () => core.neighbours.now.detour,
+      signer,
+      origins: () => {
+        const network = networkUrl();
+        return network === undefined ? [] : [new URL(network).origin];
+      },
+      whenHere: (account) => homes.whenHere(account),
+      routes: [
+        enterRoutes({ tickets, homes }),
+        reachabilityRoutes({ signer }),
+        nodeStatusRoutes({ status: deps.status }),
+        nodeAdminRoutes({
+          overview: deps.overview,
+          canStop: (signal) => deps.canStop({}, () => {}, signal),
+          users: () => userSummaries(accounts),
+          setOption: deps.setOption,
+          clock,
+        }),
+        preferredNodeRoutes({ prefer: (account, node) => core.neighbours.now.prefer(account, node) }),
+        requestsUnderWay(deps.onRequest),
+      ],
+    },
+  );
+}

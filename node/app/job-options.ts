@@ -1,0 +1,53 @@
+/** What a node's options mean for its jobs. Part of the composition root (domain.ts). */
+import { totalmem } from 'node:os';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { JobManagerOptions, JobRules } from '../jobs/manager.js';
+import { loadRouting } from '../jobs/routing/load.js';
+import { problemText } from '../jobs/routing/problems.js';
+import type { NodeOptions } from '../options.js';
+
+const PROBLEMS_LOGGED_MAX = 20;
+
+/** Every option that the two functions below read. */
+export const JOB_OPTIONS = [
+  ...['jobs.slots', 'jobs.cores', 'jobs.memoryMb', 'jobs.walltimeMinutes', 'jobs.processesMax'],
+  ...['jobs.batchSlots', 'jobs.queueMax', 'jobs.conf', 'jobs.tpv', 'interactive.walltimeMinutes'],
+  ...['uploads.sizeMaxBytes', 'uploads.privateHosts', 'uploads.fileSources', 'storage.minFreeBytes'],
+] as (keyof NodeOptions)[];
+
+export function jobLimitsOf(options: NodeOptions) {
+  const minutes = options['jobs.walltimeMinutes'];
+  return {
+    queueMax: options['jobs.queueMax'],
+    coresPerJob: options['jobs.cores'] ?? 1,
+    coresMax: options['jobs.cores'] ?? undefined,
+    memoryMbPerJob: options['jobs.memoryMb'] ?? Math.floor(totalmem() / 2 ** 20 / options['jobs.slots']),
+    memoryMbMax: options['jobs.memoryMb'] ?? undefined,
+    walltimeMs: minutes === null ? null : Math.ceil(minutes * 60_000),
+    processesMax: options['jobs.processesMax'],
+    batchSlots: options['jobs.batchSlots'],
+    fetchBytesMax: options['uploads.sizeMaxBytes'],
+    minFreeBytes: options['storage.minFreeBytes'],
+    privateHosts: options['uploads.privateHosts'],
+    fileSources: options['uploads.fileSources'],
+  } satisfies Partial<JobManagerOptions>;
+}
+
+/** Reads the routing files. Throws for one that cannot be used at all. */
+export async function jobRulesOf(options: NodeOptions): Promise<JobRules> {
+  const { coresPerJob: cores, walltimeMs } = jobLimitsOf(options);
+  const files = { jobConf: options['jobs.conf'], tpv: options['jobs.tpv'] };
+  return {
+    routing: await loadRouting(files, { cores, memoryMb: options['jobs.memoryMb'], walltimeMs }),
+    interactiveWalltimeMs: Math.ceil(options['interactive.walltimeMinutes'] * 60_000),
+  };
+}
+
+export function logProblems(log: Logger, { routing }: JobRules): void {
+  for (const problem of routing.problems.filter(({ level }) => level !== 'note').slice(0, PROBLEMS_LOGGED_MAX)) {
+    log.warn(
+      { problem: problemText(problem) },
+      'a rule for jobs cannot be followed: see `galaxy-node config validate`',
+    );
+  }
+}

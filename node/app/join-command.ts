@@ -1,0 +1,57 @@
+/** `galaxy-node join`: at a running node, which then takes part at once, and beside a stopped one. */
+import type { ControlHandler, Progress } from '../../protocol/runtime/control.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { type NetworkRecord, readNetworkRecord } from '../network/network-record.js';
+import type { JoinResult } from '../peers/join.js';
+import type { NodeCore } from './core.js';
+
+/** How long a join waits until this node is listed as serving. */
+const REGISTER_WAIT_MS = 20_000;
+/** Those of joinNetwork, and two more in a running node. */
+const STEPS = 5;
+
+/** Writes the network's record into the store; nobody takes part yet. Errors: those of `joinNetwork`. */
+export async function join(
+  { key, store, options, runtime, neighbours }: NodeCore,
+  line: string,
+  onProgress: Progress,
+  signal?: AbortSignal,
+): Promise<JoinResult> {
+  const { joinNetwork } = await import('../peers/join.js');
+  return joinNetwork(
+    { key, store, clock: runtime.clock, log: runtime.logger, createHost: runtime.createHost },
+    line,
+    {
+      listen: options['network.listen'],
+      announce: options['network.announce'],
+      listening: neighbours.isAlone ? undefined : neighbours.now.addresses(),
+      publicUrl: options.publicUrl === 'listen' ? null : options.publicUrl,
+    },
+    onProgress,
+    signal,
+  );
+}
+
+export function joinCommand(deps: {
+  core: NodeCore;
+  takePart: (record: NetworkRecord) => Promise<void>;
+}): ControlHandler {
+  const { core, takePart } = deps;
+  const { neighbours } = core;
+  return async (args, progress, signal) => {
+    const result = await join(core, String(args.line), (at) => progress({ ...at, steps: STEPS }), signal);
+    progress({ step: STEPS - 1, steps: STEPS, doing: 'beginning to take part' });
+    const record = await readNetworkRecord(core.store);
+    if (neighbours.isAlone && record !== undefined) await takePart(record);
+    progress({ step: STEPS, steps: STEPS, doing: 'registering; the coordinator fetches the public URL' });
+    const { inWords, joinErrors } = await import('../peers/join.js');
+    const tried = await within(core.runtime.clock, REGISTER_WAIT_MS, signal, (limit) =>
+      neighbours.now.whenRegistered(limit).catch((cause: unknown) => {
+        if (!limit.aborted || signal.aborted) throw cause;
+        throw joinErrors('not-registered', { network: result.network }, { cause });
+      }),
+    );
+    const reachable = tried ? { ...result.reachable, web: inWords(tried) } : result.reachable;
+    return { ...result, reachable, running: true };
+  };
+}

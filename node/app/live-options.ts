@@ -1,0 +1,49 @@
+/**
+ * Tells the parts of the domain that hold more than a figure about changed options: they read files, or have to wake up.
+ * Part of the composition root (domain.ts).
+ */
+
+import { carrierOf } from '../accounts/mail/from-options.js';
+import type { Mail } from '../accounts/mail/mail.js';
+import type { OpenId } from '../accounts/openid/openid.js';
+import { refuseOwnData } from '../data/file-sources/source-folder.js';
+import type { Tours } from '../data/tours/tours.js';
+import type { JobManager } from '../jobs/manager.js';
+import { NODE_OPTIONS, type NodeOptions } from '../options.js';
+import type { Toolbox } from '../toolbox/tool.js';
+import type { NodeCore } from './core.js';
+import { JOB_OPTIONS, jobRulesOf, logProblems } from './job-options.js';
+
+const MAIL_OPTIONS = (Object.keys(NODE_OPTIONS) as (keyof NodeOptions)[]).filter((name) => name.startsWith('mail.'));
+
+interface LiveParts {
+  jobs: Pick<JobManager, 'reconfigure'>;
+  mail: Pick<Mail, 'use'>;
+  openId: Pick<OpenId, 'use'>;
+  toolbox: Pick<Toolbox, 'reload'>;
+  tours: Pick<Tours, 'load'>;
+}
+
+export function keepDomainLive({ live, folder, runtime }: NodeCore, parts: LiveParts): void {
+  live.prepare(JOB_OPTIONS, async (next) => {
+    const rules = await jobRulesOf(next);
+    return () => {
+      logProblems(runtime.logger, rules);
+      parts.jobs.reconfigure(rules);
+    };
+  });
+  live.prepare(['uploads.fileSources'], async (next) => {
+    for (const own of [folder.path, next['storage.sharedFolder']]) {
+      if (own !== null) await refuseOwnData(next['uploads.fileSources'], own);
+    }
+    return () => {};
+  });
+  live.prepare(MAIL_OPTIONS, async (next) => {
+    const carrier = await carrierOf(next);
+    return () => parts.mail.use(carrier);
+  });
+  live.prepare(['openid.providers'], async (next) => () => parts.openId.use(next['openid.providers']));
+  // A wrapper or a tour that cannot be used refuses nothing: it is named in the log, as at a start.
+  live.prepare(['tools.folders'], async () => () => parts.toolbox.reload());
+  live.prepare(['tours.folder'], async () => () => parts.tours.load());
+}

@@ -1,0 +1,90 @@
+/** What follows an account when it comes to this node or leaves it: copies, revoked keys, jobs and workflows. */
+import type { AccountView } from '../../protocol/account/records.js';
+import type { Command } from '../../protocol/calls/register.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
+import { lastExecutor } from '../jobs/handover/across-homes.js';
+import type { Elsewhere, RunsElsewhere } from '../jobs/handover/remote-runs.js';
+import type { HomeFollower } from '../network/homes/homes.js';
+import type { Waiting } from '../network/homes/waiting.js';
+import type { BlobReplicator } from '../network/replication/blob-replicator.js';
+import type { HolderWatch } from '../network/replication/holder-watch.js';
+import type { Replication } from '../network/replication/replication.js';
+import type { Network } from '../peers/network.js';
+import type { NodeCore } from './core.js';
+import type { Domain } from './services.js';
+
+export interface AdoptionDeps {
+  core: NodeCore;
+  domain: Pick<Domain, 'jobs' | 'scheduler'>;
+  network: Pick<Network, 'directory' | 'peers'>;
+  replication: Pick<Replication, 'adopt'>;
+  blobReplicator: Pick<BlobReplicator, 'survey'>;
+  holders: Pick<HolderWatch, 'isLost'>;
+  waiting: Pick<Waiting, 'look'>;
+  elsewhere: Pick<Elsewhere, 'look'>;
+}
+
+export class Adoption implements HomeFollower {
+  /** Accounts that are on their way here from a home that was lost. */
+  private readonly inherited = new Set<string>();
+
+  constructor(private readonly deps: AdoptionDeps) {}
+
+  /** Hears each command of the coordinator before it is carried out. */
+  note(command: Command): void {
+    if (command.what === 'adopt' && this.deps.holders.isLost(command.from)) this.inherited.add(command.account);
+    else this.inherited.delete(command.account);
+  }
+
+  async answerFor(account: string, blobs: Parameters<Replication['adopt']>[0]): Promise<void> {
+    const { replication, blobReplicator } = this.deps;
+    const isHomeLost = this.inherited.delete(account);
+    // Its former home has placed copies: who has them is asked before anything is sent again.
+    for await (const fresh of replication.adopt(blobs, isHomeLost)) blobReplicator.survey(fresh);
+  }
+
+  async adopted(account: string, view: AccountView): Promise<void> {
+    const { jobs, scheduler } = this.deps.domain;
+    await this.takeBack(account);
+    await this.deps.waiting.look(account);
+    await jobs.across.adopt(account, this.runningElsewhere(view));
+    await scheduler.adopt(account);
+    this.deps.elsewhere.look();
+  }
+
+  released(account: string): Promise<void> {
+    const { jobs, scheduler } = this.deps.domain;
+    scheduler.release(account);
+    return jobs.across.release(account);
+  }
+
+  /** Keys and sign-ins that were taken back at a former home whose last entries nobody has. */
+  private async takeBack(account: string): Promise<void> {
+    const { accounts, runtime } = this.deps.core;
+    try {
+      const { directory } = this.deps.network;
+      await accounts.takeBack(account, (hashes) => directory.revocations(account, hashes));
+    } catch (error) {
+      // Without the coordinator the account is served all the same; the gateway refuses such keys by itself.
+      if (!isDomainError(error)) throw error;
+      runtime.logger.warn({ account, reason: error.message }, 'revoked keys could not be asked for');
+    }
+  }
+
+  /**
+   * Jobs that another node has started, or taken as a stand-in, and that may still run there. It is asked soon, or
+   * waited for (jobs/elsewhere.ts). What a stand-in that is out of reach has not started, starts here.
+   */
+  private runningElsewhere(view: AccountView): RunsElsewhere {
+    const { peers } = this.deps.network;
+    const running = new Map<string, { peer: string; boot: number | undefined; isSilent: boolean }>();
+    for (const { id, attempts, standIn } of view.openJobs()) {
+      const peer = lastExecutor(attempts) ?? standIn;
+      if (peer === undefined || peer === this.deps.core.key.peerId) continue;
+      const isSilent = !peers.contacts.canReach(peer);
+      if (isSilent && Object.keys(attempts).length === 0) continue;
+      running.set(id, { peer, boot: peers.status(peer)?.boot, isSilent });
+    }
+    return running;
+  }
+}

@@ -1,0 +1,74 @@
+/** Builds what serves users while the coordinator is away (detour/). Part of the composition root, beside joined.ts. */
+
+import { type DetourLine, Detours } from '../network/failover/detours.js';
+import type { Homes } from '../network/homes/homes.js';
+import type { NetworkRecord } from '../network/network-record.js';
+import { DetourCalls } from '../peers/detour-calls.js';
+import type { Network } from '../peers/network.js';
+import type { NodeCore } from './core.js';
+import type { Domain } from './services.js';
+
+export interface JoinedDetoursDeps {
+  core: NodeCore;
+  domain: Domain;
+  record: NetworkRecord;
+  network: Network;
+  homes: Homes;
+  /** The PeerId of the member with this number. */
+  member: (node: number) => string | undefined;
+  logPartners: () => string[];
+  isLeaving: () => boolean;
+}
+
+export interface JoinedDetours extends DetourLine {
+  guide: Detours;
+  calls: DetourCalls;
+}
+
+const ENTRANCES_MAX = 3;
+
+export function createDetours(deps: JoinedDetoursDeps): JoinedDetours {
+  const { core, homes, member, isLeaving } = deps;
+  const { key, log, leases, guests } = core;
+  const { clock, logger } = core.runtime;
+  const { jobs, scheduler, uploads } = deps.domain;
+  const { coordinator, credential } = deps.record;
+  const { host, peers, lanes, registration, directory } = deps.network;
+  const calls = new DetourCalls({ host, member, whereabouts: (whom) => guide.whereabouts(whom), clock, log: logger });
+  const guide: Detours = new Detours({
+    ...{ self: key.peerId, signer: key, coordinator, credential, registration, holders: peers, courier: lanes },
+    ...{ log, leases, guests, homes, uploads, isLeaving, clock, logger },
+    ask: (...question) => calls.ask(...question),
+    hints: (...question) => calls.hints(...question),
+    accountNamed: (login) => core.accounts.heldByLogin(login),
+    locate: (account) => directory.locate(account),
+    livenessOf: (peer) => peers.liveness(peer),
+    allReadGuests: () =>
+      peers
+        .statuses()
+        .every(({ state, readsGuests }) => readsGuests || ['joined', 'drained', 'revoked'].includes(state)),
+    work: {
+      resume: (account) => jobs.across.adopt(account),
+      release: (account) => {
+        scheduler.release(account);
+        return jobs.across.release(account);
+      },
+    },
+  });
+  return {
+    guide,
+    calls,
+    tunnel: calls.tunnel,
+    nameOf: (peer) => peers.nameOf(peer),
+    entrances: () => {
+      // Log partners come first: they know the names of this node's users in a network of any size.
+      const near = [...deps.logPartners().flatMap((peer) => peers.status(peer) ?? []), ...peers.statuses()];
+      const urls = near.flatMap(({ routable, publicUrl }) => (routable && publicUrl ? [publicUrl] : []));
+      return [...new Set(urls)].slice(0, ENTRANCES_MAX).map((url) => url.replace(/\/$/, ''));
+    },
+    standsInFor: (account) => {
+      const home = guests.isOpen(account) ? guests.owed.get(account) : undefined;
+      return home && peers.nameOf(home);
+    },
+  };
+}

@@ -1,0 +1,82 @@
+/** Builds what sends jobs to other nodes and takes theirs (jobs/lending/). Part of the composition root, beside joined.ts. */
+import { Lifecycle, type Part } from '../../protocol/runtime/lifecycle.js';
+import { checkLeaseFor } from '../../protocol/trust/lease.js';
+import type { Elsewhere } from '../jobs/handover/remote-runs.js';
+import { Lender } from '../jobs/lending/lender.js';
+import { Offloader } from '../jobs/lending/offloader.js';
+import type { NetworkRecord } from '../network/network-record.js';
+import { LendingCalls } from '../peers/lending-calls.js';
+import type { Network } from '../peers/network.js';
+import type { NodeCore } from './core.js';
+import type { Domain } from './services.js';
+
+export interface JoinedLendingDeps {
+  core: NodeCore;
+  domain: Domain;
+  record: NetworkRecord;
+  network: Network;
+  elsewhere: Pick<Elsewhere, 'look'>;
+  homeOf: (account: string) => Promise<string | undefined>;
+  bytesPerSecond: () => number | undefined;
+}
+
+/** The parts with their names. Each half of lending begins when it is first wanted, and refuses while it is switched off. */
+export function createLending(deps: JoinedLendingDeps): [string, Part][] {
+  const { options, live, runtime } = deps.core;
+  const { loans } = deps.domain.jobs.jobSide.keeper;
+  const { host } = deps.network;
+  const calls = new LendingCalls({ host, homeOf: deps.homeOf, clock: runtime.clock, log: runtime.logger });
+  const parts = new Lifecycle({ log: runtime.logger });
+  let lender: Lender | undefined;
+  let offloader: Offloader | undefined;
+  const startWanted = () => {
+    if (lender === undefined && (options['jobs.offload'] || options['jobs.lend'] || loans.size > 0)) {
+      const made = parts.add('lent slots', createLender(deps, calls));
+      // The host stops answering when the network stops.
+      parts.add('calls on lending', { start: () => calls.serve(made) });
+      lender = made;
+    }
+    if (offloader === undefined && options['jobs.offload']) {
+      offloader = parts.add('offloading of jobs', createOffloader(deps, calls));
+    }
+    return parts.start();
+  };
+  const start = () => {
+    live.onChange(['jobs.offload', 'jobs.lend'], startWanted);
+    return startWanted();
+  };
+  return [['lending', { start, stop: () => parts.stop() }]];
+}
+
+function createLender({ core, domain, network, record }: JoinedLendingDeps, calls: LendingCalls): Lender {
+  const { options, live } = core;
+  const { coordinator } = record;
+  const slots = () => options['jobs.lendSlots'] ?? Math.max(1, Math.floor(options['jobs.slots'] / 2));
+  return new Lender(
+    {
+      side: domain.jobs.jobSide,
+      renew: (attempt, signal) => calls.renew(attempt, signal),
+      nameOf: (peer) => network.peers.nameOf(peer),
+      epochOf: (lease, account, node) => checkLeaseFor(lease, { account, node, coordinator }).epoch,
+    },
+    live.follow(() => ({ slots: options['jobs.lend'] ? slots() : 0, mayHoldFrom: options['replication.mayHoldFrom'] })),
+  );
+}
+
+function createOffloader(deps: JoinedLendingDeps, calls: LendingCalls): Offloader {
+  const { options, live } = deps.core;
+  const { peers } = deps.network;
+  return new Offloader(
+    {
+      side: deps.domain.jobs.jobSide,
+      line: calls,
+      peers: {
+        list: () => peers.statuses().map((status) => ({ ...status, name: peers.nameOf(status.peerId) })),
+        onChange: (listener) => peers.onChange(listener),
+      },
+      bytesPerSecond: deps.bytesPerSecond,
+      onLent: () => deps.elsewhere.look(),
+    },
+    live.follow(() => ({ maySendTo: options['replication.maySendTo'], isOff: !options['jobs.offload'] })),
+  );
+}

@@ -1,0 +1,103 @@
+/** Builds the network's door (peers/) of a node that has joined. Part of the composition root, beside joined.ts. */
+
+import type { Command } from '../../protocol/calls/register.js';
+import type { DomainError } from '../../protocol/runtime/errors.js';
+import type { ByteStream } from '../../protocol/runtime/p2p/host.js';
+import type { WrittenUntil } from '../network/deletion/written-until.js';
+import type { DrainGate } from '../network/drain/gate.js';
+import type { NetworkRecord } from '../network/network-record.js';
+import { writeNetworkRecord } from '../network/network-record.js';
+import type { Ledger } from '../network/replication/ledger.js';
+import type { Replication } from '../network/replication/replication.js';
+import { Network, type NodeLoad } from '../peers/network.js';
+import type { Welcome } from '../peers/registration.js';
+import type { NodeCore } from './core.js';
+import type { Domain } from './services.js';
+
+export interface JoinedDeps {
+  core: NodeCore;
+  domain: Domain;
+  record: NetworkRecord;
+  ledger: Ledger;
+  replication: Replication;
+  gate: DrainGate;
+  digest: () => NodeLoad;
+  acceptTunnel: (stream: ByteStream) => Promise<void>;
+  onClone: (refusal: DomainError) => void;
+}
+
+/** From this size on a blob has a provider record of its own in the DHT. */
+export const DHT_BLOB_BYTES_MIN = 64 * 2 ** 20;
+
+/** What the door asks of the parts that are built on it, and tells them. */
+export interface NetworkListener {
+  readonly written: WrittenUntil['written'];
+  readonly takesDetours: boolean;
+  logPartners(): string[];
+  onWelcome(welcome: Welcome): Promise<void>;
+  onAway(): void;
+  onCommand(command: Command): Promise<void>;
+}
+
+/** `listener` gives nothing until the parts are built, which need the door first. */
+export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener | undefined): Promise<Network> {
+  const { core, record } = deps;
+  const { options, runtime, key, store, log, blobs, leases, info } = core;
+  const { freeBytes } = blobs.usage();
+  const mayHoldFrom = () => {
+    const heldFrom = options['replication.mayHoldFrom'];
+    // Nodes that share a folder follow each other's logs.
+    return heldFrom && options['storage.sharedFolder'] !== null ? [...heldFrom, record.name] : heldFrom;
+  };
+  const self = () => {
+    const built = listener();
+    if (built === undefined) throw new Error('the network was used before it was built');
+    return built;
+  };
+  return Network.create(
+    {
+      key,
+      store,
+      clock: runtime.clock,
+      random: runtime.random,
+      log: runtime.logger,
+      createHost: runtime.createHost,
+      accountLog: log,
+      blobs,
+      leases,
+      originOf: (account) => core.origins.of(account),
+      gate: deps.gate,
+      info,
+      lineage: core.lineage,
+      peersFile: core.folder.file('peers.json'),
+      record,
+      digest: () => {
+        const written = listener()?.written;
+        return { ...deps.digest(), ...(written === undefined ? {} : { written }) };
+      },
+      logPartners: () => listener()?.logPartners() ?? [],
+      isLarge: async (blob) => ((await deps.ledger.blob(blob))?.size ?? 0) >= DHT_BLOB_BYTES_MIN,
+      acceptTunnel: deps.acceptTunnel,
+      onRegistered: (welcome) => self().onWelcome(welcome),
+      takesDetours: () => self().takesDetours,
+      onAway: () => self().onAway(),
+      onCommand: (command) => self().onCommand(command),
+      onClone: deps.onClone,
+      die: options['network.gameDay'] ? () => process.kill(process.pid, 'SIGKILL') : undefined,
+      saveRecord: async (next) => {
+        await writeNetworkRecord(store, next);
+        core.membership.join(next);
+      },
+    },
+    core.live.follow(() => ({
+      listen: options['network.listen'],
+      announce: options['network.announce'],
+      fastLane: options['network.fastLane'],
+      publicUrl: options.publicUrl,
+      heartbeatMs: options['network.heartbeatMs'],
+      capacityBytes: options['storage.capacityBytes'] ?? freeBytes,
+      mayHoldFrom: mayHoldFrom(),
+      maySendTo: options['replication.maySendTo'],
+    })),
+  );
+}

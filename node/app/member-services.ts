@@ -1,0 +1,388 @@
+/**
+ * The parts that a node has more of in a network, each built once and wired to the others, and the order in which they start.
+ * Part of the composition root, beside joined.ts, which answers with them.
+ */
+
+import type { Command } from '../../protocol/calls/register.js';
+import { Lifecycle, type Part } from '../../protocol/runtime/lifecycle.js';
+import { checkLease } from '../../protocol/trust/lease.js';
+import { Elsewhere } from '../jobs/handover/remote-runs.js';
+import { Absence } from '../network/away/absence.js';
+import { AtWork } from '../network/away/at-work.js';
+import { WrittenUntil } from '../network/deletion/written-until.js';
+import { createLeaving, type Leaving } from '../network/drain/leaving.js';
+import { filesThatStay } from '../network/drain/staying.js';
+import { Assignments } from '../network/homes/assignments.js';
+import { Homecoming } from '../network/homes/failback.js';
+import { Homes } from '../network/homes/homes.js';
+import { OtherHomes } from '../network/homes/other-homes.js';
+import { Waiting } from '../network/homes/waiting.js';
+import { BlobReplicator } from '../network/replication/blob-replicator.js';
+import { bringAway } from '../network/replication/bring-away.js';
+import { HolderWatch } from '../network/replication/holder-watch.js';
+import { Inventories } from '../network/replication/inventories.js';
+import { LogReplicator } from '../network/replication/log-replicator.js';
+import { RestoredHolders } from '../network/replication/restored-holders.js';
+import { AccountCalls } from '../peers/account-calls.js';
+import { HandoverClient } from '../peers/handover-client.js';
+import { JobCalls } from '../peers/job-calls.js';
+import type { Network } from '../peers/network.js';
+import { Providing } from '../peers/providing.js';
+import type { Welcome } from '../peers/registration.js';
+import { Adoption } from './member-adoption.js';
+import { createDetours, type JoinedDetours } from './member-failover.js';
+import { createLending } from './member-lending.js';
+import { DHT_BLOB_BYTES_MIN, type JoinedDeps, type NetworkListener } from './member-peers.js';
+
+/** A push of blobs may be a terabyte; what counts is that bytes flow, which the lane itself watches. */
+const BLOB_PUSH_MS = 24 * 3600 * 1000;
+const LOG_PARTNERS_MIN = 2;
+/** With two, the users of a node that dies are shared out, and one of them may be down as well. */
+const LOG_SIBLINGS = 2;
+const COPYING_OPTIONS = [
+  'replication.copies',
+  'replication.maySendTo',
+  'replication.hours',
+  'replication.maxBytesPerSecond',
+  'replication.busyBytesPerSecond',
+  'replication.repairBytesPerSecond',
+] as const;
+
+export class JoinedParts implements NetworkListener, Part {
+  readonly network: Network;
+  readonly homes: Homes;
+  readonly homecoming: Homecoming;
+  readonly detour: JoinedDetours;
+  readonly logReplicator: LogReplicator;
+  readonly blobReplicator: BlobReplicator;
+  readonly holders: HolderWatch;
+  readonly leaving: Leaving;
+  readonly absence: Absence;
+  readonly jobCalls: JobCalls;
+  readonly accountCalls: AccountCalls;
+  readonly otherHomes: OtherHomes;
+  readonly inventories: Inventories;
+  private readonly writtenUntil: WrittenUntil;
+  /** As the coordinator named it last. */
+  private repository: { peer: string; storeId: string } | undefined;
+  private readonly adoption: Adoption;
+  private readonly assignments: Assignments;
+  readonly atWork: AtWork;
+  readonly waiting: Waiting;
+  private readonly elsewhere: Elsewhere;
+  private readonly lifecycle: Lifecycle;
+
+  constructor(
+    private readonly deps: JoinedDeps,
+    network: Network,
+  ) {
+    const { core, ledger, replication, record } = deps;
+    const { jobs, uploads, passwords, entrance, landings, releasedAt } = deps.domain;
+    const { options, live, runtime, log, blobs, leases } = core;
+    const { clock, random, logger } = runtime;
+    this.network = network;
+    this.lifecycle = new Lifecycle({ log: logger });
+    this.logReplicator = new LogReplicator(
+      { log, ledger, leases: core.guests, lane: network.lanes, holders: network.peers, clock, random, logger },
+      live.follow(() => ({
+        maySendTo: options['replication.maySendTo'],
+        peerId: core.key.peerId,
+        partners: logPartners(options['replication.copies']),
+        siblings: options['storage.sharedFolder'] === null ? 0 : LOG_SIBLINGS,
+        paused: options['replication.paused'],
+      })),
+    );
+    const grace = live.follow(() => ({ graceMs: options['replication.graceMinutes'] * 60_000 }));
+    this.holders = new HolderWatch({ peers: network.peers, clock, log: logger }, grace);
+    const limits = () => ({
+      hours: options['replication.hours'],
+      maxBytesPerSecond: options['replication.maxBytesPerSecond'],
+    });
+    const isAsked = () => this.atWork.isAskedNow();
+    this.blobReplicator = new BlobReplicator(
+      { blobs, ledger, lane: network.lanes, holders: this.holders, isAsked, clock, random, logger },
+      live.follow(() => ({
+        maySendTo: options['replication.maySendTo'],
+        copies: options['replication.copies'],
+        ...limits(),
+        repairBytesPerSecond: options['replication.repairBytesPerSecond'],
+        busyBytesPerSecond: options['replication.busyBytesPerSecond'],
+        pushDeadlineMs: BLOB_PUSH_MS,
+        paused: options['replication.paused'],
+      })),
+    );
+    live.onChange(COPYING_OPTIONS, () => {
+      this.blobReplicator.optionsChanged();
+      this.logReplicator.assign();
+    });
+    this.inventories = new Inventories(
+      { store: core.store, ledger, lane: network.lanes, holders: this.holders, clock, logger },
+      live.follow(() => ({
+        self: core.key.peerId,
+        intervalMs: Math.ceil(options['replication.compareHours'] * 3_600_000),
+      })),
+    );
+    this.writtenUntil = new WrittenUntil({
+      log,
+      ledger,
+      repository: () => this.repository,
+      hasForeign: (peer) => this.logReplicator.hasForeign(peer),
+      releasedAt,
+      clock,
+      logger,
+    });
+    this.waiting = new Waiting({
+      ask: (account) => network.directory.waiting(account),
+      onCame: (account) => this.homes.catchUp(account),
+      clock,
+      logger,
+    });
+    this.adoption = new Adoption({
+      ...{ core, domain: deps.domain, network, replication },
+      blobReplicator: this.blobReplicator,
+      holders: this.holders,
+      waiting: this.waiting,
+      elsewhere: { look: () => this.elsewhere.look() },
+    });
+    this.homes = new Homes({
+      self: core.key.peerId,
+      isOwnClaim: (token) => checkLease(token, { coordinator: record.coordinator }).origin === core.key.peerId,
+      log,
+      leases,
+      unmerged: core.unmerged,
+      changes: deps.domain.changes,
+      courier: network.lanes,
+      holders: network.peers,
+      followers: [this.adoption],
+      // Nothing goes to log partners in a pause; a new home is given the tail directly.
+      flushLog: async (signal) => (this.isPaused() ? undefined : this.logReplicator.flushed(signal)),
+      clock,
+      logger,
+    });
+    const { registration, directory, lanes, peers, host } = network;
+    const handover = new HandoverClient({
+      host,
+      coordinator: record.coordinator,
+      registered: () => registration.registered,
+    });
+    const isLeaving = () => deps.digest().state !== 'serving' || this.absence.isGoing;
+    const member = (node: number) => network.members.list().find(({ nodeNumber }) => nodeNumber === node)?.peerId;
+    this.homecoming = new Homecoming(
+      {
+        ...{ log, leases, homes: this.homes, uploads, coordinator: handover, clock, logger },
+        isLeaving,
+        isAsking: (account) => this.atWork.isAsking(account) || deps.domain.interactive?.runsFor(account) === true,
+      },
+      live.follow(() => ({ quietMs: options['network.quietMinutes'] * 60_000 })),
+    );
+    const { homes, homecoming } = this;
+    const partners = () => this.logReplicator.partners();
+    this.detour = createDetours({ ...deps, network, homes, member, logPartners: partners, isLeaving });
+    this.assignments = new Assignments({
+      core,
+      coordinator: record.coordinator,
+      homes,
+      homecoming,
+      uploads,
+      directory,
+    });
+    this.otherHomes = new OtherHomes({ self: core.key.peerId, directory, leases, courier: lanes, clock });
+    this.jobCalls = new JobCalls({
+      host,
+      across: jobs.across,
+      homeOf: (account) => this.homeOf(account),
+      clock,
+      log: logger,
+    });
+    this.accountCalls = new AccountCalls({
+      ...{ host, passwords, entrance, landings, courier: lanes, clock, log: logger },
+      visitors: core.accounts.visitors,
+      member,
+      homeOf: (account) => this.homeOf(account),
+      isHome: (account) => core.accounts.isHome(account),
+    });
+    this.elsewhere = new Elsewhere({
+      jobs: jobs.across,
+      ask: (peer, asked, signal) => this.jobCalls.ask(peer, asked, signal),
+      peers,
+      coordinator: {
+        get registered() {
+          return peers.isInformed;
+        },
+        onChange: (listener) => registration.onChange(listener),
+      },
+      clock,
+      logger,
+    });
+    this.leaving = createLeaving(
+      {
+        handover,
+        gate: deps.gate,
+        uploads,
+        jobs,
+        homes: this.homes,
+        log,
+        leases,
+        closeGuests: (signal) => this.detour.guide.standIn.closeAll(signal),
+        assigned: async function* () {
+          for await (const { account } of directory.leases()) yield account;
+        },
+        blobs,
+        ledger,
+        lane: lanes,
+        offerAccount: (peer, account, signal) => lanes.offerAccount(peer, account, signal),
+        holders: this.holders,
+        copies: {
+          setCopies: (...wanted) => this.blobReplicator.setCopies(...wanted),
+          // Hand-overs wait for the log, so a drain lifts its pause too.
+          setPaused: (paused) => this.setPaused(paused),
+          isPaused: () => this.isPaused(),
+          recount: () => this.blobReplicator.recount(),
+          refusals: () => this.blobReplicator.refusals(),
+          bytesPerSecond: () => this.blobReplicator.bytesPerSecond(),
+        },
+        staying: (signal) => filesThatStay(log, core.key.peerId, signal),
+        clock,
+        logger,
+      },
+      live.follow(() => ({
+        node: core.key.peerId,
+        coordinator: record.coordinator,
+        boot: core.info.boot,
+        copies: options['replication.copies'],
+        limits: limits(),
+        deadlineMs: options['drain.deadlineMinutes'] * 60_000,
+      })),
+    );
+    this.atWork = new AtWork({ clock });
+    this.absence = new Absence({
+      ...{ leases, homes, uploads, coordinator: handover, gate: deps.gate, jobs, clock, logger },
+      guests: core.guests,
+      endPause: () => this.setPaused(false),
+      atWork: () => this.atWork.accounts(),
+      onlyHere: () => replication.onlyHere(),
+      bringAway: (waitMs, onLeft, signal) => this.bring({ waitMs, onLeft, signal }),
+    });
+  }
+
+  async start(): Promise<void> {
+    const { core } = this.deps;
+    const { clock, logger: log } = core.runtime;
+    const { network } = this;
+    try {
+      await this.jobCalls.serve();
+      await this.accountCalls.serve();
+      this.lifecycle.add('waiting', this.waiting);
+      this.lifecycle.add('homes', this.homes);
+      this.lifecycle.add('homecoming', this.homecoming);
+      this.lifecycle.add('absence', this.absence);
+      this.lifecycle.add('calls on detours', this.detour.calls);
+      this.lifecycle.add('network', network);
+      this.lifecycle.add('detours', this.detour.guide);
+      this.lifecycle.add('jobs elsewhere', this.elsewhere);
+      const lending = createLending({
+        ...{ ...this.deps, network, elsewhere: this.elsewhere },
+        homeOf: (account) => this.homeOf(account),
+        bytesPerSecond: () => this.blobReplicator.bytesPerSecond(),
+      });
+      for (const [name, part] of lending) this.lifecycle.add(name, part);
+      this.lifecycle.add('watch over holders', this.holders);
+      this.lifecycle.add('log replicator', this.logReplicator);
+      this.lifecycle.add('blob replicator', this.blobReplicator);
+      this.lifecycle.add('inventories', this.inventories);
+      this.lifecycle.add('report of the log', this.writtenUntil);
+      this.lifecycle.add(
+        'restored holders',
+        new RestoredHolders({ holders: network.peers, ledger: this.deps.ledger, log }),
+      );
+      const { host } = network;
+      this.lifecycle.add(
+        'provider records',
+        new Providing(
+          {
+            host,
+            blobs: core.blobs,
+            homed: () => core.leases.accounts(),
+            isLasting: (peer) => network.peers.contacts.isLasting(peer),
+            ...{ clock, log },
+          },
+          { bytesMin: DHT_BLOB_BYTES_MIN },
+        ),
+      );
+      await this.lifecycle.start();
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
+  }
+
+  stop(): Promise<void> {
+    return this.lifecycle.stop();
+  }
+
+  bring({
+    onlyChanges = false,
+    ...options
+  }: Parameters<typeof bringAway>[1] & { onlyChanges?: boolean }): Promise<boolean> {
+    const { replication, ledger, core } = this.deps;
+    const { clock, logger } = core.runtime;
+    const isPaused = () => this.isPaused();
+    const isStuck = () => this.blobReplicator.isStuck();
+    const holders = this.network.peers;
+    const onlyHere = () => ({ ...replication.onlyHere(), ...(onlyChanges ? { objects: 0 } : {}) });
+    return bringAway({ replication: { onlyHere }, ledger, holders, isPaused, isStuck, clock, logger }, options);
+  }
+
+  isPaused(): boolean {
+    return this.blobReplicator.isPaused();
+  }
+
+  setPaused(paused: boolean): void {
+    this.blobReplicator.setPaused(paused);
+    this.logReplicator.setPaused(paused);
+  }
+
+  get written(): WrittenUntil['written'] {
+    return this.writtenUntil.written;
+  }
+
+  get takesDetours(): boolean {
+    return this.detour.guide.isRecent;
+  }
+
+  logPartners(): string[] {
+    return this.logReplicator.partners();
+  }
+
+  onAway(): void {
+    this.homes.endCheck();
+    this.detour.guide.missCoordinator();
+  }
+
+  onCommand(command: Command): Promise<void> {
+    this.adoption.note(command);
+    return this.assignments.carryOut(command);
+  }
+
+  /** Registered, again or for the first time. */
+  async onWelcome({ term, repository, repositoryStore }: Welcome): Promise<void> {
+    // Restored, it has less than it confirmed.
+    if (repositoryStore !== undefined) await this.deps.ledger.lapse(repository, repositoryStore);
+    this.repository = repositoryStore === undefined ? undefined : { peer: repository, storeId: repositoryStore };
+    await this.assignments.compare(term);
+    this.detour.guide.ownLeases.confirmed();
+    this.deps.domain.jobs.across.backInNetwork();
+  }
+
+  /** By the directory's word; while it is away, by what this node was told or the members say. */
+  private async homeOf(account: string): Promise<string | undefined> {
+    const told = this.deps.core.leases.movedTo(account)?.home;
+    if (!this.network.registration.registered) return told ?? this.detour.guide.homeOf(account);
+    return (await this.network.directory.byId(account))?.home ?? told;
+  }
+}
+
+/** As many as copies are wanted: the repository may be away, and nothing is safe before its log is. */
+export function logPartners(copies: number): number {
+  return Math.max(LOG_PARTNERS_MIN, copies);
+}

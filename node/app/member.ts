@@ -1,0 +1,221 @@
+/**
+ * A node's neighbours (neighbours.ts) once it belongs to a network: each question is answered with the parts of
+ * joined-parts.ts. Part of the composition root (node.ts); built at start, or when a running node joins.
+ */
+
+import type { OnComing } from '../../protocol/blobs/blob.js';
+import type { Reachability } from '../../protocol/calls/join.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { LIMITS } from '../../protocol/wire/limits.js';
+import type { Directory } from '../accounts/directory.js';
+import type { Absence } from '../network/away/absence.js';
+import type { OtherJudge } from '../network/deletion/node-judges.js';
+import type { Leaving } from '../network/drain/leaving.js';
+import type { Homecoming } from '../network/homes/failback.js';
+import type { HomeGate } from '../network/homes/home-gate.js';
+import type { Homes } from '../network/homes/homes.js';
+import type { OtherHomes } from '../network/homes/other-homes.js';
+import { describeWaiting } from '../network/homes/waiting.js';
+import type { NetworkFigures, NetworkNeighbours, Preference } from '../network/neighbours.js';
+import { isHeldElsewhere } from '../network/replication/blob-finder.js';
+import type { BlobReplicator } from '../network/replication/blob-replicator.js';
+import type { HolderWatch } from '../network/replication/holder-watch.js';
+import type { LogReplicator } from '../network/replication/log-replicator.js';
+import type { AccountCalls } from '../peers/account-calls.js';
+import { askMayDelete } from '../peers/deletion.js';
+import type { JobCalls } from '../peers/job-calls.js';
+import type { FetchCounts } from '../peers/lanes.js';
+import type { Network } from '../peers/network.js';
+import type { NetworkFacts } from '../status/node-status.js';
+import type { JoinedDetours } from './member-failover.js';
+import { createNetwork, type JoinedDeps } from './member-peers.js';
+import { JoinedParts } from './member-services.js';
+
+export { DHT_BLOB_BYTES_MIN, type JoinedDeps } from './member-peers.js';
+
+/** Somebody waits for the prompt, or a supervisor for the process. */
+const BRING_AWAY_MS = 10_000;
+/** And then their users: nobody serves them while the last changes leave. */
+const LAST_CHANGES_MS = 3000;
+
+export class Joined implements NetworkNeighbours, Part {
+  readonly network: Network;
+  readonly homes: Homes;
+  readonly homecoming: Homecoming;
+  readonly detour: JoinedDetours;
+  readonly logReplicator: LogReplicator;
+  readonly blobReplicator: BlobReplicator;
+  readonly holders: HolderWatch;
+  readonly leaving: Leaving;
+  readonly absence: Absence;
+  readonly jobCalls: JobCalls;
+  readonly accountCalls: AccountCalls;
+  readonly otherHomes: OtherHomes;
+
+  static async create(deps: JoinedDeps): Promise<Joined> {
+    let parts: JoinedParts | undefined;
+    const network = await createNetwork(deps, () => parts);
+    parts = new JoinedParts(deps, network);
+    return new Joined(deps, parts);
+  }
+
+  private constructor(
+    private readonly deps: JoinedDeps,
+    private readonly parts: JoinedParts,
+  ) {
+    this.network = parts.network;
+    this.homes = parts.homes;
+    this.homecoming = parts.homecoming;
+    this.detour = parts.detour;
+    this.logReplicator = parts.logReplicator;
+    this.blobReplicator = parts.blobReplicator;
+    this.holders = parts.holders;
+    this.leaving = parts.leaving;
+    this.absence = parts.absence;
+    this.jobCalls = parts.jobCalls;
+    this.accountCalls = parts.accountCalls;
+    this.otherHomes = parts.otherHomes;
+  }
+
+  start(): Promise<void> {
+    return this.parts.start();
+  }
+
+  /**
+   * What only this node has, before it stops. First while it still serves, because files take their time; then, when
+   * nothing writes any more, the changes that came in the meantime.
+   */
+  async bringAway(what: 'all' | 'last changes'): Promise<void> {
+    const isAll = what === 'all';
+    // Going away for a while it had its time, or is broken off.
+    if (isAll && this.absence.isGoing) return this.absence.stop();
+    await this.parts.bring({ waitMs: isAll ? BRING_AWAY_MS : LAST_CHANGES_MS, onlyChanges: !isAll });
+  }
+
+  stop(): Promise<void> {
+    return this.parts.stop();
+  }
+
+  get served(): HomeGate {
+    return this.detour.guide;
+  }
+
+  get takesDetours(): boolean {
+    return this.parts.takesDetours;
+  }
+
+  get directory(): Directory {
+    return this.network.directory;
+  }
+
+  isPaused(): boolean {
+    return this.parts.isPaused();
+  }
+
+  asks(account: string, isWork: boolean): () => void {
+    const end = this.parts.atWork.begin(account);
+    return () => {
+      end();
+      this.homecoming.asked(account, isWork);
+    };
+  }
+
+  async prefer(account: string, node?: string): Promise<Preference> {
+    const { directory, peers } = this.network;
+    const self = this.deps.core.key.peerId;
+    const preferred = await directory.prefer(account, node);
+    this.homecoming.note(account, preferred === self ? undefined : preferred);
+    const others = peers.statuses().filter(({ peerId, state }) => state === 'serving' && peerId !== self);
+    const nodes = others.map(({ peerId }) => ({ id: peerId, name: peers.nameOf(peerId) }));
+    return { preferred, nodes: [{ id: self, name: this.deps.record.name }, ...nodes] };
+  }
+
+  setPaused(paused: boolean): void {
+    this.parts.setPaused(paused);
+  }
+
+  admits(peer: string): boolean {
+    return this.network.members.admits(peer, this.deps.core.runtime.clock.now());
+  }
+
+  get networkUrl(): string {
+    return this.network.networkUrl;
+  }
+
+  addresses(): string[] {
+    return this.network.host.addresses();
+  }
+
+  get fetched(): FetchCounts {
+    return this.network.lanes.fetched;
+  }
+
+  get tried(): Promise<void> {
+    return this.network.registration.tried;
+  }
+
+  whenChecked(): Promise<void> {
+    return this.homes.whenChecked();
+  }
+
+  async whenRegistered(signal: AbortSignal): Promise<Reachability | undefined> {
+    await this.network.registration.whenRegistered(signal);
+    // At the join itself this node did not answer for the network yet; now the coordinator has tried for good.
+    return this.network.whenReachable(signal);
+  }
+
+  /** What the network's door knows, for the node's page. */
+  facts(): NetworkFacts {
+    const { network } = this;
+    return {
+      name: this.deps.record.network,
+      url: network.networkUrl,
+      registered: network.registration.registered,
+      heardAt: network.registration.heardAt,
+      problem: network.registration.refusal?.message,
+      coordinatorVersion: network.registration.coordinatorVersion,
+      reachable: network.reachable,
+      diagnosis: {
+        ...network.registration.diagnosis,
+        credential: network.members.get(this.deps.core.key.peerId)?.credential ?? null,
+        fastLane: network.host.lanes?.counts,
+      },
+      holders: network.peers.list(),
+      guests: this.deps.core.guests.owed.size,
+      statuses: network.peers.statuses(),
+      repair: {
+        ...this.blobReplicator.repairCount(),
+        missing: this.holders.missing(),
+        comparedAgoMs: this.parts.inventories.endedAgoMs(),
+      },
+      livenessOf: (peer) => network.peers.liveness(peer),
+      waitingFor: (account) =>
+        this.parts.waiting
+          .of(account)
+          .map((waiting) => ({ name: waiting.name, changes: waiting.changes, what: describeWaiting(waiting) })),
+    };
+  }
+
+  figures(): NetworkFigures {
+    const { host, members } = this.network;
+    const credentialExpiresAt = members.get(host.peerId)?.credential.expiresAt;
+    return { host: host.figures?.(), sent: this.blobReplicator.sent(), credentialExpiresAt };
+  }
+
+  readonly mayDelete: OtherJudge = (blobs, holder, signal) =>
+    within(this.deps.core.runtime.clock, LIMITS.deletion.deadlineMs, signal, (limit) =>
+      askMayDelete({ host: this.network.host, coordinator: this.deps.record.coordinator }, blobs, holder, limit),
+    );
+
+  isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean> {
+    const { lanes: lane, peers: holders } = this.network;
+    return isHeldElsewhere({ lane, holders, clock: this.deps.core.runtime.clock }, blob, signal);
+  }
+
+  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string): Promise<void> {
+    const { lanes, peers } = this.network;
+    const known = from === undefined ? [] : [{ peer: from, addresses: peers.status(from)?.addresses ?? [] }];
+    return lanes.fetch(blob, signal, onComing, undefined, known);
+  }
+}

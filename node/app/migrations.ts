@@ -1,0 +1,59 @@
+/** The migrations of a node's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
+import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
+import { sharedPlaces } from '../../protocol/blobs/shared-folder.js';
+import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
+import type { Migration, Step } from '../../protocol/runtime/store/migrations/migration.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
+import { counted } from '../../protocol/runtime/text/amounts.js';
+import { JOB_NAMESPACES } from '../jobs/namespaces.js';
+import { NODE_NAMESPACE } from '../namespaces.js';
+import { BlobTable } from '../network/replication/blob-table.js';
+
+function ledgerStep(doing: string, change: (table: BlobTable) => Promise<void>): Step {
+  return {
+    doing,
+    async run({ store, progress }) {
+      progress(0, 1);
+      await change(new BlobTable(store));
+      progress(1, 1);
+    },
+  };
+}
+
+/** The older program knows neither runs that outlive it nor lent slots: it would start a job that still runs. */
+async function unfinishedJobs(store: Store): Promise<string[]> {
+  let jobs = 0;
+  for await (const _ of store.iterate(JOB_NAMESPACES.queue)) jobs += 1;
+  if (jobs === 0) return [];
+  return [`it has ${counted(jobs, 'unfinished job')} (start the node, let its jobs end or cancel them, and stop it)`];
+}
+
+/** The older program would leave it half done. */
+async function unfinishedChanges(store: Store): Promise<string[]> {
+  for await (const _ of store.iterate(NODE_NAMESPACE.changes, { limit: 1 })) {
+    return ['a change of many items was cut short (start the node, give it a minute to finish that, and stop it)'];
+  }
+  return [];
+}
+
+export const NODE_MIGRATIONS: readonly Migration[] = [
+  {
+    to: 2,
+    versionBefore: '0.1.0',
+    forward: [indexAccounts, ledgerStep('indexing who holds which copies', (table) => table.start())],
+    back: [
+      writeOutSmallBlobs,
+      dropAccountIndexes,
+      ledgerStep('writing out who holds which copies', (table) => table.giveBack()),
+    ],
+    filesAway: async (folder) =>
+      (await sharedPlaces(folder.path)).map(
+        (place) => `its files are in ${place} (remove storage.sharedFolder, start the node once, and stop it)`,
+      ),
+    obstacles: async (store) => [
+      ...(await unfinishedJobs(store)),
+      ...(await unfinishedChanges(store)),
+      ...(await logObstacles(store)),
+    ],
+  },
+];

@@ -1,0 +1,30 @@
+/** The usage tables of a node: what was submitted and made here, under the network's key once it has joined. */
+import { KEY_PURPOSE } from '../../protocol/ops/usage/rows.js';
+import { Usage } from '../../protocol/ops/usage/usage.js';
+import type { NodeCore } from './core.js';
+
+export function usageOf({
+  options,
+  runtime,
+  folder,
+  info,
+  key,
+  store,
+  lineage,
+  log,
+  keyRing,
+  membership,
+}: NodeCore): Usage {
+  return new Usage(
+    {
+      ...{ folder, clock: runtime.clock, random: runtime.random, logger: runtime.logger, self: key.peerId },
+      // How far the log was read is no news for the network.
+      store: { ...lineage.uncounted, iterate: store.iterate },
+      log: () => log,
+      key: () => keyRing.keyFor(KEY_PURPOSE),
+      storeId: () => info.storeId,
+      nameOf: (peer) => (peer === key.peerId ? (membership.record?.name ?? options.name) : undefined),
+    },
+    { keepDays: options['usage.keepDays'], isEager: runtime.followsUsage },
+  );
+}

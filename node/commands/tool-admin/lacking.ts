@@ -1,0 +1,57 @@
+/** What tools that have just been installed still want: programs that are not there, data tables with nothing in them. */
+import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
+import type { LoadedParameter } from '../../toolbox/loaded.js';
+import { loaded } from '../../toolbox/loaded.js';
+import type { RequirementResolver } from '../../toolbox/requirements/requirements.js';
+import type { Tool } from '../../toolbox/tool.js';
+
+export interface Lacking {
+  kind: 'programs' | 'table';
+  /** Ids of the tools that want it. */
+  tools: string[];
+  /** A sentence with what to do. */
+  message: string;
+}
+
+export function lackingOf(
+  tools: readonly Tool[],
+  { programs, tables }: { programs: Pick<RequirementResolver, 'lacks'>; tables: DataTables },
+): Lacking[] {
+  const found = new Map<string, Lacking>();
+  const note = (kind: Lacking['kind'], what: string, mend: string, tool: string) => {
+    const held = found.get(what) ?? { kind, tools: [], message: `${what}. ${mend}` };
+    if (!held.tools.includes(tool)) held.tools.push(tool);
+    found.set(what, held);
+  };
+  for (const tool of tools) {
+    const lacks = programs.lacks(tool);
+    if (lacks !== undefined) {
+      const mend = 'Install it so that it is on PATH, or set tools.environment or tools.container (docs/TOOLS.md).';
+      note('programs', lacks, mend, tool.id);
+    }
+    for (const name of tablesOf(loaded(tool).inputs)) {
+      const table = tables.table(name);
+      if (table === undefined) {
+        const mend = 'Define it in tool_data_table_conf.xml in the folder tool-data of the data folder.';
+        note('table', `There is no data table ${name}`, mend, tool.id);
+      } else if (table.rows.length === 0) {
+        const columns = [...table.columns.keys()].map((column) => `--column ${column}=…`).join(' ');
+        note('table', `The data table ${name} is empty`, `Fill it: galaxy-node data add ${name} ${columns}`, tool.id);
+      }
+    }
+  }
+  return [...found.values()];
+}
+
+/** Tables that its parameters choose from. */
+function tablesOf(parameters: readonly LoadedParameter[]): Set<string> {
+  const names = new Set<string>();
+  const visit = (given: readonly LoadedParameter[]): void => {
+    for (const { dynamic, test, inputs = [], cases = [] } of given) {
+      if (dynamic?.source.kind === 'table') names.add(dynamic.source.table);
+      visit([...(test ? [test] : []), ...inputs, ...cases.flatMap((one) => one.inputs)]);
+    }
+  };
+  visit(parameters);
+  return names;
+}

@@ -1,0 +1,81 @@
+/** Tools as `galaxy-node tool list` prints them: all of them, by section. */
+import { loaded } from '../../toolbox/loaded.js';
+import type { Resolution } from '../../toolbox/requirements/requirements.js';
+import type { ToolProblem } from '../../toolbox/tool.js';
+import { missingNames } from './tool-show.js';
+import type { OfflineToolbox } from './toolbox-offline.js';
+
+export interface ToolLine {
+  id: string;
+  version: string;
+  name: string;
+  description: string;
+  section: string;
+  origin: string;
+  hidden: boolean;
+  file: string;
+  /** What it needs and nothing here gives. */
+  missing: string[];
+  /** Where its programs come from, PATH apart: `apptainer`, `conda`, `tools.environment`. */
+  programsFrom?: string[];
+}
+
+export interface ToolList {
+  tools: ToolLine[];
+  problems: ToolProblem[];
+}
+
+export function listTools({ toolbox, resolver, origin }: OfflineToolbox): ToolList {
+  const order = new Map(toolbox.sections().map(({ name }, index) => [name, index]));
+  const place = (section: string) => order.get(section) ?? order.size;
+  const tools = toolbox.tools().map((tool) => ({
+    id: tool.id,
+    version: tool.version,
+    name: tool.name,
+    description: tool.description,
+    section: tool.section.name,
+    origin: origin(tool.file),
+    hidden: tool.hidden,
+    file: tool.file,
+    ...programsOf(resolver.resolve(loaded(tool))),
+  }));
+  tools.sort((a, b) => place(a.section) - place(b.section) || (a.id < b.id ? -1 : 1));
+  return { tools, problems: toolbox.problems() };
+}
+
+function programsOf(resolution: Resolution): Pick<ToolLine, 'missing' | 'programsFrom'> {
+  const { container, packages } = resolution;
+  const programsFrom = [
+    ...(container === undefined ? [] : [container.engine]),
+    ...(packages.some(({ by }) => by === 'conda') ? ['conda'] : []),
+    ...(packages.some(({ by }) => by === 'environment') ? ['tools.environment'] : []),
+  ];
+  return { missing: missingNames(resolution), programsFrom };
+}
+
+export function listText({ tools, problems }: ToolList): string[] {
+  const lines: string[] = [];
+  const width = Math.min(36, Math.max(0, ...tools.map(({ id }) => id.length)));
+  let section: string | undefined;
+  for (const tool of tools) {
+    if (tool.section !== section) lines.push(...(section === undefined ? [] : ['']), tool.section);
+    section = tool.section;
+    const marks = [
+      ...(tool.origin === 'bundled' ? [] : [tool.origin]),
+      ...(tool.hidden ? ['hidden'] : []),
+      ...(tool.programsFrom?.length ? [`by ${tool.programsFrom.join(', ')}`] : []),
+      ...(tool.missing.length > 0 ? [`not installed here: ${tool.missing.join(', ')}`] : []),
+    ];
+    const said = `${tool.name} ${tool.description}`.trim();
+    lines.push(
+      `  ${tool.id.padEnd(width)}  ${tool.version.padEnd(10)}  ${said}${marks.length > 0 ? ` [${marks.join('; ')}]` : ''}`,
+    );
+  }
+  if (problems.length > 0) {
+    lines.push('', 'Not loaded:');
+    for (const { file, line, message } of problems) {
+      lines.push(`  ${file}${line === undefined ? '' : `:${line}`}`, `    ${message}`);
+    }
+  }
+  return lines;
+}

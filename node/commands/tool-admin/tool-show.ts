@@ -1,0 +1,178 @@
+/** One tool as `galaxy-node tool show` prints it: its parameters, outputs and packages. */
+import { type LoadedParameter, loaded } from '../../toolbox/loaded.js';
+import type { ImageSource } from '../../toolbox/requirements/image-choice.js';
+import type { Resolution, ResolvedPackage } from '../../toolbox/requirements/requirements.js';
+import type { OfflineToolbox } from './toolbox-offline.js';
+
+export interface ShownTool {
+  id: string;
+  version: string;
+  versions: string[];
+  name: string;
+  description: string;
+  section: string;
+  origin: string;
+  file: string;
+  profile: string;
+  inputs: ShownParameter[];
+  outputs: { name: string; kind: string; format: string; label: string | null }[];
+  packages: Resolution['packages'];
+  container: string | null;
+  /** How its image was found. */
+  imageFrom?: ImageSource;
+  missing: string[];
+  /** Why what is missing was found nowhere. */
+  reasons?: string[];
+  tests: number;
+  notes: { file: string; line: number; message: string }[];
+}
+
+interface ShownParameter {
+  /** As a test or a request names it. */
+  path: string;
+  type: string;
+  label: string;
+  optional: boolean;
+  detail: string;
+}
+
+export function describeShown(
+  { toolbox, resolver, origin }: OfflineToolbox,
+  id: string,
+  version: string | undefined,
+): ShownTool | undefined {
+  const found = toolbox.tool(id, version);
+  if (found === undefined) return undefined;
+  const tool = loaded(found);
+  const resolution = resolver.resolve(tool);
+  const { packages, container, imageFrom, reasons = [] } = resolution;
+  return {
+    id: tool.id,
+    version: tool.version,
+    versions: toolbox
+      .tools()
+      .filter((one) => one.id === id)
+      .map((one) => one.version),
+    name: tool.name,
+    description: tool.description,
+    section: tool.section.name,
+    origin: origin(tool.file),
+    file: tool.file,
+    profile: tool.profile,
+    inputs: parameters(tool.inputs, ''),
+    outputs: tool.outputs.map(({ name, kind, format, label }) => ({ name, kind, format, label: label ?? null })),
+    packages,
+    container: container === undefined ? null : `${container.engine}: ${container.image}`,
+    ...(imageFrom === undefined ? {} : { imageFrom }),
+    missing: missingNames(resolution),
+    reasons,
+    tests: tool.tests.length,
+    notes: tool.notes,
+  };
+}
+
+/** Packages, the container program, an image: whatever keeps a tool from running. */
+export function missingNames({ missing, missingEngine, missingImage }: Resolution): string[] {
+  return [...missing.map(({ name }) => name), missingEngine, missingImage].filter((name) => name !== undefined);
+}
+
+const IMAGE_SOURCES: Record<ImageSource, string> = {
+  wrapper: 'the wrapper names the image',
+  images: 'tools.container names the image',
+  folder: 'the image is in the folder of tools.container',
+  engine: 'the engine has the image',
+  registry: 'the image is fetched by the first job that needs it',
+};
+
+export function shownText(tool: ShownTool): string[] {
+  const lines = [
+    `${tool.name} ${tool.description}`.trim(),
+    `  id        ${tool.id}, version ${tool.version}${tool.versions.length > 1 ? ` (also ${tool.versions.filter((one) => one !== tool.version).join(', ')})` : ''}`,
+    `  section   ${tool.section}`,
+    `  wrapper   ${tool.file} (${tool.origin}, profile ${tool.profile}, ${tool.tests} tests)`,
+  ];
+  lines.push('Inputs');
+  if (tool.inputs.length === 0) lines.push('  none');
+  for (const { path, type, label, optional, detail } of tool.inputs) {
+    const facts = [type, ...(optional ? ['optional'] : []), ...(detail === '' ? [] : [detail])].join(', ');
+    lines.push(`  ${path}  (${facts})${label === '' ? '' : `  ${label}`}`);
+  }
+  lines.push('Outputs');
+  if (tool.outputs.length === 0) lines.push('  none');
+  for (const { name, kind, format, label } of tool.outputs) {
+    lines.push(
+      `  ${name}  (${kind === 'collection' ? 'collection of ' : ''}${format})${label === null ? '' : `  ${label}`}`,
+    );
+  }
+  lines.push('Packages');
+  if (tool.packages.length === 0) lines.push('  none');
+  for (const one of tool.packages) {
+    lines.push(`  ${one.version === undefined ? one.name : `${one.name} ${one.version}`}  ${sourceOf(one)}`);
+  }
+  if (tool.container !== null) lines.push(`  runs in a container (${tool.container})`);
+  if (tool.imageFrom !== undefined) lines.push(`  ${IMAGE_SOURCES[tool.imageFrom]}`);
+  const others = tool.missing.filter((name) => !tool.packages.some((one) => one.name === name));
+  for (const name of others) lines.push(`  ${name}  NOT INSTALLED`);
+  for (const reason of tool.reasons ?? []) lines.push(`  ${reason}`);
+  if (tool.missing.length > 0) {
+    lines.push('  Install what is missing, or configure tools.environment or tools.container (docs/TOOLS.md).');
+  }
+  if (tool.notes.length > 0) lines.push('Without effect here');
+  for (const { line, message } of tool.notes) lines.push(`  line ${line}: ${message}`);
+  return lines;
+}
+
+function sourceOf({ by, programs, prefix }: ResolvedPackage): string {
+  switch (by) {
+    case 'path':
+      return programs.length === 0 ? 'nothing to look for' : `on PATH: ${programs.join(', ')}`;
+    case 'environment':
+      return 'by the script tools.environment';
+    case 'container':
+      return 'in the container';
+    case 'conda':
+      return `in the conda environment ${prefix}`;
+    case 'nothing':
+      return `NOT INSTALLED: ${programs.join(', ')} is not on PATH`;
+  }
+}
+
+function parameters(inputs: readonly LoadedParameter[], prefix: string): ShownParameter[] {
+  return inputs.flatMap((one): ShownParameter[] => {
+    const path = `${prefix}${one.name}`;
+    const base = { path, type: one.type, label: one.label, optional: one.optional };
+    switch (one.type) {
+      case 'section':
+        return [{ ...base, detail: '' }, ...parameters(one.inputs ?? [], `${path}|`)];
+      case 'repeat':
+        return [{ ...base, detail: '' }, ...parameters(one.inputs ?? [], `${path}_0|`)];
+      case 'conditional': {
+        const test = one.test ? parameters([one.test], `${path}|`) : [];
+        const cases = (one.cases ?? []).flatMap(({ value, inputs: inner }) =>
+          parameters(inner, `${path}|`).map((shown) => ({
+            ...shown,
+            detail: [shown.detail, `when ${value}`].filter(Boolean).join(', '),
+          })),
+        );
+        return [...test, ...cases];
+      }
+      default:
+        return [{ ...base, detail: detailOf(one) }];
+    }
+  });
+}
+
+function detailOf({ formats, options, multiple, value }: LoadedParameter): string {
+  const parts: string[] = [];
+  if (formats?.length) parts.push(formats.join('/'));
+  if (multiple) parts.push('several');
+  if (options?.length)
+    parts.push(
+      options
+        .slice(0, 12)
+        .map((option) => option.value)
+        .join('|'),
+    );
+  if (value !== undefined && value !== null && value !== '') parts.push(`default ${JSON.stringify(value)}`);
+  return parts.join(', ');
+}

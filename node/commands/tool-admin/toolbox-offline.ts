@@ -1,0 +1,114 @@
+/** The toolbox of a data folder without its node: what `tool list`, `show` and `install` look at. */
+
+import { mkdirSync } from 'node:fs';
+import { basename, join, resolve } from 'node:path';
+import { systemClock } from '../../../protocol/runtime/clock.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
+import type { NodeOptions } from '../../options.js';
+import { createDataTables } from '../../toolbox/data-tables/data-tables.js';
+import { defineSampleTables } from '../../toolbox/data-tables/sample-tables.js';
+import { jobPath } from '../../toolbox/requirements/job-path.js';
+import { createPrograms, type ProgramOptions } from '../../toolbox/requirements/programs.js';
+import type { RequirementResolver } from '../../toolbox/requirements/requirements.js';
+import type { Toolbox, ToolProblem } from '../../toolbox/tool.js';
+import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
+import { BUNDLED_TOOLS, createToolbox } from '../../toolbox/toolbox.js';
+import { DATA_MANAGERS_SECTION } from '../../toolbox/wrapper/data-manager-conf.js';
+import { installTools, placeInSection } from '../../toolbox/wrapper/install.js';
+import { outside } from '../../toolbox/wrapper/sources.js';
+import { mergedSections, OTHER_SECTION, readSections } from '../../toolbox/wrapper/tool-folder.js';
+import { type Lacking, lackingOf } from './lacking.js';
+
+export interface OfflineToolbox {
+  toolbox: Toolbox;
+  resolver: RequirementResolver;
+  /** What is neither of the configured folders nor installed came with the product. */
+  origin(file: string): 'bundled' | 'configured' | 'installed';
+}
+
+/** Nothing is written: a node may run in the folder. */
+export async function openToolbox(
+  options: Pick<NodeOptions, 'tools.folders'> & ProgramOptions,
+  folder: string,
+  log: Logger,
+): Promise<OfflineToolbox> {
+  const installed = resolve(folder, TOOL_FOLDERS.installed);
+  const configured = [...options['tools.folders']];
+  const toolbox = await createToolbox(
+    { datatypes: createDatatypes(), log },
+    { folders: configured, installed, cache: join(folder, TOOL_FOLDERS.cache), keepsCache: false },
+  );
+  const resolver = await resolverOf(options, log);
+  return {
+    toolbox,
+    resolver,
+    origin: (file) => {
+      const path = resolve(file);
+      if (!outside(installed, path)) return 'installed';
+      return configured.some((place) => !outside(resolve(place), path)) ? 'configured' : 'bundled';
+    },
+  };
+}
+
+async function resolverOf(options: ProgramOptions, log: Logger): Promise<RequirementResolver> {
+  const machine = { path: jobPath(), environment: process.env };
+  const { programs, stock } = createPrograms({ clock: systemClock, log }, options, machine);
+  await stock.look();
+  return programs;
+}
+
+export interface InstalledTools {
+  folder: string;
+  replaced: boolean;
+  tools: { id: string; version: string; section: string }[];
+  /** Wrappers that were left out, with the reason. */
+  refused: ToolProblem[];
+  /** Data tables that the node has now, and had not before. */
+  tables: string[];
+  /** What the tools still want. */
+  lacking: Lacking[];
+}
+
+/** For what the tools still want; without it nothing is said of that. */
+export interface InstallSurroundings {
+  options: ProgramOptions & Partial<Pick<NodeOptions, 'tools.dataTables'>>;
+  /** `tool-data` of the data folder. */
+  toolData: string;
+}
+
+/** `tools`: where the data folder keeps them. */
+export async function installOffline(
+  source: string,
+  tools: string,
+  section: string | undefined,
+  log: Logger,
+  surroundings?: InstallSurroundings,
+): Promise<InstalledTools> {
+  const installed = await installTools({ datatypes: createDatatypes(), log }, source, tools);
+  const { folder, replaced, tools: copied, refused, sampleTables } = installed;
+  const ids = [...new Set(copied.map(({ id }) => id))];
+  if (section !== undefined) await placeInSection(tools, ids, section);
+  // With the bundled ones: a tool of a known id keeps its place.
+  const sections = mergedSections([...(await readSections(BUNDLED_TOOLS)), ...(await readSections(tools))]);
+  sections.push({ ...DATA_MANAGERS_SECTION, tools: copied.filter((one) => one.dataManager).map(({ id }) => id) });
+  const sectionOf = (id: string) => sections.findLast((one) => one.tools.includes(id)) ?? OTHER_SECTION;
+  let tables: string[] = [];
+  let lacking: Lacking[] = [];
+  if (surroundings !== undefined) {
+    const { toolData, options } = surroundings;
+    mkdirSync(toolData, { recursive: true, mode: 0o700 });
+    const adopted = options['tools.dataTables'];
+    tables = defineSampleTables(sampleTables, toolData, basename(folder), adopted);
+    const programs = await resolverOf(options, log);
+    lacking = lackingOf(copied, { programs, tables: createDataTables({ folder: toolData, adopted }) });
+  }
+  return {
+    folder,
+    replaced,
+    refused,
+    tables,
+    lacking,
+    tools: copied.map(({ id, version }) => ({ id, version, section: sectionOf(id).name })),
+  };
+}

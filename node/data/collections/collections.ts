@@ -1,0 +1,261 @@
+/** Lists and pairs of datasets, and such of lists and pairs. An inner one is a record of its own, with the hid of the outer. */
+
+import { draftOf, type EntryPayload, type SampleSheet } from '../../../protocol/account/entries.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import type { UnwantedJobs } from '../../jobs/dispatch/unwanted.js';
+import { type ChangeWriter, writerOf } from '../bulk/changes.js';
+import type { Step } from '../bulk/plan.js';
+import { withFileDrafts } from '../datasets/content-files.js';
+import { copyDraft } from '../datasets/copies.js';
+import { datasetErrors } from '../datasets/errors.js';
+import {
+  type CollectionFacts,
+  collectionFacts,
+  type DatasetFacts,
+  datasetFacts,
+  type JobActivity,
+} from '../datasets/facts.js';
+import { readElements } from '../datasets/long-lists.js';
+import type { IdSource } from '../histories/histories.js';
+import { requireMutableHistory } from '../histories/mutable.js';
+import { type Level, levelSteps } from './collection-drafts.js';
+import { elementsOf, type NewElement, type PlainElement, plainElements } from './new-collection.js';
+import { collectionsIn, datasetsIn, eachPlace, findPlace, NESTING_MAX, type Place, placesIn } from './places.js';
+
+export interface CollectionsDeps {
+  log: Pick<AccountLog, 'append'>;
+  changes?: ChangeWriter;
+  ids: IdSource;
+  clock: Clock;
+  activity: JobActivity;
+  unwanted: Pick<UnwantedJobs, 'deleted'>;
+}
+
+export interface NewCollection {
+  history: string;
+  name: string;
+  type: string;
+  elements: readonly NewElement[];
+  /** Galaxy copies the elements, so that deleting an original does not empty the collection. */
+  copyElements: boolean;
+  hideSource: boolean;
+  tags?: readonly string[];
+  sheet?: SampleSheet | undefined;
+}
+
+export interface ElementFacts {
+  identifier: string;
+  index: number;
+  /** Names this place in this collection; derived, since an element is no record of its own. */
+  id: string;
+  dataset?: DatasetFacts;
+  collection?: CollectionFacts;
+  /** The inner collection's, when they were asked for. */
+  elements?: ElementFacts[];
+}
+
+export class Collections {
+  constructor(private readonly deps: CollectionsDeps) {}
+
+  /** Errors: `datasets/collection-not-found`, `datasets/not-in-history`. */
+  get(view: AccountView | undefined, id: string, history?: string): CollectionFacts {
+    return collectionFacts(view as AccountView, existing(view, id, history), this.deps.activity);
+  }
+
+  /** As `get`, for who needs nothing of its elements: none is read. */
+  record(view: AccountView | undefined, id: string, history?: string): CollectionRecord {
+    return existing(view, id, history);
+  }
+
+  /** As `get`, and the records of a large one are read in slices. */
+  async read(view: AccountView, id: string, history?: string): Promise<CollectionFacts> {
+    await readElements(view, existing(view, id, history), new Slices('reading a collection'));
+    return this.get(view, id);
+  }
+
+  /** Those of which the dataset is an element. */
+  async holding(view: AccountView, dataset: string): Promise<CollectionFacts[]> {
+    const ids: string[] = [];
+    await new Slices('looking through collections').each(view.list('collection'), ({ id, elements }) => {
+      if (elements.some((element) => element.id === dataset)) ids.push(id);
+    });
+    const found: CollectionFacts[] = [];
+    for (const id of ids) found.push(await this.read(view, id));
+    return found;
+  }
+
+  /** The collection itself, or one that is in it at any depth. Errors: `datasets/collection-not-found`. */
+  within(view: AccountView | undefined, outer: string, id: string): CollectionFacts {
+    const record = existing(view, outer);
+    for (const one of collectionsIn(view as AccountView, record)) {
+      if (one.id === id) return collectionFacts(view as AccountView, one, this.deps.activity);
+    }
+    throw datasetErrors('collection-not-found', { id });
+  }
+
+  /** `depth`: how many levels of inner collections are opened; all unless told. */
+  elements(view: AccountView, { record }: Pick<CollectionFacts, 'record'>, depth = NESTING_MAX): ElementFacts[] {
+    return placesIn(view, record).map((place) => this.describe(view, place, depth));
+  }
+
+  /** As `elements`, one by one and without opening inner collections; from the place `from` up to and without `to`. */
+  eachElement(
+    view: AccountView,
+    { record }: Pick<CollectionFacts, 'record'>,
+    from?: number,
+    to?: number,
+  ): Iterable<ElementFacts> {
+    const describe = (place: Place) => this.describe(view, place, 0);
+    return {
+      *[Symbol.iterator]() {
+        for (const place of eachPlace(view, record, from, to)) yield describe(place);
+      },
+    };
+  }
+
+  /** A place in some collection; `outer` is the one in the history. Errors: `datasets/element-not-found`. */
+  element(view: AccountView, id: string): { element: ElementFacts; outer: string } {
+    const found = findPlace(view, id);
+    if (found === undefined) throw datasetErrors('element-not-found', { id });
+    return { element: this.describe(view, found.place, NESTING_MAX), outer: found.outer.id };
+  }
+
+  private describe(
+    view: AccountView,
+    { id, index, identifier, dataset, collection }: Place,
+    depth: number,
+  ): ElementFacts {
+    const { activity } = this.deps;
+    const place = { id, index, identifier };
+    if (dataset) return { ...place, dataset: datasetFacts(view, dataset, activity) };
+    if (collection === undefined) return place;
+    const facts = collectionFacts(view, collection, activity);
+    return depth > 0
+      ? { ...place, collection: facts, elements: this.elements(view, facts, depth - 1) }
+      : { ...place, collection: facts };
+  }
+
+  /** Errors: those of `plainElements`, `datasets/not-found`, `datasets/purged`, `datasets/not-ready`. */
+  create(account: string, wanted: NewCollection): Promise<CollectionFacts> {
+    return this.make(account, wanted.history, (now, id) => this.steps(now, id, wanted));
+  }
+
+  /** With copies of its datasets unless they are to be shared. Errors: as `create`. */
+  copy(account: string, source: string, options: { history: string; copyElements: boolean }): Promise<CollectionFacts> {
+    return this.make(account, options.history, (now, id) => {
+      const { name, collectionType: type, tags, sheet } = existing(now, source);
+      const elements = elementsOf(now, source);
+      return this.steps(now, id, {
+        ...options,
+        name,
+        type,
+        elements,
+        hideSource: false,
+        sheet,
+        ...(tags ? { tags } : {}),
+      });
+    });
+  }
+
+  private async make(
+    account: string,
+    history: string,
+    steps: (now: AccountView, id: string) => Iterable<Step | undefined>,
+  ): Promise<CollectionFacts> {
+    const id = this.deps.ids.next();
+    const view = await writerOf(this.deps).write(account, {
+      name: 'making a collection',
+      makes: { kind: 'collection', id },
+      numbersIn: history,
+      steps: (now) => steps(now, id),
+    });
+    return this.read(view, id);
+  }
+
+  private *steps(now: AccountView, id: string, wanted: NewCollection): Iterable<Step | undefined> {
+    const { history, name, type } = wanted;
+    const { ids, clock } = this.deps;
+    const at = clock.now();
+    let hid = now.nextHid(history);
+    function* member(identifier: string, dataset: string): Generator<Step | undefined, string> {
+      const record = now.get('dataset', dataset);
+      if (record === undefined) throw datasetErrors('not-found', { id: dataset });
+      if (record.purged) throw datasetErrors('purged', { name: record.name });
+      yield wanted.hideSource ? { type: 'dataset.updated', payload: { id: dataset, visible: false } } : undefined;
+      if (!wanted.copyElements) return dataset;
+      const copy = ids.next();
+      const draft = copyDraft(now, record, { id: copy, history, hid, at, sharesJob: true });
+      if (draft === undefined) throw datasetErrors('not-ready', { name: record.name, state: 'new' });
+      yield* withFileDrafts([{ ...draft, payload: { ...draft.payload, visible: false, name: identifier } }]);
+      hid += 1;
+      return copy;
+    }
+    function* levelOf(elements: readonly PlainElement[]): Generator<Step | undefined, Level> {
+      const level: Level = [];
+      for (const element of elements) {
+        const { identifier } = element;
+        if ('elements' in element) level.push({ identifier, inner: yield* levelOf(element.elements) });
+        else level.push({ identifier, kind: 'dataset', id: yield* member(identifier, element.dataset) });
+      }
+      return level;
+    }
+    const members = yield* levelOf(plainElements(now, type, wanted.elements));
+    yield draftOf('collection.created', {
+      id,
+      history,
+      hid,
+      name,
+      collectionType: type,
+      elements: [],
+      createdAt: at,
+      ...(wanted.tags ? { tags: [...wanted.tags] } : {}),
+      ...(wanted.sheet ? { sheet: wanted.sheet } : {}),
+    });
+    yield* levelSteps(id, members, { history, hid, createdAt: at, collectionType: type });
+  }
+
+  async update(
+    account: string,
+    id: string,
+    change: Omit<EntryPayload<'collection.updated'>, 'id'>,
+  ): Promise<CollectionFacts> {
+    const { view } = await this.deps.log.append(account, (now) => {
+      requireMutableHistory(now, existing(now, id).history);
+      const fields: JsonObject = {};
+      for (const [field, value] of Object.entries(change)) if (value !== undefined) fields[field] = value;
+      return Object.keys(fields).length === 0 ? [] : [{ type: 'collection.updated', payload: { ...fields, id } }];
+    });
+    return this.read(view, id);
+  }
+
+  /** `recursive` deletes the datasets in it too; `purge` purges them. */
+  async delete(account: string, id: string, options: { recursive: boolean; purge: boolean }): Promise<CollectionFacts> {
+    const view = await writerOf(this.deps).write(account, {
+      name: 'deleting a collection',
+      *steps(now): Iterable<Step> {
+        const record = existing(now, id);
+        requireMutableHistory(now, record.history);
+        yield { type: 'collection.updated', payload: { id, deleted: true } };
+        if (!options.recursive && !options.purge) return;
+        for (const dataset of datasetsIn(now, record)) {
+          yield { type: 'dataset.updated', payload: { id: dataset.id, deleted: true } };
+          if (options.purge) yield { type: 'dataset.purged', payload: { id: dataset.id } };
+        }
+      },
+    });
+    this.deps.unwanted.deleted(account, [{ kind: 'collection', id }]);
+    return this.read(view, id);
+  }
+}
+
+/** Errors: `datasets/collection-not-found`, `datasets/not-in-history`. */
+function existing(view: AccountView | undefined, id: string, history?: string): CollectionRecord {
+  const record = view?.get('collection', id);
+  if (record === undefined) throw datasetErrors('collection-not-found', { id });
+  if (history !== undefined && record.history !== history) throw datasetErrors('not-in-history', { id });
+  return record;
+}

@@ -1,0 +1,138 @@
+/** What a collection may be made of, checked before anything is written. Pure. */
+import type { AccountView } from '../../../protocol/account/records.js';
+import { datasetErrors } from '../datasets/errors.js';
+import { placesIn } from './places.js';
+import { isSheetType } from './sample-sheet.js';
+
+export type NewElement = { identifier: string } & (
+  | { dataset: string }
+  /** What is in a collection that is there; that collection itself stays as it is. */
+  | { collection: string }
+  /** `type`: what the request calls it, when it says so. */
+  | { elements: readonly NewElement[]; type?: string | undefined }
+);
+
+/** With the elements of collections that were named in their places. */
+export type PlainElement = { identifier: string } & ({ dataset: string } | { elements: PlainElement[] });
+
+export const ELEMENTS_MAX = 10_000;
+/** Levels of a collection. */
+export const RANKS_MAX = 4;
+const RANKS = ['list', 'paired', 'paired_or_unpaired'] as const;
+
+/** Errors: `datasets/collection-type`, `datasets/bad-collection`, `datasets/collection-not-found`. */
+export function plainElements(view: AccountView, type: string, elements: readonly NewElement[]): PlainElement[] {
+  return new Reader(view).group(elements, ranksOf(type));
+}
+
+/** From the outermost to the innermost. Error: `datasets/collection-type`. */
+export function ranksOf(type: string): string[] {
+  const ranks = type.split(':');
+  const plain = isSheetType(type) ? ranks.slice(1) : ranks;
+  if (ranks.length > RANKS_MAX || !plain.every((rank) => (RANKS as readonly string[]).includes(rank))) {
+    throw datasetErrors('collection-type', { type, ranks: [...RANKS, 'and first sample_sheet'].join(', ') });
+  }
+  return ranks;
+}
+
+/**
+ * Why datasets in these places, each named from the outermost list to itself, are no collection of that type; undefined:
+ * they are one.
+ */
+export function misfitOf(type: string, places: readonly (readonly string[])[]): string | undefined {
+  const ranks = type.split(':');
+  const wrong = places.find((place) => place.length !== ranks.length);
+  if (wrong !== undefined) {
+    const levels = `${wrong.length} ${wrong.length === 1 ? 'level' : 'levels'}`;
+    return `"${wrong.join('/')}" has ${levels}, and a ${type} has ${ranks.length}`;
+  }
+  const groups = new Map<string, { rank: string; names: Set<string> }>([
+    ['[]', { rank: ranks[0] ?? '', names: new Set() }],
+  ]);
+  const seen = new Set<string>();
+  for (const place of places) {
+    const own = JSON.stringify(place);
+    if (seen.has(own)) return `two elements are named "${place.join('/')}"`;
+    seen.add(own);
+    for (const [depth, name] of place.entries()) {
+      const key = JSON.stringify(place.slice(0, depth));
+      const group = groups.get(key) ?? { rank: ranks[depth] ?? '', names: new Set() };
+      groups.set(key, group);
+      group.names.add(name);
+    }
+  }
+  for (const { rank, names } of groups.values()) {
+    const problem = namesProblem([...names], rank);
+    if (problem !== undefined) return problem;
+  }
+  return undefined;
+}
+
+class Reader {
+  private count = 0;
+
+  constructor(private readonly view: AccountView) {}
+
+  group(elements: readonly NewElement[], ranks: readonly string[]): PlainElement[] {
+    this.count += elements.length;
+    if (this.count > ELEMENTS_MAX) throw refuse(`it would have more than ${ELEMENTS_MAX} elements`);
+    checkNames(
+      elements.map(({ identifier }) => identifier),
+      ranks[0] ?? '',
+    );
+    return elements.map((element) => this.one(element, ranks.slice(1)));
+  }
+
+  private one(element: NewElement, inner: readonly string[]): PlainElement {
+    const { identifier } = element;
+    const type = inner.join(':');
+    if ('dataset' in element) {
+      if (inner.length > 0) throw refuse(`its element "${identifier}" must be a collection of type ${type}`);
+      return { identifier, dataset: element.dataset };
+    }
+    const said = 'collection' in element ? this.typeOf(element.collection) : element.type;
+    if (inner.length === 0) throw refuse(`its element "${identifier}" must be a dataset`);
+    if (said !== undefined && said !== type) {
+      throw refuse(`its element "${identifier}" must be a collection of type ${type}, and is a ${said}`);
+    }
+    const elements = 'collection' in element ? elementsOf(this.view, element.collection) : element.elements;
+    return { identifier, elements: this.group(elements, inner) };
+  }
+
+  private typeOf(id: string): string {
+    const record = this.view.get('collection', id);
+    if (record === undefined) throw datasetErrors('collection-not-found', { id });
+    return record.collectionType;
+  }
+}
+
+/** What is in a collection, as a request would name it. Errors: `datasets/collection-not-found`. */
+export function elementsOf(view: AccountView, id: string): NewElement[] {
+  const record = view.get('collection', id);
+  if (record === undefined) throw datasetErrors('collection-not-found', { id });
+  return placesIn(view, record).flatMap(({ identifier, dataset, collection }): NewElement[] => {
+    if (dataset) return [{ identifier, dataset: dataset.id }];
+    return collection ? [{ identifier, collection: collection.id }] : [];
+  });
+}
+
+function checkNames(identifiers: readonly string[], rank: string): void {
+  const problem = namesProblem(identifiers, rank);
+  if (problem !== undefined) throw refuse(problem);
+}
+
+function namesProblem(identifiers: readonly string[], rank: string): string | undefined {
+  if (new Set(identifiers).size !== identifiers.length) return 'two elements have the same identifier';
+  if (identifiers.some((identifier) => identifier.trim() === '')) return 'an element has no identifier';
+  const names = identifiers.slice().sort().join();
+  const isPair = names === 'forward,reverse';
+  if (rank === 'paired' && !isPair) return 'a pair has exactly the elements "forward" and "reverse"';
+  if (rank === 'paired_or_unpaired' && !isPair && names !== 'unpaired') {
+    return 'it has the elements "forward" and "reverse", or one element "unpaired"';
+  }
+  return undefined;
+}
+
+function refuse(reason: string) {
+  return datasetErrors('bad-collection', { reason });
+}

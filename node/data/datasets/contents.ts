@@ -1,0 +1,168 @@
+/** Lists of items: what the contents of a history and the list of all datasets can be filtered and ordered by. */
+import type { AccountView } from '../../../protocol/account/records.js';
+import { compileFilters, compileOrder, type Fields, page } from '../histories/query.js';
+import { DATASET_STATES, type ItemFacts } from './facts.js';
+import { type DatasetRow, type ItemRow, rowOf } from './item-row.js';
+
+/**
+ * Bounds of `update_time-ge` and `-gt` are taken this much earlier. The client asks for what changed since its last
+ * answer by its own clock; what arrives by replication or is settled after a merge would else never appear in an open
+ * page.
+ */
+export const UPDATE_TIME_SLACK_MS = 60_000;
+
+export interface ContentsQuery {
+  q?: readonly string[];
+  qv?: readonly string[];
+  order?: string;
+  limit?: number;
+  offset?: number;
+  /** Galaxy's older filters. */
+  ids?: readonly string[];
+  types?: readonly ('dataset' | 'dataset_collection')[];
+  deleted?: boolean;
+  visible?: boolean;
+}
+
+export interface ContentsPage {
+  items: ItemFacts[];
+  /** Before limit and offset. */
+  total: number;
+  /** Bytes of all matches. */
+  size: number;
+}
+
+export interface RowPage extends Omit<ContentsPage, 'items'> {
+  rows: ItemRow[];
+}
+
+/** A query, with what lets many rows be judged at once. */
+export interface RowQuery {
+  fits(row: ItemRow): boolean;
+  /** Those of its filters that hold from some number or time on, or up to one. */
+  bounds: { of: 'hid' | 'updatedAt'; holds(row: ItemRow): boolean }[];
+  /** All its other filters, when they ask for nothing but a row's kind and marks. */
+  fitsMarks: ((row: ItemRow) => boolean) | undefined;
+  order(a: ItemRow, b: ItemRow): number;
+  /** The direction, when the order begins with the number. */
+  byHid: 'asc' | 'dsc' | undefined;
+  offset: number | undefined;
+  limit: number | undefined;
+}
+
+export function typeOf(item: Pick<ItemFacts, 'kind'>): 'dataset' | 'dataset_collection' {
+  return item.kind === 'dataset' ? 'dataset' : 'dataset_collection';
+}
+
+export function typeId(item: Pick<ItemFacts, 'kind' | 'id'>): string {
+  return `${typeOf(item)}-${item.id}`;
+}
+
+const ofDataset =
+  (of: (row: DatasetRow) => string | null | undefined, otherwise = '') =>
+  (row: ItemRow) =>
+    row.kind === 'dataset' ? of(row) : otherwise;
+
+const FIELDS: Fields<ItemRow> = {
+  id: { kind: 'text', of: (row) => row.id },
+  dataset_id: { kind: 'text', of: (row) => row.id },
+  history_id: { kind: 'text', of: (row) => row.history, order: 'asc' },
+  hid: { kind: 'number', of: (row) => row.hid, order: 'dsc' },
+  name: { kind: 'text', of: (row) => row.name, order: 'asc' },
+  history_content_type: { kind: 'text', of: typeOf, values: ['dataset', 'dataset_collection'], order: 'asc' },
+  type: { kind: 'text', of: typeOf },
+  type_id: { kind: 'text', of: typeId },
+  collection_type: { kind: 'text', of: (row) => (row.kind === 'collection' ? row.collectionType : '') },
+  state: {
+    kind: 'text',
+    of: (row) => (row.kind === 'dataset' ? row : row.facts()).state,
+    values: DATASET_STATES,
+    order: 'asc',
+  },
+  extension: {
+    kind: 'text',
+    of: (row) => (row.kind === 'dataset' ? row.extension : row.facts().extensions.join(',')),
+    order: 'asc',
+  },
+  genome_build: { kind: 'text', of: ofDataset((row) => row.genomeBuild, '?') },
+  dbkey: { kind: 'text', of: ofDataset((row) => row.genomeBuild, '?') },
+  annotation: { kind: 'text', of: ofDataset((row) => row.annotation) },
+  tag: { kind: 'texts', of: (row) => row.tags },
+  tool_id: { kind: 'text', of: ofDataset((row) => row.tool) },
+  copied_from: { kind: 'text', of: ofDataset((row) => row.copiedFrom) },
+  deleted: { kind: 'flag', of: (row) => row.deleted },
+  purged: { kind: 'flag', of: (row) => row.purged },
+  visible: { kind: 'flag', of: (row) => row.visible },
+  size: { kind: 'number', of: (row) => row.size, order: 'dsc' },
+  create_time: { kind: 'time', of: (row) => row.createdAt, order: 'dsc' },
+  update_time: { kind: 'time', of: (row) => row.updatedAt, slackMs: UPDATE_TIME_SLACK_MS, order: 'dsc' },
+};
+
+const BOUND = /^(hid|update_time)-(ge|gt|le|lt)$/;
+const MARK = /^(deleted|purged|visible|type|history_content_type)(-|$)/;
+const RELATED = /^related(-eq)?$/;
+
+/** Errors: `histories/bad-filter`, `histories/bad-order`. */
+export function compileQuery(query: ContentsQuery, fields = FIELDS): RowQuery {
+  const { q = [], qv = [], types, deleted, visible, offset, limit, order: keys = 'hid-asc' } = query;
+  const fitsFilters = compileFilters(fields, q, qv);
+  const filters = q.map((name, index) => ({ name, holds: compileFilters(fields, [name], qv.slice(index, index + 1)) }));
+  const others = filters.filter(({ name }) => !BOUND.test(name));
+  const ids = query.ids ? new Set(query.ids) : undefined;
+  const fitsOlder = (row: ItemRow) =>
+    (types === undefined || types.includes(typeOf(row))) &&
+    (deleted === undefined || row.deleted === deleted) &&
+    (visible === undefined || row.visible === visible);
+  const asksForMarks = ids === undefined && others.every(({ name }) => MARK.test(name));
+  const order = compileOrder(FIELDS, keys);
+  const byHid = /^hid(-asc|-dsc|-desc)?(,|$)/.exec(keys);
+  return {
+    fits: (row) => (ids === undefined || ids.has(row.id)) && fitsOlder(row) && fitsFilters(row),
+    bounds: filters
+      .filter(({ name }) => BOUND.test(name))
+      .map(({ name, holds }) => ({ of: name.startsWith('hid') ? 'hid' : 'updatedAt', holds })),
+    fitsMarks: asksForMarks ? (row) => fitsOlder(row) && others.every(({ holds }) => holds(row)) : undefined,
+    // Ids rise with time: they settle what the order leaves open, so that pages never overlap.
+    order: (a, b) => order(a, b) || (a.id < b.id ? -1 : 1),
+    byHid: byHid === null ? undefined : byHid[1] === '-asc' ? 'asc' : 'dsc',
+    offset,
+    limit,
+  };
+}
+
+/** Sorts the rows, which are all that fit. */
+export function pageOfRows(kept: ItemRow[], { order, offset, limit }: RowQuery): RowPage {
+  const size = kept.reduce((sum, row) => sum + row.size, 0);
+  return { rows: page(kept.sort(order), offset, limit), total: kept.length, size };
+}
+
+export function selectItems(items: readonly ItemFacts[], query: ContentsQuery, view?: AccountView): ContentsPage {
+  const hid = view && relatedHid(query);
+  const fields = hid === undefined ? FIELDS : withRelated(hid, new Set([...relatedTo(items, hid)].flat()));
+  const wanted = compileQuery(query, fields);
+  const byRow = new Map(items.map((item) => [rowOf(item), item]));
+  const { rows, total, size } = pageOfRows([...byRow.keys()].filter(wanted.fits), wanted);
+  return { items: rows.map((row) => byRow.get(row) as ItemFacts), total, size };
+}
+
+/** `related-eq=HID` asks for what an item was made from and what was made of it; it needs the jobs. */
+export function relatedHid({ q = [], qv = [] }: ContentsQuery): string | undefined {
+  const wanted = q.findIndex((name) => RELATED.test(name));
+  return wanted < 0 ? undefined : (qv[wanted] ?? '');
+}
+
+export function withRelated(hid: string, related: ReadonlySet<string>): Fields<ItemRow> {
+  return { ...FIELDS, related: { kind: 'text', of: (row) => (related.has(row.id) ? hid : '') } };
+}
+
+/** For each item the ids that it shows to be related, so that the walk can be cut in slices. */
+export function* relatedTo(items: readonly ItemFacts[], hid: string): Iterable<string[]> {
+  const number = Number(hid);
+  const roots = new Set(items.filter((item) => item.hid === number).map((item) => item.id));
+  for (const item of items) {
+    const given = item.kind === 'dataset' ? Object.values(item.job?.inputs ?? {}) : [];
+    const inputs = given.flatMap((list) => list.map(({ id }) => id));
+    if (roots.has(item.id)) yield [item.id, ...inputs];
+    else yield inputs.some((id) => roots.has(id)) ? [item.id] : [];
+  }
+}

@@ -1,0 +1,385 @@
+/**
+ * A user's datasets: reading, listing, changing, and opening their content. Every change is an entry of her log; the
+ * content is opened from the blob store, and fetched from another holder first when this node does not have it yet.
+ */
+
+import { type ContentFile, type EntryPayload, type Inspected, mainFile } from '../../../protocol/account/entries.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { type AccountView, contentOf, type DatasetRecord } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { decodeText } from '../../formats/datatypes/text-encoding.js';
+import type { UnwantedJobs } from '../../jobs/dispatch/unwanted.js';
+import { type ChangeWriter, writerOf } from '../bulk/changes.js';
+import { datasetsIn } from '../collections/places.js';
+import type { IdSource } from '../histories/histories.js';
+import { requireMutableHistory } from '../histories/mutable.js';
+import { type BulkOperation, type BulkResult, bulkSteps, deletion, type ItemRef } from './bulk.js';
+import { withFileDrafts } from './content-files.js';
+import type { ContentsPage, ContentsQuery } from './contents.js';
+import { copyDraft } from './copies.js';
+import { DatasetFiles, type DatasetFilesDeps } from './dataset-files.js';
+import { datasetErrors } from './errors.js';
+import { type DatasetFacts, datasetFacts, historyItems, type ItemFacts, type JobActivity } from './facts.js';
+import { listItems } from './listing.js';
+import { allItems, type LongPage, longPage } from './long-lists.js';
+import { look, type SeenFile, seenFields, wronglyPacked } from './looks.js';
+
+export interface DatasetsDeps extends DatasetFilesDeps {
+  log: Pick<AccountLog, 'append' | 'view'>;
+  changes?: ChangeWriter;
+  ids: IdSource;
+  clock: Clock;
+  activity: JobActivity;
+  unwanted: Pick<UnwantedJobs, 'deleted'>;
+  datatypes: Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
+}
+
+export type DatasetChange = Omit<EntryPayload<'dataset.updated'>, 'id' | 'inspected'>;
+
+/** Content ready to be sent. */
+export interface OpenDataset {
+  facts: DatasetFacts;
+  /** `blob` names the bytes, also those of a linked file, which is no blob. */
+  file: ContentFile;
+  size: number;
+  mimetype: string;
+  /** From `start` up to and without `end`. */
+  stream(range?: { start: number; end: number }): AsyncIterable<Uint8Array>;
+}
+
+/** Items one request may change. */
+export const BULK_ITEMS_MAX = 10_000;
+/** How long a download waits for bytes that are only elsewhere. */
+const FETCH_DEADLINE_MS = 60_000;
+/** A change of datatype waits for them this long, if they are no more than so many: it works without them, too. */
+const LOOK_FETCH_DEADLINE_MS = 10_000;
+const LOOK_FETCH_BYTES_MAX = 64 * 1024 ** 2;
+/** What a change of many datatypes may spend on looking at the bytes; the rest keeps what was seen before. */
+const BULK_LOOK_MS = 20_000;
+
+export class Datasets {
+  private readonly files: DatasetFiles;
+
+  constructor(private readonly deps: DatasetsDeps) {
+    this.files = new DatasetFiles(deps);
+  }
+
+  facts(view: AccountView, record: DatasetRecord): DatasetFacts {
+    return datasetFacts(view, record, this.deps.activity);
+  }
+
+  /** Errors: `datasets/not-found`, `datasets/not-in-history`. */
+  get(view: AccountView | undefined, id: string, history?: string): DatasetFacts {
+    const record = view?.get('dataset', id);
+    if (view === undefined || record === undefined) throw datasetErrors('not-found', { id });
+    if (history !== undefined && record.history !== history) throw datasetErrors('not-in-history', { id });
+    return this.facts(view, record);
+  }
+
+  /** The view itself, when the dataset is in it. Errors: `datasets/not-found`. */
+  held(view: AccountView | undefined, id: string): AccountView {
+    if (view?.get('dataset', id) === undefined) throw datasetErrors('not-found', { id });
+    return view;
+  }
+
+  find(view: AccountView, id: string): DatasetFacts | undefined {
+    const record = view.get('dataset', id);
+    return record === undefined ? undefined : this.facts(view, record);
+  }
+
+  items(view: AccountView, history: string): ItemFacts[] {
+    return historyItems(view, history, this.deps.activity);
+  }
+
+  list(view: AccountView, history: string, query: ContentsQuery): ContentsPage {
+    return listItems(view, [history], query, this.deps.activity);
+  }
+
+  /** As `items`, in slices. */
+  allItems(view: AccountView, history: string): Promise<ItemFacts[]> {
+    return allItems(view, [history], this.deps.activity);
+  }
+
+  /** As `list`, for a page of any length; without a history as `listAll`. */
+  longPage(view: AccountView, history: string | undefined, query: ContentsQuery): Promise<LongPage> {
+    const histories = history === undefined ? Array.from(view.list('history'), ({ id }) => id) : [history];
+    return longPage(view, histories, query, this.deps.activity);
+  }
+
+  /** Datasets and collections of every history. */
+  listAll(view: AccountView, query: ContentsQuery): ContentsPage {
+    const histories = Array.from(view.list('history'), ({ id }) => id);
+    return listItems(view, histories, query, this.deps.activity);
+  }
+
+  async update(account: string, id: string, change: DatasetChange): Promise<DatasetFacts> {
+    if (change.extension === undefined) return this.write(account, id, change, undefined);
+    this.knownDatatype(change.extension);
+    const facts = this.get(await this.deps.log.view(account), id);
+    const file = await this.soonHere(account, facts);
+    const seen = file && (await look(this.deps, file, change.extension));
+    const wrong = await wronglyPacked(this.deps, facts.record.name, facts.content, file, change.extension);
+    if (wrong) throw wrong;
+    return this.write(account, id, { ...change, extension: seen?.extension ?? change.extension }, seen);
+  }
+
+  /**
+   * Gives it the datatype that its bytes speak for.
+   * Errors: `datasets/not-ready`, `datasets/no-content`, `datasets/is-purged`, `datasets/elsewhere`.
+   */
+  async detectDatatype(account: string, id: string): Promise<DatasetFacts> {
+    const { file } = await this.looked(account, id);
+    const extension = await this.deps.datatypes.sniff(file.path);
+    return this.write(account, id, { extension }, await look(this.deps, file, extension));
+  }
+
+  /** Forgets what was said of its metadata by hand: its bytes say it. Errors: as `detectDatatype`. */
+  async detectMetadata(account: string, id: string): Promise<DatasetFacts> {
+    const { file, facts } = await this.looked(account, id);
+    return this.write(account, id, {}, await look(this.deps, file, facts.extension));
+  }
+
+  /**
+   * A file of the account's that belongs to no dataset is here then: the long log of a job, the lengths of a custom build.
+   * Errors: `datasets/elsewhere`.
+   */
+  async bring(account: string, blob: string, name: string, signal: AbortSignal): Promise<void> {
+    await this.files.bring({ id: blob, size: 0 }, { account, name, ms: FETCH_DEADLINE_MS, signal });
+  }
+
+  private async write(
+    account: string,
+    id: string,
+    change: DatasetChange,
+    seen: Inspected | undefined,
+  ): Promise<DatasetFacts> {
+    const { view } = await this.deps.log.append(account, (now) => {
+      const record = changeable(now, id);
+      if (record.purged && (change.deleted === false || change.visible !== undefined)) {
+        throw datasetErrors('is-purged', { name: record.name });
+      }
+      const fields: JsonObject = {};
+      for (const [field, value] of Object.entries({ ...seenFields(record, seen), ...change })) {
+        if (value !== undefined) fields[field] = value as JsonObject;
+      }
+      return Object.keys(fields).length === 0 ? [] : [{ type: 'dataset.updated', payload: { ...fields, id } }];
+    });
+    return this.get(view, id);
+  }
+
+  /** Its bytes, when they can be had soon. */
+  private async soonHere(account: string, facts: DatasetFacts): Promise<SeenFile | undefined> {
+    const main = mainFile(facts.content);
+    const { name } = facts.record;
+    if (main === undefined || facts.purged) return undefined;
+    const here = await this.files.here(main, name);
+    if (here !== undefined || facts.size > LOOK_FETCH_BYTES_MAX) return here;
+    return this.files.bring(main, { account, name, ms: LOOK_FETCH_DEADLINE_MS }).catch(() => undefined);
+  }
+
+  /** With its bytes here. */
+  private async looked(account: string, id: string): Promise<{ facts: DatasetFacts; file: SeenFile }> {
+    const facts = this.get(await this.deps.log.view(account), id);
+    const { name } = facts.record;
+    if (facts.purged) throw datasetErrors('is-purged', { name });
+    if (facts.content === undefined) throw withoutContent(facts);
+    const main = mainFile(facts.content);
+    if (main === undefined) throw noContent(facts);
+    return { facts, file: await this.files.bring(main, { account, name, ms: FETCH_DEADLINE_MS }) };
+  }
+
+  /** `stopsJob` false: what is being made of it goes on, as long as the dataset can be had back. */
+  async delete(
+    account: string,
+    id: string,
+    options: { purge: boolean; stopsJob?: boolean | undefined },
+  ): Promise<DatasetFacts> {
+    const { view } = await this.deps.log.append(account, (now) => deletion(changeable(now, id), options.purge));
+    if (options.stopsJob ?? true) this.deps.unwanted.deleted(account, [{ kind: 'dataset', id }]);
+    return this.get(view, id);
+  }
+
+  /** They may be of any history; each succeeds or fails for itself. */
+  async deleteAll(account: string, ids: readonly string[], options: { purge: boolean }): Promise<BulkResult> {
+    if (ids.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
+    const errors: BulkResult['errors'] = [];
+    await writerOf(this.deps).write(account, {
+      name: 'deleting datasets',
+      *steps(now) {
+        for (const id of ids) {
+          yield;
+          const record = now.get('dataset', id);
+          const history = record && now.get('history', record.history);
+          const message = record ? 'Its history cannot be changed any more.' : 'There is no such dataset.';
+          if (record && !history?.purged && !history?.archived) yield* deletion(record, options.purge);
+          else errors.push({ item: { kind: 'dataset', id }, message });
+        }
+      },
+    });
+    this.deps.unwanted.deleted(
+      account,
+      ids.map((id) => ({ kind: 'dataset', id })),
+    );
+    return { successes: ids.length - errors.length, errors };
+  }
+
+  /** Errors: `datasets/is-purged`. */
+  undelete(account: string, id: string): Promise<DatasetFacts> {
+    return this.update(account, id, { deleted: false });
+  }
+
+  /** Into one of the account's histories; `source` is the view that holds the original. */
+  async copy(account: string, source: AccountView, id: string, history: string): Promise<DatasetFacts> {
+    const original = existing(source, id);
+    if (original.purged) throw datasetErrors('purged', { name: original.name });
+    const copy = this.deps.ids.next();
+    const { view } = await this.deps.log.append(account, (now) => {
+      const draft = copyDraft(source, original, {
+        id: copy,
+        history,
+        hid: now.nextHid(history),
+        at: this.deps.clock.now(),
+        sharesJob: source.account === account,
+      });
+      if (draft === undefined) {
+        throw datasetErrors('not-ready', { name: original.name, state: this.facts(source, original).state });
+      }
+      return withFileDrafts([draft]);
+    });
+    return this.get(view, copy);
+  }
+
+  /** Each item succeeds or fails for itself; after a crash the node finishes what it began (decision 051). */
+  async bulk(account: string, history: string, items: readonly ItemRef[], action: BulkOperation): Promise<BulkResult> {
+    if (items.length > BULK_ITEMS_MAX) throw datasetErrors('bulk-too-large', { max: BULK_ITEMS_MAX });
+    const seen = new Map<string, Inspected | string>();
+    if (action.operation === 'change_datatype') {
+      this.knownDatatype(action.datatype);
+      await this.lookAtAll(account, items, action.datatype, seen);
+    }
+    const errors: BulkResult['errors'] = [];
+    await writerOf(this.deps).write(account, {
+      name: 'changing many items',
+      steps(now) {
+        requireMutableHistory(now, history);
+        return bulkSteps(now, { history, items, action }, seen, errors);
+      },
+    });
+    if (action.operation === 'delete' || action.operation === 'purge') this.deps.unwanted.deleted(account, items);
+    return { successes: items.length - errors.length, errors };
+  }
+
+  /**
+   * The content, or one of its extra files. Bytes that are only elsewhere are read while they come.
+   * Errors: `datasets/purged`, `datasets/not-ready`, `datasets/no-content`, `datasets/no-such-file`, `datasets/elsewhere`.
+   */
+  async open(
+    view: AccountView,
+    id: string,
+    options: { file?: string; signal?: AbortSignal } = {},
+  ): Promise<OpenDataset> {
+    const facts = this.get(view, id);
+    const name = facts.record.name;
+    if (facts.purged) throw datasetErrors('purged', { name });
+    if (facts.content === undefined) throw withoutContent(facts);
+    const other =
+      options.file === undefined
+        ? undefined
+        : facts.content.files.find(({ role, path }) => role !== 'primary' && path === options.file);
+    const main = other ? { id: other.blob, size: other.size } : mainFile(facts.content);
+    if (options.file !== undefined && other === undefined) {
+      throw datasetErrors('no-such-file', { name, file: options.file });
+    }
+    if (main === undefined) throw noContent(facts);
+    const awaited = { account: view.account, name, ms: FETCH_DEADLINE_MS, signal: options.signal };
+    const stream = await this.files.open(main, awaited);
+    const { id: blob, size } = main;
+    return {
+      facts,
+      file: other ?? { role: 'primary', path: '', blob, size },
+      size,
+      mimetype: (other ? undefined : this.deps.datatypes.get(facts.extension)?.mimetype) ?? 'application/octet-stream',
+      stream,
+    };
+  }
+
+  /** The first bytes as text, cut at a line where there is one. */
+  async text(view: AccountView, id: string, bytesMax: number): Promise<{ text: string; truncated: boolean }> {
+    const open = await this.open(view, id);
+    if (open.size === 0) return { text: '', truncated: false };
+    const wanted = Math.min(bytesMax, open.size);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of open.stream({ start: 0, end: wanted })) chunks.push(chunk);
+    const text = decodeText(Buffer.concat(chunks));
+    const truncated = open.size > wanted;
+    const lastLine = truncated ? text.lastIndexOf('\n') : -1;
+    return { text: lastLine > 0 ? text.slice(0, lastLine + 1) : text, truncated };
+  }
+
+  /** Those whose bytes are here, one after the other, as long as there is time; a text is why one cannot be changed. */
+  private async lookAtAll(
+    account: string,
+    items: readonly ItemRef[],
+    extension: string,
+    seen: Map<string, Inspected | string>,
+  ): Promise<void> {
+    const view = await this.deps.log.view(account);
+    const until = this.deps.clock.monotonic() + BULK_LOOK_MS;
+    const slices = new Slices('looking at many datasets');
+    for (const record of datasetsAmong(view, items)) {
+      if (slices.isDue()) await slices.pause();
+      const { id } = record;
+      if (record.purged || seen.has(id)) continue;
+      const content = contentOf(view, record);
+      const file = await this.files.here(mainFile(content), record.name);
+      const wrong = await wronglyPacked(this.deps, record.name, content, file, extension);
+      if (wrong) seen.set(id, describeError(wrong));
+      else if (file !== undefined && this.deps.clock.monotonic() <= until) {
+        // One that cannot be looked at leaves the others alone; `bulkDrafts` says what becomes of it.
+        const one = await look(this.deps, file, extension).catch(() => undefined);
+        if (one !== undefined) seen.set(id, one);
+      }
+    }
+  }
+
+  private knownDatatype(extension: string): void {
+    if (extension !== 'auto' && this.deps.datatypes.get(extension) === undefined) {
+      throw datasetErrors('unknown-datatype', { extension });
+    }
+  }
+}
+
+function* datasetsAmong(view: AccountView, items: readonly ItemRef[]): Iterable<DatasetRecord> {
+  for (const { kind, id } of items) {
+    const record = view.get(kind, id);
+    if (record) yield* 'elements' in record ? datasetsIn(view, record) : [record];
+  }
+}
+
+function withoutContent({ record: { name }, info, state }: DatasetFacts) {
+  const hasEnded = state === 'error' || state === 'discarded';
+  if (hasEnded) return datasetErrors('no-content', { name, reason: info || `its state is ${state}` });
+  return datasetErrors('not-ready', { name, state });
+}
+
+function noContent({ record: { name }, info, state, content }: DatasetFacts) {
+  if (state === 'deferred') return datasetErrors('deferred', { name, uri: content?.origin?.uri ?? 'its source' });
+  return datasetErrors('no-content', { name, reason: info || 'its job wrote nothing' });
+}
+
+function existing(view: AccountView, id: string): DatasetRecord {
+  const record = view.get('dataset', id);
+  if (record === undefined) throw datasetErrors('not-found', { id });
+  return record;
+}
+
+/** Errors: `datasets/not-found`, `histories/immutable`. */
+function changeable(view: AccountView, id: string): DatasetRecord {
+  const record = existing(view, id);
+  requireMutableHistory(view, record.history);
+  return record;
+}

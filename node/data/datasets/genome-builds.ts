@@ -1,0 +1,171 @@
+/**
+ * Custom builds: genomes that a user named herself. Tools read the lengths of their chromosomes as those of a genome that the
+ * operator put on the node; a dataset that is marked with one keeps the mark when the build is deleted.
+ */
+import type { AccountView, GenomeBuildRecord } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Datasets } from './datasets.js';
+import { datasetErrors } from './errors.js';
+
+export type LengthsSource = { text: string } | { fasta: string };
+
+export interface GenomeBuildsDeps {
+  log: Pick<AccountLog, 'append' | 'view'>;
+  ids: { next(): string };
+  clock: Pick<Clock, 'now'>;
+  blobs: Pick<BlobStore, 'put' | 'read'>;
+  datasets: Pick<Datasets, 'open' | 'bring'>;
+}
+
+export interface Chromosome {
+  chrom: string;
+  len: number;
+}
+
+const BUILDS_MAX = 1000;
+/** An assembly in many pieces has some hundred thousand. */
+const CHROMOSOMES_MAX = 2_000_000;
+const NAME_CHARS_MAX = 1024;
+
+export class GenomeBuilds {
+  constructor(private readonly deps: GenomeBuildsDeps) {}
+
+  /**
+   * Errors: `datasets/build-taken`, `datasets/too-many-builds`, `datasets/no-chromosomes`, those of `Datasets.open`.
+   */
+  async add(
+    view: AccountView,
+    { key, name }: { key: string; name: string },
+    source: LengthsSource,
+  ): Promise<GenomeBuildRecord> {
+    const { ids, log, clock, blobs } = this.deps;
+    refuseTaken(view, key);
+    const found =
+      'text' in source
+        ? chromosomesIn(source.text)
+        : await sequenceLengths((await this.deps.datasets.open(view, source.fasta)).stream());
+    if (found.length === 0) throw datasetErrors('no-chromosomes');
+    const lengths = await blobs.put(linesOf(found));
+    const id = ids.next();
+    const { view: after } = await log.append(view.account, (now) => {
+      refuseTaken(now, key);
+      const payload = {
+        id,
+        createdAt: clock.now(),
+        key,
+        name,
+        lengths: { blob: lengths.blob, size: lengths.size },
+        chromosomes: found.length,
+        ...('fasta' in source ? { fasta: source.fasta } : {}),
+      };
+      return [{ type: 'genome_build.created', payload }];
+    });
+    return after.get('genomeBuild', id) as GenomeBuildRecord;
+  }
+
+  /** Errors: `datasets/no-build`. */
+  async remove(account: string, key: string): Promise<void> {
+    await this.deps.log.append(account, (now) => {
+      const found = buildsOf(now).filter((build) => build.key === key);
+      if (found.length === 0) throw datasetErrors('no-build', { key });
+      return found.map(({ id }) => ({ type: 'genome_build.deleted', payload: { id } }));
+    });
+  }
+
+  /** Errors: `datasets/elsewhere`. */
+  async chromosomes(account: string, { name, lengths }: GenomeBuildRecord, signal: AbortSignal): Promise<Chromosome[]> {
+    const { blobs, datasets } = this.deps;
+    await datasets.bring(account, lengths.blob, name, signal);
+    const chunks: Uint8Array[] = [];
+    for await (const chunk of blobs.read(lengths.blob)) chunks.push(chunk);
+    return chromosomesIn(Buffer.concat(chunks).toString('utf8'));
+  }
+}
+
+/** Those that are offered, in order of creation. */
+export function buildsOf(view: AccountView): GenomeBuildRecord[] {
+  return [...view.list('genomeBuild')].filter(({ deleted }) => !deleted);
+}
+
+/** By the key of a build: the blob with the lengths of its chromosomes. Read once, when it is first asked. */
+export function ownLengths(view: AccountView): (key: string) => string | undefined {
+  let known: Map<string, string> | undefined;
+  return (key) => {
+    if (key === '?') return undefined;
+    known ??= new Map(buildsOf(view).map((build) => [build.key, build.lengths.blob]));
+    return known.get(key);
+  };
+}
+
+/** The file with the lengths of a build's chromosomes; undefined when there is no such build, or it is not here. */
+export function lengthsPath(view: AccountView, key: string, blobs: Pick<BlobStore, 'path'>): string | undefined {
+  const build = buildsOf(view).find((one) => one.key === key);
+  try {
+    return build && blobs.path(build.lengths.blob);
+  } catch (error) {
+    if (isDomainError(error)) return undefined;
+    throw error;
+  }
+}
+
+/** Lines of a name and a length, as people write them: what is no such line is left out. Pure. */
+export function chromosomesIn(text: string): Chromosome[] {
+  const found: Chromosome[] = [];
+  for (const line of text.split('\n')) {
+    const [, chrom = '', length = ''] = /^\s*(\S.*?)\s+(\d{1,15})\s*$/.exec(line.slice(0, 2 * NAME_CHARS_MAX)) ?? [];
+    // Names stand in pages of many programs.
+    if (chrom === '' || chrom.length > NAME_CHARS_MAX || /[<>&"']/.test(chrom)) continue;
+    if (found.length >= CHROMOSOMES_MAX) throw datasetErrors('too-many-chromosomes', { max: CHROMOSOMES_MAX });
+    found.push({ chrom, len: Number(length) });
+  }
+  return found;
+}
+
+/** Lengths of the sequences of a FASTA file. Any other file has none. */
+export async function sequenceLengths(stream: AsyncIterable<Uint8Array>): Promise<Chromosome[]> {
+  const found: Chromosome[] = [];
+  let header: string | undefined;
+  const end = (line: string) => {
+    if (found.length >= CHROMOSOMES_MAX) throw datasetErrors('too-many-chromosomes', { max: CHROMOSOMES_MAX });
+    found.push({ chrom: line.trim().split(/\s/)[0] ?? '', len: 0 });
+  };
+  let isLineStart = true;
+  for await (const chunk of stream) {
+    const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
+    for (let at = 0; at < bytes.length; ) {
+      if (isLineStart && bytes[at] === 0x3e) header = '';
+      const newline = bytes.indexOf(0x0a, at);
+      const stop = newline === -1 ? bytes.length : newline;
+      if (header !== undefined) {
+        if (header.length < NAME_CHARS_MAX) header += bytes.toString('utf8', at, Math.min(stop, at + NAME_CHARS_MAX));
+        if (newline !== -1) {
+          end(header.slice(1));
+          header = undefined;
+        }
+      } else {
+        const last = found.at(-1);
+        if (last) last.len += stop - at - (stop > at && bytes[stop - 1] === 0x0d ? 1 : 0);
+      }
+      isLineStart = newline !== -1;
+      at = stop + 1;
+    }
+  }
+  if (header !== undefined) end(header.slice(1));
+  return found.filter(({ chrom }) => chrom !== '');
+}
+
+async function* linesOf(found: readonly Chromosome[]): AsyncIterable<Uint8Array> {
+  for (let first = 0; first < found.length; first += 10_000) {
+    const lines = found.slice(first, first + 10_000).map(({ chrom, len }) => `${chrom}\t${len}\n`);
+    yield Buffer.from(lines.join(''));
+  }
+}
+
+function refuseTaken(view: AccountView, key: string): void {
+  const known = buildsOf(view);
+  if (known.some((build) => build.key === key)) throw datasetErrors('build-taken', { key });
+  if (known.length >= BUILDS_MAX) throw datasetErrors('too-many-builds', { max: BUILDS_MAX });
+}

@@ -1,0 +1,98 @@
+/** What lists filter and order an item by. A row is small and holds no dataset's record, so one can be kept for every item. */
+import type { ContentFile } from '../../../protocol/account/entries.js';
+import { type CollectionRecord, hidOf } from '../../../protocol/account/records.js';
+import type { CollectionFacts, DatasetFacts, DatasetState, ItemFacts } from './facts.js';
+
+interface Row {
+  id: string;
+  history: string;
+  hid: number;
+  name: string;
+  deleted: boolean;
+  purged: boolean;
+  visible: boolean;
+  size: number;
+  tags: readonly string[];
+  createdAt: number;
+  updatedAt: number;
+}
+
+export interface DatasetRow extends Row {
+  kind: 'dataset';
+  state: DatasetState;
+  extension: string;
+  genomeBuild: string;
+  annotation: string | null | undefined;
+  tool: string | undefined;
+  copiedFrom: string | undefined;
+  /** None when it is purged. */
+  files: readonly ContentFile[];
+}
+
+export interface CollectionRow extends Row {
+  kind: 'collection';
+  collectionType: string;
+  /** They take a walk over all elements, which totals and most filters do without. */
+  facts(): CollectionFacts;
+}
+
+export type ItemRow = DatasetRow | CollectionRow;
+
+const NONE: readonly never[] = [];
+
+export function rowOf(item: ItemFacts): ItemRow {
+  return item.kind === 'dataset' ? datasetRow(item) : collectionRow(item.record, item.updatedAt, () => item);
+}
+
+export function datasetRow(facts: DatasetFacts): DatasetRow {
+  const { record } = facts;
+  return {
+    kind: 'dataset',
+    id: facts.id,
+    history: record.history,
+    hid: facts.hid,
+    name: record.name,
+    deleted: facts.deleted,
+    purged: facts.purged,
+    visible: facts.visible,
+    size: facts.size,
+    tags: record.tags ?? NONE,
+    createdAt: record.createdAt,
+    updatedAt: facts.updatedAt,
+    state: facts.state,
+    extension: facts.extension,
+    genomeBuild: facts.genomeBuild,
+    annotation: record.annotation,
+    tool: facts.job?.tool,
+    copiedFrom: record.copiedFrom,
+    files: facts.purged ? NONE : (facts.content?.files ?? NONE),
+  };
+}
+
+/** `factsOf` is called once at most. */
+export function collectionRow(
+  record: CollectionRecord,
+  updatedAt: number,
+  factsOf: () => CollectionFacts,
+): CollectionRow {
+  let facts: CollectionFacts | undefined;
+  return {
+    kind: 'collection',
+    id: record.id,
+    history: record.history,
+    hid: hidOf(record),
+    name: record.name,
+    deleted: record.deleted ?? false,
+    purged: false,
+    visible: record.visible ?? true,
+    size: 0,
+    tags: record.tags ?? NONE,
+    createdAt: record.createdAt,
+    updatedAt,
+    collectionType: record.collectionType,
+    facts: () => {
+      facts ??= factsOf();
+      return facts;
+    },
+  };
+}

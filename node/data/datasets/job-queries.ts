@@ -1,0 +1,126 @@
+/** Lists of a user's jobs. */
+
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { type AccountView, type JobRecord, lastChange } from '../../../protocol/account/records.js';
+import { FoldedView } from '../../../protocol/log/view.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import type { JobState } from '../../jobs/job.js';
+import { type JobRow, jobRow, jobRowsOf, oldestFirst } from './job-rows.js';
+import { ranWith as ranWithIn, wantedInputs } from './same-inputs.js';
+
+export interface JobQuery {
+  states?: readonly string[] | undefined;
+  tools?: readonly string[] | undefined;
+  /** Substrings of the tool's id, as Galaxy's `tool_ids_like` with `%`. */
+  toolsLike?: readonly string[] | undefined;
+  history?: string | undefined;
+  /** Only these. */
+  among?: ReadonlySet<string> | undefined;
+  /** As Galaxy's search field takes them: `tool:cat1`, `user:'ann@example.org'`, or a part of the tool's id. */
+  words?: string | undefined;
+  /** The owner's, where words may speak of her. */
+  email?: string | undefined;
+  /** Milliseconds; bounds of the last change, both inclusive. */
+  from?: number | undefined;
+  to?: number | undefined;
+  orderBy: 'update_time' | 'create_time';
+  limit?: number | undefined;
+  offset?: number | undefined;
+}
+
+/** Newest first. `state` is asked only of jobs without an outcome. */
+export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobRecord) => JobState): JobRecord[] {
+  const { offset = 0, limit = Number.POSITIVE_INFINITY } = query;
+  const fitsWords = jobWords(query.words, query.email);
+  const recordOf = ({ id }: JobRow) => view.get('job', id) as JobRecord;
+  const fits = (job: JobRow) =>
+    (query.history === undefined || job.history === query.history) &&
+    (query.tools === undefined || query.tools.includes(job.tool)) &&
+    (query.toolsLike === undefined || query.toolsLike.some((part) => job.tool.includes(part.replaceAll('%', '')))) &&
+    (query.from === undefined || job.update_time >= query.from) &&
+    (query.to === undefined || job.update_time <= query.to) &&
+    (query.states === undefined || query.states.includes(job.outcome ?? state(recordOf(job)))) &&
+    fitsWords(job);
+  const rows = rowsFor(view, query);
+  const kept: JobRow[] = [];
+  for (let index = rows.length - 1; index >= 0 && kept.length < offset + limit; index--) {
+    const row = rows[index] as JobRow;
+    if (fits(row)) kept.push(row);
+  }
+  return kept.slice(offset).map(recordOf);
+}
+
+/** To be awaited before `selectJobs`: what that would have to read at once is read in slices. */
+export async function catchUpJobs(view: AccountView, { among }: Pick<JobQuery, 'among'> = {}): Promise<void> {
+  if (among === undefined) await jobRowsOf(view)?.backlog.shorten();
+}
+
+/** The jobs of some tools that `isWanted`, the newest first. No other job is read, and these in slices. */
+export async function jobsOfTools(
+  view: AccountView,
+  tools: readonly string[],
+  isWanted: (job: JobRecord) => boolean,
+): Promise<JobRecord[]> {
+  await catchUpJobs(view);
+  const rows = rowsFor(view, { orderBy: 'create_time' }).filter(({ tool }) => tools.includes(tool));
+  const wanted: JobRecord[] = [];
+  await new Slices('looking through jobs').each(rows.reverse(), ({ id }) => {
+    const job = view.get('job', id);
+    if (job !== undefined && isWanted(job)) wanted.push(job);
+  });
+  return wanted;
+}
+
+export async function jobCount(view: AccountView): Promise<number> {
+  await catchUpJobs(view);
+  return rowsFor(view, { orderBy: 'create_time' }).length;
+}
+
+function rowsFor(view: AccountView, { among, orderBy }: JobQuery): readonly JobRow[] {
+  const kept = among === undefined ? jobRowsOf(view)?.by(orderBy) : undefined;
+  if (kept !== undefined) return kept;
+  const jobs = among === undefined ? [...view.list('job')] : [...among].flatMap((id) => view.get('job', id) ?? []);
+  return jobs.map(jobRow).sort(oldestFirst(orderBy));
+}
+
+export function newestFirst(orderBy: JobQuery['orderBy']): (a: JobRecord, b: JobRecord) => number {
+  const at = (job: JobRecord) => (orderBy === 'create_time' ? job.createdAt : lastChange(job));
+  return (a, b) => at(b) - at(a) || (a.id < b.id ? 1 : -1);
+}
+
+const FIELDS = new Map([
+  ['tool', 'tool'],
+  ['t', 'tool'],
+  ['user', 'user'],
+  ['u', 'user'],
+]);
+
+/** All words must fit; a text in quotes must be the whole value. */
+export function jobWords(
+  words: string | undefined,
+  email: string | undefined,
+): (job: Pick<JobRecord, 'tool'>) => boolean {
+  const terms = [...(words ?? '').matchAll(/(?:(\w+):)?(?:'([^']*)'|"([^"]*)"|(\S+))/g)].map(
+    ([whole, name = '', single, double, plain]) => {
+      const field = FIELDS.get(name.toLowerCase());
+      const exact = single ?? double;
+      // What looks like a field and is none is a word like others.
+      const text = (field === undefined ? (exact ?? whole) : (exact ?? plain ?? '')).toLowerCase();
+      return { field, text, isWhole: field !== undefined && exact !== undefined };
+    },
+  );
+  return (job) =>
+    terms.every(({ field, text, isWhole }) => {
+      const values = [
+        ...(field === 'user' ? [] : [job.tool]),
+        ...(field === 'tool' || email === undefined ? [] : [email]),
+      ].map((value) => value.toLowerCase());
+      return values.some((value) => (isWhole ? value === text : value.includes(text)));
+    });
+}
+
+/** By the ids alone: a copy of a dataset is another one. */
+export function ranWith(job: Pick<JobRecord, 'params'>, inputs: JsonObject): boolean {
+  const nothing = new FoldedView('');
+  return ranWithIn(nothing, job, wantedInputs(nothing, inputs));
+}

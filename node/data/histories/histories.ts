@@ -1,0 +1,371 @@
+/**
+ * A user's histories. Every change is an entry of her account's log; what is read is the folded view. Whether something
+ * may be changed is decided here, shapes are the door's business.
+ */
+
+import type { EntryPayload } from '../../../protocol/account/entries.js';
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { type ChangeWriter, writerOf } from '../bulk/changes.js';
+import type { JobActivity } from '../datasets/facts.js';
+import { HistoryImports } from '../model-store/history-imports.js';
+import type { Community, Reader } from '../sharing/access.js';
+import { ItemAccess } from '../sharing/item-access.js';
+import { type AtOtherHomes, type OwnedHistory, Owners } from '../sharing/owners.js';
+import { ShownThings } from '../sharing/shareables.js';
+import { Sharing } from '../sharing/sharing.js';
+import { historyErrors } from './errors.js';
+import { itemCopies } from './item-copies.js';
+import { own, requireMutable } from './mutable.js';
+import { historyDeletion } from './purge.js';
+import { asksForSize, type HistoryQuery, selectHistories } from './selection.js';
+import { type HistoryStats, historyChangedAt, historyStats } from './stats.js';
+import { catchUp } from './tallies.js';
+
+export type { Reader } from '../sharing/access.js';
+
+export interface IdSource {
+  /** A new entity id; see docs/PROTOCOL.md. */
+  next(): string;
+}
+
+export interface HistoriesDeps {
+  log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor' | 'times'>;
+  changes?: ChangeWriter;
+  ids: IdSource;
+  clock: Clock;
+  activity: JobActivity;
+  /** Left out: no roles but users' own, and visitors are welcome. */
+  community?: Community;
+  /** The account with a public name. Left out: looked for in the logs. */
+  named?: (username: string) => Promise<string | undefined>;
+  /** Undefined outside a network. */
+  otherHomes?: () => AtOtherHomes;
+}
+
+export type { HistoryQuery };
+export type HistoryChange = Omit<EntryPayload<'history.updated'>, 'id'>;
+
+const DEFAULT_NAME = 'Unnamed history';
+
+export class Histories {
+  /** Who may read what, and changes of that. */
+  readonly sharing: Sharing;
+  readonly items: ItemAccess;
+  readonly imports: HistoryImports;
+  private readonly shown: ShownThings<'history'>;
+  private readonly community: Community;
+
+  constructor(private readonly deps: HistoriesDeps) {
+    this.community = deps.community ?? { rolesOf: () => new Set(), admitsVisitors: true };
+    this.items = new ItemAccess(new Owners(deps), this.community);
+    this.imports = new HistoryImports(deps);
+    this.shown = new ShownThings({ ...deps, community: this.community }, 'history', {
+      notFound: (id) => historyErrors('not-found', { id }),
+      notAccessible: () => historyErrors('not-accessible'),
+      notOwner: () => historyErrors('not-owner'),
+      badSlug: (slug) => historyErrors('bad-slug', { slug }),
+      slugTaken: (slug) => historyErrors('slug-taken', { slug }),
+    });
+    this.sharing = new Sharing({ ...deps, community: this.community, shown: this.shown });
+  }
+
+  async create(account: string, given: HistoryChange & { name?: string | undefined } = {}): Promise<HistoryRecord> {
+    const id = this.deps.ids.next();
+    const { view } = await this.deps.log.append(account, (now) => [
+      this.creation(now, id, { ...given, name: given.name || DEFAULT_NAME }),
+      // The first history of an account is its current one.
+      ...(this.pickCurrent(now) === undefined ? [currentDraft(account, id)] : []),
+    ]);
+    return own(view, id);
+  }
+
+  /** A new history that is the current one from now on. */
+  async createCurrent(account: string): Promise<HistoryRecord> {
+    const id = this.deps.ids.next();
+    const { view } = await this.deps.log.append(account, (now) => [
+      this.creation(now, id, { name: DEFAULT_NAME }),
+      currentDraft(account, id),
+    ]);
+    return own(view, id);
+  }
+
+  async update(account: string, id: string, change: HistoryChange): Promise<HistoryRecord> {
+    const { view } = await this.deps.log.append(account, (now) => {
+      const record = own(now, id);
+      if (change.archived !== false) requireMutable(record);
+      const { published, importable, slug, ...others } = change;
+      const fields = this.shown.fields(now, record, record.name, { published, importable, slug });
+      for (const [field, value] of Object.entries(others)) if (value !== undefined) fields[field] = value;
+      return Object.keys(fields).length === 0 ? [] : [{ type: 'history.updated', payload: { ...fields, id } }];
+    });
+    return own(view, id);
+  }
+
+  /** Out of the way and read-only. Errors: `histories/already-archived`, `histories/immutable`. */
+  archive(account: string, id: string): Promise<HistoryRecord> {
+    return this.changeEach(account, [id], (record) => {
+      if (record.archived) throw historyErrors('already-archived', { name: record.name });
+      requireMutable(record);
+      return [{ type: 'history.updated', payload: { id, archived: true } }];
+    }).then(([record]) => record!);
+  }
+
+  restoreArchived(account: string, id: string): Promise<HistoryRecord> {
+    return this.changeEach(account, [id], (record) =>
+      record.archived ? [{ type: 'history.updated', payload: { id, archived: false } }] : [],
+    ).then(([record]) => record!);
+  }
+
+  delete(account: string, id: string, options: { purge: boolean }): Promise<HistoryRecord> {
+    return this.deleteAll(account, [id], options).then(([record]) => record!);
+  }
+
+  undelete(account: string, id: string): Promise<HistoryRecord> {
+    return this.changeEach(account, [id], undeletion).then(([record]) => record!);
+  }
+
+  /** All or none: one unknown id refuses the whole batch. */
+  async deleteAll(account: string, ids: readonly string[], { purge }: { purge: boolean }): Promise<HistoryRecord[]> {
+    const write = () =>
+      writerOf(this.deps).write(account, {
+        name: 'deleting histories',
+        *steps(now) {
+          for (const id of new Set(ids)) yield* historyDeletion(now, own(now, id), purge);
+        },
+      });
+    const view = await write();
+    // A job may have put datasets into one while its slices were written.
+    if (purge) await write();
+    return ids.map((id) => own(view, id));
+  }
+
+  undeleteAll(account: string, ids: readonly string[]): Promise<HistoryRecord[]> {
+    return this.changeEach(account, ids, undeletion);
+  }
+
+  /** Changes the tags of a history, or of an item in one, as they are at that moment. Returns the new ones. */
+  async retag(
+    account: string,
+    kind: 'history' | 'dataset' | 'collection',
+    id: string,
+    change: (tags: readonly string[]) => string[],
+  ): Promise<string[]> {
+    let tags: string[] = [];
+    await this.deps.log.append(account, (now) => {
+      const record = now.get(kind, id);
+      const history = record && 'history' in record ? record.history : id;
+      requireMutable(own(now, history));
+      tags = change(record?.tags ?? []);
+      return [{ type: `${kind}.updated`, payload: { id, tags } }];
+    });
+    return tags;
+  }
+
+  /**
+   * Copies a readable history with its items into the account. A copy shares the content: of a finished dataset its
+   * blobs, of an unfinished one the job that decides.
+   */
+  async copy(
+    account: string,
+    source: OwnedHistory,
+    options: { name?: string | undefined; includeDeleted: boolean },
+  ): Promise<HistoryRecord> {
+    const id = this.deps.ids.next();
+    const { name: old, annotation, tags, genomeBuild } = source.record;
+    const creation = (now: AccountView) =>
+      this.creation(now, id, {
+        name: options.name || `Copy of '${old}'`,
+        ...(annotation ? { annotation } : {}),
+        ...(tags ? { tags } : {}),
+        ...(genomeBuild ? { genomeBuild } : {}),
+      });
+    const copies = itemCopies(source, {
+      ...{ account, history: id, includeDeleted: options.includeDeleted, community: this.community },
+      ...{ at: this.deps.clock.now(), nextId: () => this.deps.ids.next() },
+    });
+    const view = await writerOf(this.deps).write(account, {
+      name: 'copying a history',
+      makes: { kind: 'history', id },
+      *steps(now) {
+        yield creation(now);
+        yield* copies;
+      },
+    });
+    return own(view, id);
+  }
+
+  /** The history the user works in; made when she has none, and once, however many requests of a page ask. */
+  async current(account: string): Promise<HistoryRecord> {
+    const known = this.pickCurrent(await this.deps.log.view(account));
+    if (known !== undefined) return known;
+    const id = this.deps.ids.next();
+    const { view } = await this.deps.log.append(account, (now) =>
+      this.pickCurrent(now) === undefined
+        ? [this.creation(now, id, { name: DEFAULT_NAME }), currentDraft(account, id)]
+        : [],
+    );
+    return this.pickCurrent(view) ?? own(view, id);
+  }
+
+  /** The current history of a view, if there is one. */
+  pickCurrent(view: AccountView): HistoryRecord | undefined {
+    const id = view.get('account', view.account)?.currentHistory;
+    const chosen = id ? view.get('history', id) : undefined;
+    if (chosen && !chosen.deleted && !chosen.purged) return chosen;
+    return this.mostRecent(view);
+  }
+
+  async setCurrent(account: string, id: string): Promise<HistoryRecord> {
+    const { view } = await this.deps.log.append(account, (now) => {
+      const record = own(now, id);
+      if (record.purged) throw historyErrors('purged', { name: record.name });
+      return [currentDraft(account, id)];
+    });
+    return own(view, id);
+  }
+
+  /** The history that changed last, of those not deleted. */
+  mostRecent(view: AccountView): HistoryRecord | undefined {
+    let best: HistoryRecord | undefined;
+    let bestAt = -1;
+    for (const record of view.list('history')) {
+      if (record.deleted || record.purged) continue;
+      const at = this.changedAt(view, record);
+      if (at > bestAt) [best, bestAt] = [record, at];
+    }
+    return best;
+  }
+
+  /** One of the caller's own. Errors: `histories/not-found`. */
+  own(view: AccountView, id: string): HistoryRecord {
+    return own(view, id);
+  }
+
+  /**
+   * One of the caller's own that takes new items; the current one when none is named.
+   * Errors: `histories/not-found`, `histories/not-owner`, `histories/deleted`, `histories/immutable`.
+   */
+  async target(view: AccountView, id: string | undefined): Promise<HistoryRecord> {
+    const record =
+      id === undefined ? await this.current(view.account) : await this.changeable({ view, admin: false }, id);
+    requireMutable(record);
+    if (record.deleted) throw historyErrors('deleted', { name: record.name });
+    return record;
+  }
+
+  /**
+   * One that the caller may read: her own, one that is shared with her or with everybody, any for an administrator.
+   * Errors: `histories/not-found`, `histories/not-accessible`.
+   */
+  readable(reader: Reader, id: string): Promise<OwnedHistory> {
+    return this.shown.readable(reader, id);
+  }
+
+  /** By its owner's public name and its own address; undefined when there is none that the reader may see. */
+  byLink(reader: Reader, username: string, slug: string): Promise<OwnedHistory | undefined> {
+    return this.shown.byLink(reader, username, slug);
+  }
+
+  /** As `ItemAccess.holderOf`. */
+  holderOf(reader: Reader, dataset: string): Promise<AccountView | undefined> {
+    return this.items.holderOf(reader, dataset);
+  }
+
+  /** For changes: her own or an error that says whose it is not. */
+  changeable(reader: Reader, id: string): Promise<HistoryRecord> {
+    return this.shown.changeable(reader, id);
+  }
+
+  list(view: AccountView, query: HistoryQuery): { histories: HistoryRecord[]; total: number } {
+    const owned = [...view.list('history')].map((record) => ({ account: view.account, view, record }));
+    const { histories, total } = this.select(owned, query);
+    return { histories: histories.map(({ record }) => record), total };
+  }
+
+  async published(query: HistoryQuery, reader?: Reader): Promise<{ histories: OwnedHistory[]; total: number }> {
+    return this.selectInTurns(await this.shown.published(reader), query);
+  }
+
+  /** Those of others that were shared with the account by name. */
+  async sharedWith(account: string, query: HistoryQuery): Promise<{ histories: OwnedHistory[]; total: number }> {
+    return this.selectInTurns(await this.shown.sharedWith(account), query);
+  }
+
+  /** Every user's, for administrators. */
+  async everyones(query: HistoryQuery): Promise<{ histories: OwnedHistory[]; total: number }> {
+    return this.selectInTurns(await this.shown.all(), query);
+  }
+
+  count(view: AccountView): number {
+    let count = 0;
+    for (const record of view.list('history')) if (!record.deleted && !record.purged) count += 1;
+    return count;
+  }
+
+  /** To be awaited before `stats` or a list of their items: what that would have to read at once is read in slices. */
+  catchUp(view: AccountView, records: Iterable<HistoryRecord>): Promise<void> {
+    return this.catchUpAll(Array.from(records, (record) => ({ view, record })));
+  }
+
+  catchUpAll(owned: readonly Pick<OwnedHistory, 'view' | 'record'>[]): Promise<void> {
+    return catchUp(owned, this.deps.activity);
+  }
+
+  stats(view: AccountView, record: HistoryRecord): HistoryStats {
+    const stats = historyStats(view, record, this.deps.activity);
+    // Whoever polls with this time must see every later change. A copy of the stats would gather all their `ids`.
+    stats.updatedAt = this.deps.log.times.tell(stats.updatedAt);
+    return stats;
+  }
+
+  /** Milliseconds; when the history or anything in it last changed. */
+  changedAt(view: AccountView, record: HistoryRecord): number {
+    return historyChangedAt(view, record, this.deps.activity);
+  }
+
+  private async selectInTurns(owned: readonly OwnedHistory[], query: HistoryQuery) {
+    if (asksForSize(query)) await this.catchUpAll(owned);
+    return this.select(owned, query);
+  }
+
+  private select(owned: readonly OwnedHistory[], query: HistoryQuery) {
+    return selectHistories(owned, query, this.deps.activity);
+  }
+
+  private creation(view: AccountView, id: string, fields: HistoryChange & { name: string }): Draft {
+    const payload: JsonObject = { id, createdAt: this.deps.clock.now(), name: fields.name };
+    const newAccess = view.get('account', view.account)?.newAccess;
+    if (newAccess !== undefined) payload.newAccess = [...newAccess];
+    for (const [field, value] of Object.entries(fields)) if (value !== undefined) payload[field] = value;
+    return { type: 'history.created', payload };
+  }
+
+  private async changeEach(
+    account: string,
+    ids: readonly string[],
+    drafts: (record: HistoryRecord, now: AccountView) => Draft[],
+  ): Promise<HistoryRecord[]> {
+    const { view } = await this.deps.log.append(account, (now) =>
+      [...new Set(ids)].flatMap((id) => drafts(own(now, id), now)),
+    );
+    return ids.map((id) => own(view, id));
+  }
+
+  /** @deprecated Kept for programs written against 0.1.0. Use `retag`. */
+  async addTags(account: string, id: string, tags: readonly string[]): Promise<HistoryRecord> {
+    await this.retag(account, 'history', id, (before) => [...new Set([...before, ...tags])]);
+    return own(await this.deps.log.view(account), id);
+  }
+}
+
+function currentDraft(account: string, history: string): Draft {
+  return { type: 'account.updated', payload: { id: account, currentHistory: history } };
+}
+
+function undeletion(record: HistoryRecord): Draft[] {
+  if (record.purged) throw historyErrors('purged', { name: record.name });
+  return record.deleted ? [{ type: 'history.updated', payload: { id: record.id, deleted: false } }] : [];
+}

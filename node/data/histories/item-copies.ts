@@ -1,0 +1,76 @@
+/**
+ * What is in a history, as entries of a copy of it. A copy shares the content: of a finished dataset its blobs, of an unfinished
+ * one of the same account the job that decides. Pure but for the ids.
+ */
+
+import { draftOf } from '../../../protocol/account/entries.js';
+import { type DatasetRecord, hidOf } from '../../../protocol/account/records.js';
+import type { Step } from '../bulk/plan.js';
+import { levelOf, levelSteps } from '../collections/collection-drafts.js';
+import { withFileDrafts } from '../datasets/content-files.js';
+import { copyDraft } from '../datasets/copies.js';
+import { type Community, hasAccess } from '../sharing/access.js';
+import type { OwnedHistory } from '../sharing/owners.js';
+import { historyErrors } from './errors.js';
+import { itemsIn } from './item-walk.js';
+
+/** What one copy may bring along. */
+const ITEMS_MAX = 10_000;
+
+export interface CopiedTo {
+  account: string;
+  history: string;
+  includeDeleted: boolean;
+  community: Community;
+  at: number;
+  nextId(): string;
+}
+
+/** Errors: `histories/too-large`. */
+export function* itemCopies(
+  source: OwnedHistory,
+  { account, history, includeDeleted, community, at, nextId }: CopiedTo,
+): Iterable<Step | undefined> {
+  const sharesJob = source.account === account;
+  const wanted: DatasetRecord[] = [];
+  for (const dataset of itemsIn(source.view, source.record.id, 'dataset')) {
+    yield;
+    if (dataset.purged || (dataset.deleted && !includeDeleted)) continue;
+    // A copy has the bytes for good.
+    if (sharesJob || hasAccess(account, source.view, dataset, community)) wanted.push(dataset);
+    if (wanted.length > ITEMS_MAX) throw historyErrors('too-large', { name: source.record.name, max: ITEMS_MAX });
+  }
+  wanted.sort((a, b) => hidOf(a) - hidOf(b));
+  const copies = new Map<string, string>();
+  for (const dataset of wanted) {
+    const copy = copyDraft(source.view, dataset, {
+      id: nextId(),
+      history,
+      hid: hidOf(dataset),
+      at,
+      sharesJob,
+    });
+    if (copy === undefined) continue;
+    copies.set(dataset.id, String(copy.payload.id));
+    yield* withFileDrafts([copy]);
+  }
+  for (const collection of itemsIn(source.view, source.record.id, 'collection')) {
+    yield;
+    if (collection.deleted && !includeDeleted) continue;
+    const level = levelOf(source.view, collection, (dataset) => copies.get(dataset));
+    if (level === undefined) continue;
+    const { name, collectionType } = collection;
+    const copy = nextId();
+    const base = { history, hid: hidOf(collection), createdAt: at, collectionType };
+    yield draftOf('collection.created', {
+      ...base,
+      id: copy,
+      name,
+      elements: [],
+      ...(collection.tags ? { tags: collection.tags } : {}),
+      ...(collection.sheet ? { sheet: collection.sheet } : {}),
+      ...(collection.visible === undefined ? {} : { visible: collection.visible }),
+    });
+    yield* levelSteps(copy, level, base);
+  }
+}

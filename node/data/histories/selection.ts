@@ -1,0 +1,74 @@
+/** Which histories a list shows, and in what order: Galaxy's filters, orders and free text over them. Pure. */
+import type { JobActivity } from '../datasets/facts.js';
+import type { OwnedHistory } from '../sharing/owners.js';
+import { compileFilters, compileOrder, type Fields, page } from './query.js';
+import { historyChangedAt, historyStats } from './stats.js';
+
+export interface HistoryQuery {
+  q?: readonly string[];
+  qv?: readonly string[];
+  /** Undefined: not deleted, unless a filter speaks of it. */
+  deleted?: boolean;
+  order?: string;
+  limit?: number;
+  offset?: number;
+  /** Free text over name, annotation and tags. */
+  search?: string;
+}
+
+export function selectHistories(
+  owned: readonly OwnedHistory[],
+  query: HistoryQuery,
+  activity: JobActivity,
+): { histories: OwnedHistory[]; total: number } {
+  const fields = fieldsWith(activity);
+  const names = [...(query.q ?? [])];
+  const values = [...(query.qv ?? [])];
+  const speaksOfDeletion = names.some((name) => /^(deleted|purged)(-|$)/.test(name));
+  if (query.deleted !== undefined || !speaksOfDeletion) {
+    names.push('deleted');
+    values.push(String(query.deleted ?? false));
+  }
+  if (!names.some((name) => /^archived(-|$)/.test(name))) {
+    names.push('archived');
+    values.push('false');
+  }
+  const kept = owned.filter(compileFilters(fields, names, values)).filter(searched(query.search));
+  kept.sort(compileOrder(fields, query.order ?? 'create_time-dsc'));
+  return { histories: page(kept, query.offset, query.limit), total: kept.length };
+}
+
+/** Then every history has to be added up, and not only those on the page. */
+export function asksForSize({ q = [], order = '' }: HistoryQuery): boolean {
+  return [...q, ...order.split(',')].some((name) => name.trim().startsWith('size'));
+}
+
+function fieldsWith(activity: JobActivity): Fields<OwnedHistory> {
+  return {
+    id: { kind: 'text', of: ({ record }) => record.id },
+    name: { kind: 'text', of: ({ record }) => record.name, order: 'asc' },
+    annotation: { kind: 'text', of: ({ record }) => record.annotation },
+    slug: { kind: 'text', of: ({ record }) => record.slug },
+    genome_build: { kind: 'text', of: ({ record }) => record.genomeBuild },
+    username: { kind: 'text', of: ({ view }) => view.get('account', view.account)?.username, order: 'asc' },
+    user_id: { kind: 'text', of: ({ account }) => account },
+    tag: { kind: 'texts', of: ({ record }) => record.tags ?? [] },
+    deleted: { kind: 'flag', of: ({ record }) => record.purged || (record.deleted ?? false) },
+    purged: { kind: 'flag', of: ({ record }) => record.purged },
+    published: { kind: 'flag', of: ({ record }) => record.published ?? false },
+    importable: { kind: 'flag', of: ({ record }) => record.importable ?? false },
+    archived: { kind: 'flag', of: ({ record }) => record.archived ?? false },
+    create_time: { kind: 'time', of: ({ record }) => record.createdAt, order: 'dsc' },
+    update_time: { kind: 'time', of: ({ view, record }) => historyChangedAt(view, record, activity), order: 'dsc' },
+    size: { kind: 'number', of: ({ view, record }) => historyStats(view, record, activity).size, order: 'dsc' },
+  };
+}
+
+function searched(search: string | undefined): (owned: OwnedHistory) => boolean {
+  const words = (search ?? '').toLowerCase().split(/\s+/).filter(Boolean);
+  if (words.length === 0) return () => true;
+  return ({ record }) => {
+    const text = [record.name, record.annotation ?? '', ...(record.tags ?? [])].join('\n').toLowerCase();
+    return words.every((word) => text.includes(word.replace(/^(name|tag|annotation):/, '').replaceAll("'", '')));
+  };
+}

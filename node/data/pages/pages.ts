@@ -1,0 +1,142 @@
+/**
+ * Pages that users write about their data. Each text that was saved is a revision and stays; the newest one is the page.
+ * A text is written in parts, because an entry of the log is short.
+ */
+import type { EntryPayload } from '../../../protocol/account/entries.js';
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView, PageRecord, PageRevisionRecord } from '../../../protocol/account/records.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { ShownThings, type ShownThingsDeps } from '../sharing/shareables.js';
+import { pageErrors } from './errors.js';
+
+export interface PagesDeps extends ShownThingsDeps {
+  ids: { next(): string };
+  clock: Pick<Clock, 'now'>;
+}
+
+export interface Page {
+  record: PageRecord;
+  /** Oldest first; at least one. */
+  revisions: readonly PageRevisionRecord[];
+}
+
+export type PageText = { text: string; format: 'markdown' | 'html'; source?: string | undefined };
+export type PageChange = Omit<EntryPayload<'page.updated'>, 'id'>;
+
+export const PAGE_CHARS_MAX = 1024 * 1024;
+const PAGES_MAX = 10_000;
+/** At most 6 bytes each as JSON, and an entry takes 64 KiB. */
+const PART_CHARS = 10_000;
+
+export class Pages {
+  /** Who else reads them. */
+  readonly shown: ShownThings<'page'>;
+
+  constructor(private readonly deps: PagesDeps) {
+    this.shown = new ShownThings(deps, 'page', {
+      notFound: (id) => pageErrors('not-found', { what: 'page', id }),
+      notAccessible: () => pageErrors('not-accessible'),
+      notOwner: () => pageErrors('not-owner'),
+      badSlug: (slug) => pageErrors('bad-slug', { slug }),
+      slugTaken: (slug) => pageErrors('slug-taken', { slug }),
+    });
+  }
+
+  /** `ids`: only those. */
+  list(view: AccountView, ids?: ReadonlySet<string>): Page[] {
+    const revisions = revisionsOf(view);
+    return [...view.list('page')].flatMap((record) => {
+      const own = revisions.get(record.id);
+      return own && (ids?.has(record.id) ?? true) ? [{ record, revisions: own }] : [];
+    });
+  }
+
+  /** Errors: `pages/not-found`. */
+  get(view: AccountView, id: string): Page {
+    const record = view.get('page', id);
+    const revisions = record && revisionsOf(view).get(id);
+    if (record === undefined || revisions === undefined) throw pageErrors('not-found', { what: 'page', id });
+    return { record, revisions };
+  }
+
+  /** Errors: `pages/no-title`, `pages/too-large`, `pages/bad-slug`, `pages/slug-taken`. */
+  async create(account: string, given: PageChange & { history?: string | undefined }, text: PageText): Promise<Page> {
+    const id = this.deps.ids.next();
+    const title = given.title?.trim();
+    if (!title) throw pageErrors('no-title');
+    const { view } = await this.deps.log.append(account, (now) => {
+      const known = [...now.list('page')];
+      if (known.length >= PAGES_MAX) throw pageErrors('too-many', { max: PAGES_MAX });
+      const address = this.shown.fields(now, { id }, title, { slug: given.slug ?? undefined }, true);
+      const payload = { ...said(given), id, title, ...address, createdAt: this.deps.clock.now() };
+      return [{ type: 'page.created', payload }, ...this.revision(id, title, text)];
+    });
+    return this.get(view, id);
+  }
+
+  /** Errors: those of `create`, `pages/not-found`. */
+  async update(account: string, id: string, change: PageChange, text?: PageText): Promise<Page> {
+    if (change.title !== undefined && change.title.trim() === '') throw pageErrors('no-title');
+    const { view } = await this.deps.log.append(account, (now) => {
+      const { record } = this.get(now, id);
+      const fields = { ...said(change), ...this.shown.fields(now, record, record.title, { slug: change.slug }) };
+      return [
+        ...(Object.keys(fields).length > 0 ? [{ type: 'page.updated', payload: { ...fields, id } }] : []),
+        ...(text ? this.revision(id, change.title ?? record.title, text) : []),
+      ];
+    });
+    return this.get(view, id);
+  }
+
+  /** The text of an earlier revision as the newest one. Errors: `pages/not-found`. */
+  async revert(account: string, view: AccountView, id: string, revision: string): Promise<Page> {
+    const { title, format, text } = revisionIn(this.get(view, id), revision);
+    return this.update(account, id, { title }, { text: (text ?? []).join(''), format, source: 'restore' });
+  }
+
+  private revision(page: string, title: string, { text, format, source }: PageText): Draft[] {
+    if (text.length > PAGE_CHARS_MAX) {
+      throw pageErrors('too-large', { characters: text.length, max: PAGE_CHARS_MAX });
+    }
+    const id = this.deps.ids.next();
+    const parts = Array.from({ length: Math.ceil(text.length / PART_CHARS) }, (_, part) =>
+      text.slice(part * PART_CHARS, (part + 1) * PART_CHARS),
+    );
+    const payload = {
+      id,
+      page,
+      title,
+      format,
+      createdAt: this.deps.clock.now(),
+      parts: parts.length,
+      ...(source === undefined ? {} : { source }),
+    };
+    return [
+      ...parts.map((one, part) => ({ type: 'page.text', payload: { id, part, epoch: 0, attempt: 0, text: one } })),
+      { type: 'page.revised', payload },
+    ];
+  }
+}
+
+/** Errors: `pages/not-found`. */
+export function revisionIn({ revisions }: Page, id: string): PageRevisionRecord {
+  const found = revisions.find((one) => one.id === id);
+  if (found === undefined) throw pageErrors('not-found', { what: 'revision of that page', id });
+  return found;
+}
+
+/** By page. One whose parts have not all arrived is not there yet. */
+function revisionsOf(view: AccountView): Map<string, PageRevisionRecord[]> {
+  const found = new Map<string, PageRevisionRecord[]>();
+  for (const one of view.list('pageRevision')) {
+    if ((one.text?.length ?? 0) < one.parts) continue;
+    const known = found.get(one.page);
+    if (known) known.push(one);
+    else found.set(one.page, [one]);
+  }
+  return found;
+}
+
+function said(change: object): JsonObject {
+  return Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined)) as JsonObject;
+}

@@ -1,0 +1,196 @@
+/**
+ * What an owner says of who reads her histories and datasets. Everything is an entry of her log, so it goes where she goes.
+ *
+ * Whoever is given a history does not thereby get the datasets in it that are restricted: the owner is asked first, and
+ * opens them to everybody or to those users alone (by a role of them together), or shares without them.
+ */
+
+import type { Draft } from '../../../protocol/account/entry.js';
+import type { AccountView, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { derivedId } from '../../../protocol/wire/ids.js';
+import { type ChangeWriter, writerOf } from '../bulk/changes.js';
+import type { Step } from '../bulk/plan.js';
+import { datasetErrors } from '../datasets/errors.js';
+import { historyErrors } from '../histories/errors.js';
+import { itemsIn } from '../histories/item-walk.js';
+import { type Community, hasAccess, mayManage, type Reader } from './access.js';
+import type { Person, ShownThings } from './shareables.js';
+
+export type ShareOption = 'make_public' | 'make_accessible_to_shared' | 'no_changes';
+
+/** How a wish to share went. Nothing was changed unless `isShared`. */
+export interface ShareReport {
+  isShared: boolean;
+  /** Datasets that some of those users cannot read. */
+  closed: { id: string; name: string }[];
+  accessible: number;
+  problems: string[];
+}
+
+export interface Permissions {
+  access: string[];
+  manage: string[];
+}
+
+/** Datasets that one request may open or close. */
+const DATASETS_MAX = 50_000;
+
+export class Sharing {
+  constructor(
+    private readonly deps: {
+      log: Pick<AccountLog, 'append' | 'view'>;
+      changes?: ChangeWriter;
+      clock: Clock;
+      community: Community;
+      shown: Pick<ShownThings<'history'>, 'sharing'>;
+    },
+  ) {}
+
+  /** The whole list of users, so who is not in it loses it. */
+  async shareWith(
+    account: string,
+    id: string,
+    people: readonly Person[],
+    option: ShareOption | undefined,
+  ): Promise<ShareReport> {
+    let report: ShareReport = { isShared: false, closed: [], accessible: 0, problems: [] };
+    const { community, shown } = this.deps;
+    const opened = this.opened.bind(this);
+    function* steps(now: AccountView): Iterable<Step | undefined> {
+      const record = owned(now, id);
+      const added = people.filter((person) => !Object.hasOwn(record.sharedWith, person.account));
+      const datasets: DatasetRecord[] = [];
+      const closed: DatasetRecord[] = [];
+      for (const one of itemsIn(now, id, 'dataset')) {
+        yield;
+        if (one.purged) continue;
+        datasets.push(one);
+        if (added.some((person) => !hasAccess(person.account, now, one, community))) closed.push(one);
+      }
+      const problems = added.length > 0 && datasets.length === 0 ? ['You cannot share an empty history.'] : [];
+      const isShared = problems.length === 0 && (closed.length === 0 || option !== undefined);
+      report = {
+        isShared,
+        closed: isShared ? [] : closed.map((dataset) => ({ id: dataset.id, name: dataset.name })),
+        accessible: datasets.length - closed.length,
+        problems,
+      };
+      if (!isShared) return;
+      const readers = people.map((one) => one.account);
+      yield* opened(now, closed, readers, option);
+      yield* shown.sharing(owned(now, id), people);
+    }
+    await writerOf(this.deps).write(account, { name: 'sharing a history', steps });
+    return report;
+  }
+
+  /** Before a history is for everybody: what is restricted in it is no longer. */
+  async openDatasets(account: string, id: string): Promise<void> {
+    await writerOf(this.deps).write(account, {
+      name: 'opening the datasets of a history',
+      *steps(now) {
+        owned(now, id);
+        for (const one of itemsIn(now, id, 'dataset')) {
+          yield !one.purged && one.access?.length ? withAccess([one], [])[0] : undefined;
+        }
+      },
+    });
+  }
+
+  /**
+   * Only the owner reads what is in these histories (undefined: all of hers), and what will be made in them. Returns
+   * whether one of them was shared.
+   */
+  async closeHistories(account: string, id: string | undefined): Promise<boolean> {
+    let wasShared = false;
+    function* steps(now: AccountView): Iterable<Step | undefined> {
+      const histories = id === undefined ? [...now.list('history')] : [owned(now, id)];
+      // The histories are closed first: that takes most from other people, and what is made meanwhile is closed too.
+      for (const { id: history, importable, published, sharedWith, newAccess } of histories) {
+        const users = Object.keys(sharedWith);
+        const isShared = Boolean(importable || published || users.length > 0);
+        wasShared ||= isShared;
+        if (users.length > 0) yield { type: 'history.shared', payload: { id: history, with: asNull(users) } };
+        if (!isShared && newAccess?.join() === account) continue;
+        const payload = {
+          id: history,
+          newAccess: [account],
+          ...(isShared ? { importable: false, published: false } : {}),
+        };
+        yield { type: 'history.updated', payload };
+      }
+      let datasets = 0;
+      for (const history of histories) {
+        for (const one of itemsIn(now, history.id, 'dataset')) {
+          if (!one.purged && ++datasets > DATASETS_MAX) throw historyErrors('too-many-datasets', { max: DATASETS_MAX });
+          yield one.purged ? undefined : withAccess([one], [account])[0];
+        }
+      }
+    }
+    const write = () => writerOf(this.deps).write(account, { name: 'closing histories', steps });
+    await write();
+    // A dataset may have been made while the first plan was.
+    await write();
+    return wasShared;
+  }
+
+  /** `owner`: her view. Who may read a dataset does not thereby learn who else may. Errors: `datasets/not-manageable`. */
+  permissions(reader: Reader, owner: AccountView, record: DatasetRecord): Permissions {
+    if (!mayManage(reader, owner, record, this.deps.community)) throw datasetErrors('not-manageable');
+    return permissionsOf(owner, record);
+  }
+
+  /** Errors: `datasets/not-found`, `datasets/not-manageable`, and `log/not-home` when its owner is elsewhere. */
+  async setPermissions(
+    reader: Reader,
+    owner: AccountView,
+    id: string,
+    change: Partial<Permissions>,
+  ): Promise<Permissions> {
+    const { view } = await this.deps.log.append(owner.account, (now) => {
+      const record = now.get('dataset', id);
+      if (record === undefined) throw datasetErrors('not-found', { id });
+      if (!mayManage(reader, now, record, this.deps.community)) throw datasetErrors('not-manageable');
+      return [{ type: 'dataset.updated', payload: { id, ...change } }];
+    });
+    return permissionsOf(view, view.get('dataset', id) ?? {});
+  }
+
+  private opened(
+    now: AccountView,
+    closed: readonly DatasetRecord[],
+    accounts: readonly string[],
+    option: ShareOption | undefined,
+  ): Draft[] {
+    if (closed.length === 0 || option === undefined || option === 'no_changes') return [];
+    if (option === 'make_public') return withAccess(closed, []);
+    const users = [...new Set([now.account, ...accounts])].sort();
+    // The same users are the same role.
+    const id = derivedId(now.account, 'role', ...users);
+    const payload = { id, createdAt: this.deps.clock.now(), name: 'Sharing role', users };
+    return [...(now.get('role', id) ? [] : [{ type: 'role.created', payload }]), ...withAccess(closed, [id])];
+  }
+}
+
+/** Roles are ids; no role at all means everybody. */
+function permissionsOf(view: AccountView, { access, manage }: Pick<DatasetRecord, 'access' | 'manage'>): Permissions {
+  return { access: [...(access ?? [])], manage: manage?.length ? [...manage] : [view.account] };
+}
+
+function owned(view: AccountView, id: string): HistoryRecord {
+  const record = view.get('history', id);
+  if (record === undefined) throw historyErrors('not-found', { id });
+  return record;
+}
+
+function withAccess(datasets: readonly DatasetRecord[], access: string[]): Draft[] {
+  return datasets
+    .filter((one) => one.access?.join() !== access.join())
+    .map(({ id }) => ({ type: 'dataset.updated', payload: { id, access } }));
+}
+
+function asNull(accounts: readonly string[]): { [account: string]: null } {
+  return Object.fromEntries(accounts.map((account) => [account, null]));
+}

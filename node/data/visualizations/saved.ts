@@ -1,0 +1,172 @@
+/**
+ * Visualisations that users saved. What one shows is a revision and stays; the newest one counts. All of it is in the log
+ * of its owner, so it goes with her.
+ */
+import type { EntryPayload } from '../../../protocol/account/entries.js';
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type {
+  AccountView,
+  VisualizationRecord,
+  VisualizationRevisionRecord,
+} from '../../../protocol/account/records.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { defineErrors } from '../../../protocol/runtime/errors.js';
+import { ShownThings, type ShownThingsDeps } from '../sharing/shareables.js';
+
+export const savedErrors = defineErrors('saved-visualizations', {
+  'not-found': { kind: 'not-found', say: 'There is no visualization with id {id} here.', mend: 'Check the id.' },
+  'not-accessible': {
+    kind: 'forbidden',
+    say: 'Visualization is not accessible by user.',
+    mend: 'Ask its owner to share it.',
+  },
+  'not-owner': { kind: 'not-owner', say: 'You do not own this visualization.', mend: 'Save a copy and change that.' },
+  'no-title': {
+    kind: 'bad-request',
+    say: 'A visualization needs a title.',
+    mend: 'Send a title that is not empty.',
+  },
+  'too-large': {
+    kind: 'too-large',
+    say: 'The settings of the visualization take {bytes} bytes, and {max} can be kept.',
+    mend: 'Put the data itself into a dataset, and name that.',
+  },
+  'too-many': {
+    kind: 'bad-request',
+    say: 'There are {max} visualizations already.',
+    mend: 'Change one of them.',
+  },
+  'bad-slug': {
+    kind: 'bad-request',
+    say: 'The address "{slug}" cannot be used, or another of your visualizations has it.',
+    mend: 'Choose another, of lower-case letters, digits and single hyphens.',
+  },
+});
+
+export interface SavedVisualizationsDeps extends ShownThingsDeps {
+  ids: { next(): string };
+  clock: Pick<Clock, 'now'>;
+}
+
+export interface SavedVisualization {
+  record: VisualizationRecord;
+  /** Oldest first; at least one. */
+  revisions: readonly VisualizationRevisionRecord[];
+}
+
+export type SavedChange = Omit<EntryPayload<'visualization.updated'>, 'id'>;
+
+/** Room for the rest of the entry. */
+const CONFIG_BYTES_MAX = 60 * 1024;
+const SAVED_MAX = 10_000;
+
+export class SavedVisualizations {
+  /** Who else sees them. */
+  readonly shown: ShownThings<'visualization'>;
+
+  constructor(private readonly deps: SavedVisualizationsDeps) {
+    const badSlug = (slug: string) => savedErrors('bad-slug', { slug });
+    this.shown = new ShownThings(deps, 'visualization', {
+      notFound: (id) => savedErrors('not-found', { id }),
+      notAccessible: () => savedErrors('not-accessible'),
+      notOwner: () => savedErrors('not-owner'),
+      badSlug,
+      slugTaken: badSlug,
+    });
+  }
+
+  /** `ids`: only those. */
+  list(view: AccountView, ids?: ReadonlySet<string>): SavedVisualization[] {
+    const revisions = revisionsOf(view);
+    return [...view.list('visualization')].flatMap((record) => {
+      const own = revisions.get(record.id);
+      return own && (ids?.has(record.id) ?? true) ? [{ record, revisions: own }] : [];
+    });
+  }
+
+  /** Errors: `saved-visualizations/not-found`. */
+  get(view: AccountView, id: string): SavedVisualization {
+    const record = view.get('visualization', id);
+    const revisions = record && revisionsOf(view).get(id);
+    if (record === undefined || revisions === undefined) throw savedErrors('not-found', { id });
+    return { record, revisions };
+  }
+
+  /** Errors: `saved-visualizations/…`. */
+  async create(
+    account: string,
+    given: SavedChange & { type: string; title: string },
+    config: JsonObject,
+  ): Promise<SavedVisualization> {
+    const id = this.deps.ids.next();
+    const title = given.title.trim();
+    if (title === '') throw savedErrors('no-title');
+    const { view } = await this.deps.log.append(account, (now) => {
+      const known = [...now.list('visualization')];
+      if (known.length >= SAVED_MAX) throw savedErrors('too-many', { max: SAVED_MAX });
+      this.shown.checkSlug(now, id, given.slug);
+      const payload = { ...given, id, title, createdAt: this.deps.clock.now() } as JsonObject;
+      return [{ type: 'visualization.created', payload }, this.revision(id, title, given.genomeBuild, config)];
+    });
+    return this.get(view, id);
+  }
+
+  /** Another revision only when what is shown, its title or its build is another. Errors: `saved-visualizations/…`. */
+  async update(
+    account: string,
+    id: string,
+    change: SavedChange,
+    config?: JsonObject,
+  ): Promise<{ saved: SavedVisualization; revised: boolean }> {
+    if (change.title !== undefined && change.title.trim() === '') throw savedErrors('no-title');
+    let revised = false;
+    const { view } = await this.deps.log.append(account, (now) => {
+      const { record, revisions } = this.get(now, id);
+      this.shown.checkSlug(now, id, change.slug);
+      const latest = revisions.at(-1) as VisualizationRevisionRecord;
+      const title = change.title ?? record.title;
+      const build = change.genomeBuild === undefined ? latest.genomeBuild : change.genomeBuild;
+      const shown = config ?? latest.config;
+      revised =
+        title !== latest.title ||
+        (build ?? null) !== (latest.genomeBuild ?? null) ||
+        JSON.stringify(shown) !== JSON.stringify(latest.config);
+      const drafts: Draft[] = revised ? [this.revision(id, title, build, shown)] : [];
+      if (Object.keys(change).length > 0) {
+        drafts.unshift({ type: 'visualization.updated', payload: { ...change, id } as JsonObject });
+      }
+      return drafts;
+    });
+    return { saved: this.get(view, id), revised };
+  }
+
+  private revision(
+    visualization: string,
+    title: string,
+    genomeBuild: string | null | undefined,
+    config: JsonObject,
+  ): Draft {
+    const bytes = Buffer.byteLength(JSON.stringify(config));
+    if (bytes > CONFIG_BYTES_MAX) throw savedErrors('too-large', { bytes, max: CONFIG_BYTES_MAX });
+    const payload = {
+      id: this.deps.ids.next(),
+      visualization,
+      title,
+      config,
+      createdAt: this.deps.clock.now(),
+      ...(genomeBuild === undefined ? {} : { genomeBuild }),
+    };
+    return { type: 'visualization.revised', payload };
+  }
+}
+
+/** By visualisation, in the order in which they were made. */
+function revisionsOf(view: AccountView): Map<string, VisualizationRevisionRecord[]> {
+  const found = new Map<string, VisualizationRevisionRecord[]>();
+  for (const one of view.list('visualizationRevision')) {
+    const known = found.get(one.visualization);
+    if (known) known.push(one);
+    else found.set(one.visualization, [one]);
+  }
+  return found;
+}

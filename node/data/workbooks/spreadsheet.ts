@@ -1,0 +1,60 @@
+/**
+ * A sheet that somebody filled in elsewhere: an Excel workbook, or text with tabs, commas or semicolons. Which it is, its
+ * first bytes say.
+ */
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { csvDelimiter, readRows } from '../../formats/datatypes/sniffing/csv.js';
+import { decodeText, isText } from '../../formats/datatypes/text-encoding.js';
+import { workbookErrors } from './errors.js';
+import { readXlsx } from './xlsx-reader.js';
+
+export type Cell = string | number | boolean | null;
+
+export interface Spreadsheet {
+  contentType: string;
+  /** What separates the cells of a text; a workbook has none. */
+  delimiter?: string;
+  rows: readonly (readonly Cell[])[];
+}
+
+/** What a collection may have, and the line of titles. */
+export const ROWS_MAX = 10_001;
+const COLUMNS_MAX = 256;
+const ZIP = Buffer.from('PK\x03\x04', 'latin1');
+export const XLSX_TYPE = 'application/vnd.openxmlformats-officedocument.spreadsheetml.sheet';
+
+/** `content`: the file in Base64, as clients send it. Errors: `workbooks/unreadable`. */
+export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
+  const bytes = Buffer.from(content, 'base64');
+  if (bytes.length === 0) throw workbookErrors('unreadable', { reason: 'it is empty, or not sent in Base64' });
+  const sheet = bytes.subarray(0, ZIP.length).equals(ZIP) ? await workbook(bytes) : delimited(bytes);
+  // One more is read than may be there, to see that there is one.
+  if (sheet.rows.length > ROWS_MAX) {
+    throw workbookErrors('unfit', { reason: `it has more than ${ROWS_MAX - 1} rows below its titles` });
+  }
+  return sheet;
+}
+
+async function workbook(bytes: Buffer): Promise<Spreadsheet> {
+  try {
+    const rows = await readXlsx(bytes, { rowsMax: ROWS_MAX + 1, columnsMax: COLUMNS_MAX });
+    return { contentType: XLSX_TYPE, rows };
+  } catch (error) {
+    if (isDomainError(error)) throw error;
+    throw workbookErrors('unreadable', { reason: 'it is damaged, or no Excel workbook' }, { cause: error });
+  }
+}
+
+function delimited(bytes: Buffer): Spreadsheet {
+  if (!isText(bytes)) throw workbookErrors('unreadable', { reason: 'it is neither an .xlsx workbook nor text' });
+  const text = decodeText(bytes);
+  const [titles = ''] = /^[^\r\n]*/.exec(text) ?? [];
+  const delimiter = titles.includes('\t') ? '\t' : csvDelimiter(text);
+  const rows: string[][] = [];
+  for (const row of readRows(text, { delimiter, quote: '"' })) {
+    rows.push(row.slice(0, COLUMNS_MAX));
+    if (rows.length > ROWS_MAX) break;
+  }
+  const contentType = { '\t': 'text/tab-separated-values', ',': 'text/csv', ';': 'text/plain' }[delimiter];
+  return { contentType, delimiter, rows };
+}

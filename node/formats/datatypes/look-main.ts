@@ -1,0 +1,19 @@
+/** The thread in which datasets are looked at while a request waits: one file after the other, and nothing else. */
+
+import { parentPort } from 'node:worker_threads';
+import { reasonText } from '../../../protocol/runtime/errors.js';
+import { createDatatypes } from './datatype-registry.js';
+import type { LookAnswer, LookRequest } from './look-thread.js';
+
+const datatypes = createDatatypes();
+
+async function answer({ file, inspect }: LookRequest): Promise<LookAnswer> {
+  try {
+    if (inspect === undefined) return { extension: await datatypes.sniff(file) };
+    return { inspection: await datatypes.inspect(file, inspect.extension, inspect.limits) };
+  } catch (error) {
+    return { fault: reasonText(error) };
+  }
+}
+
+parentPort?.on('message', async (request: LookRequest) => parentPort?.postMessage(await answer(request)));

@@ -1,0 +1,69 @@
+/**
+ * The beginning of a file, packed or not, and how it is compressed, before anybody asks for its type. Reads at most 1 MiB
+ * unless told, whatever the size of the file or of what it decompresses to.
+ */
+import { open } from 'node:fs/promises';
+import { type Packing, unpack } from '../archives/unpack.js';
+
+export { isText } from './text-encoding.js';
+
+export const PREFIX_BYTES_MAX = 1024 * 1024;
+
+export interface Prefix {
+  bytes: Buffer;
+  /** There is more than these bytes. */
+  truncated: boolean;
+}
+
+export async function readPrefix(file: string, bytesMax = PREFIX_BYTES_MAX): Promise<Prefix> {
+  const handle = await open(file, 'r');
+  try {
+    const { size } = await handle.stat();
+    // One byte more than there is, or is wanted, says whether there is more.
+    const buffer = Buffer.alloc(Math.min(bytesMax, size) + 1);
+    let length = 0;
+    while (length < buffer.length) {
+      const { bytesRead } = await handle.read(buffer, length, buffer.length - length, length);
+      if (bytesRead === 0) break;
+      length += bytesRead;
+    }
+    return { bytes: buffer.subarray(0, Math.min(length, bytesMax)), truncated: length > bytesMax };
+  } finally {
+    await handle.close();
+  }
+}
+
+/** The beginning of what a packed file holds; undefined when none of it can be unpacked. */
+export async function readPackedPrefix(
+  file: string,
+  packing: Packing,
+  bytesMax = PREFIX_BYTES_MAX,
+): Promise<Prefix | undefined> {
+  const chunks: Buffer[] = [];
+  let length = 0;
+  try {
+    for await (const chunk of unpack(file, packing)) {
+      chunks.push(chunk);
+      length += chunk.length;
+      if (length > bytesMax) break;
+    }
+  } catch {
+    if (length === 0) return undefined;
+  }
+  return { bytes: Buffer.concat(chunks).subarray(0, bytesMax), truncated: length > bytesMax };
+}
+
+export function readGzipPrefix(file: string, bytesMax = PREFIX_BYTES_MAX): Promise<Prefix | undefined> {
+  return readPackedPrefix(file, 'gzip', bytesMax);
+}
+
+/** So many of its first bytes say how a file is compressed. */
+export const COMPRESSION_HEAD_BYTES = 6;
+
+/** Undefined: in none of these ways. */
+export function compressionOf(head: Buffer): Packing | 'xz' | undefined {
+  if (head[0] === 0x1f && head[1] === 0x8b) return 'gzip';
+  const text = head.subarray(0, COMPRESSION_HEAD_BYTES).toString('latin1');
+  if (/^BZh[1-9]/.test(text)) return 'bzip2';
+  return text === '\u00fd7zXZ\u0000' ? 'xz' : undefined;
+}

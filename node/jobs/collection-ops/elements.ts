@@ -1,0 +1,129 @@
+/**
+ * What operations on collections work with: what stands in the inputs of a job, and what its outputs are to hold. They
+ * say which dataset goes where; the bytes stay where they are.
+ */
+
+import type { JsonValue } from '../../../protocol/account/entry.js';
+import { type AccountView, contentOf, type DatasetRecord, type JobRecord } from '../../../protocol/account/records.js';
+import { NESTING_MAX, placesIn } from '../../data/collections/places.js';
+import { isObject, readReferences } from '../../toolbox/parameters/data-reference.js';
+import { operationErrors } from './errors.js';
+
+export interface Leaf {
+  identifier: string;
+  dataset: DatasetRecord;
+  /** Instead of its own. */
+  tags?: readonly string[];
+}
+
+export type Element = Leaf | { identifier: string; elements: readonly Element[] };
+
+/** By the names of the outputs. */
+export interface Made {
+  collections?: Record<string, readonly Element[]>;
+  datasets?: Record<string, { dataset: DatasetRecord; name?: string }>;
+}
+
+export type Asking = Pick<JobRecord, 'params' | 'inputs'>;
+
+/** A job's inputs as an operation reads them. */
+export class Inputs {
+  constructor(
+    private readonly view: AccountView,
+    private readonly job: Asking,
+    private readonly texts: ReadonlyMap<string, string>,
+  ) {}
+
+  /** What is in a collection that was given as this parameter (`inputs_0|input`). */
+  elements(path: string): readonly Element[] {
+    const [given] = this.job.inputs[path] ?? [];
+    const record = given?.kind === 'collection' ? this.view.get('collection', given.id) : undefined;
+    if (record === undefined) throw impossible(`no collection was given as "${path}"`);
+    return this.inside(record, 0);
+  }
+
+  dataset(path: string): DatasetRecord | undefined {
+    const [given] = this.job.inputs[path] ?? [];
+    return given?.kind === 'dataset' ? this.view.get('dataset', given.id) : undefined;
+  }
+
+  /** Errors: `operations/impossible`. */
+  needed(path: string): DatasetRecord {
+    const found = this.dataset(path);
+    if (found === undefined) throw impossible(`no dataset was given as "${path}"`);
+    return found;
+  }
+
+  /** What a dataset is called in the collection that it was taken from, or its own name. */
+  identifier(path: string): string {
+    const read = readReferences(this.value(...path.split('|')));
+    const [reference] = 'references' in read ? read.references : [];
+    return reference?.elementIdentifier ?? this.needed(path).name;
+  }
+
+  content(dataset: DatasetRecord) {
+    return contentOf(this.view, dataset);
+  }
+
+  /** A parameter by the names that lead to it; the places of a repeat are numbers, or stand in the name (`inputs_0`). */
+  value(...names: readonly string[]): JsonValue {
+    let found: JsonValue = this.job.params;
+    for (const name of names) {
+      const place = /^(.+)_(\d+)$/.exec(name);
+      const held: JsonValue | undefined = isObject(found) ? found[name] : undefined;
+      const repeat: JsonValue | undefined = isObject(found) && place?.[1] ? found[place[1]] : undefined;
+      found = held ?? (Array.isArray(repeat) ? repeat[Number(place?.[2])] : undefined) ?? null;
+    }
+    return found;
+  }
+
+  text(...names: readonly string[]): string {
+    const value = this.value(...names);
+    return value === null || typeof value === 'object' ? '' : String(value);
+  }
+
+  /** How many a repeat has. */
+  count(name: string): number {
+    const value = this.value(name);
+    return Array.isArray(value) ? value.length : 0;
+  }
+
+  /** Lines of a dataset that `reads` named, without the blanks around them. */
+  lines(path: string): string[] {
+    const lines = this.bytesOf(this.needed(path)).split(/\r?\n/);
+    if (lines.at(-1) === '') lines.pop();
+    return lines.map((line) => line.trim());
+  }
+
+  bytesOf({ id }: DatasetRecord): string {
+    return this.texts.get(id) ?? '';
+  }
+
+  private inside(record: Parameters<typeof placesIn>[1], depth: number): Element[] {
+    return placesIn(this.view, record).map(({ identifier, dataset, collection }): Element => {
+      if (dataset) return { identifier, dataset };
+      if (collection && depth < NESTING_MAX) return { identifier, elements: this.inside(collection, depth + 1) };
+      throw impossible(`the element "${identifier}" is missing`);
+    });
+  }
+}
+
+export function impossible(reason: string) {
+  return operationErrors('impossible', { reason });
+}
+
+/** The datasets of all levels, in order. */
+export function leaves(elements: readonly Element[]): DatasetRecord[] {
+  return elements.flatMap((one) => ('dataset' in one ? [one.dataset] : leaves(one.elements)));
+}
+
+/** Errors: `operations/impossible` when two elements of one list have one name, or one has none. */
+export function checkIdentifiers(elements: readonly Element[]): void {
+  const seen = new Set<string>();
+  for (const one of elements) {
+    if (one.identifier.trim() === '') throw impossible('an element would have no identifier');
+    if (seen.has(one.identifier)) throw impossible(`two elements would be called "${one.identifier}"`);
+    seen.add(one.identifier);
+    if ('elements' in one) checkIdentifiers(one.elements);
+  }
+}

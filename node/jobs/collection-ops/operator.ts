@@ -1,0 +1,91 @@
+/**
+ * Does operations on collections in the log of their account, at its home. There is no process, no place in the queue of
+ * jobs and no slot: an operation is one write, as soon as its inputs are known.
+ */
+
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { StoreOp } from '../../../protocol/runtime/store/store.js';
+import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
+import { compressionOf, readPackedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
+import { inputDatasets } from '../dispatch/readiness.js';
+import { outcomeEpoch } from '../handover/guest-jobs.js';
+import { checkMade, operationDrafts } from './drafts.js';
+import { type Asking, Inputs, impossible } from './elements.js';
+import { filesRead, type Operation, operationOf } from './operations.js';
+import { operationReadiness } from './readiness.js';
+
+export interface OperatorDeps {
+  log: Pick<AccountLog, 'append' | 'view'>;
+  leases: Pick<LeaseSource, 'current'>;
+  blobs: Pick<BlobStore, 'has' | 'path'>;
+  links: Pick<LinkedFiles, 'path'>;
+  clock: Clock;
+}
+
+/** A file that says what to do with which element has room for long names of as many elements as there may be. */
+const FILE_BYTES_MAX = 16 * 1024 ** 2;
+
+export class Operator {
+  constructor(
+    private readonly deps: OperatorDeps,
+    /** PeerId of this node. */
+    private readonly executor: string,
+  ) {}
+
+  /** Refuses what is known to be impossible before anything is written. Errors: `operations/impossible`. */
+  async check(view: AccountView, tool: string, job: Asking): Promise<void> {
+    const operation = operationOf(tool);
+    if (operation === undefined) return;
+    const hasBlob = (blob: string) => this.deps.blobs.has(blob);
+    const facts = { peerId: this.executor, hasBlob, isPaused: () => false };
+    const ready = operationReadiness(view, job, operation, facts);
+    if (ready.is === 'failed') throw impossible(ready.reason.replace(/\.$/, ''));
+    if (ready.is === 'ready') checkMade(operation.make(await this.inputs(view, job, operation)));
+  }
+
+  /** `also` is committed with the outcome. Errors: `operations/impossible`, those of the log. */
+  async perform(account: string, id: string, attempt: number, also: readonly StoreOp[]): Promise<void> {
+    const { log, leases, clock } = this.deps;
+    const before = await log.view(account);
+    const asked = before.get('job', id);
+    const operation = asked && operationOf(asked.tool);
+    const texts = asked && operation ? await this.texts(before, asked, operation) : new Map<string, string>();
+    await log.append(account, (now) => {
+      const job: JobRecord | undefined = now.get('job', id);
+      if (job === undefined || operation === undefined || job.outcome || job.cancelled) {
+        return { drafts: [], also: [...also] };
+      }
+      const epoch = outcomeEpoch(leases.current(account)) ?? 0;
+      const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
+      const made = operation.make(new Inputs(now, job, texts));
+      return { drafts: operationDrafts(now, job, made, by), also: [...also] };
+    });
+  }
+
+  private async inputs(view: AccountView, job: Asking, operation: Operation): Promise<Inputs> {
+    return new Inputs(view, job, await this.texts(view, job, operation));
+  }
+
+  private async texts(view: AccountView, job: Asking, operation: Operation): Promise<Map<string, string>> {
+    const datasets = inputDatasets(view, job).flatMap(({ dataset }) => dataset ?? []);
+    const texts = new Map<string, string>();
+    for (const { dataset, file } of filesRead(operation, view, job.inputs, datasets)) {
+      const { blobs, links } = this.deps;
+      const path = file.linked ? await links.path(file.linked, dataset.name) : blobs.path(file.id);
+      texts.set(dataset.id, await this.read(path, dataset.name));
+    }
+    return texts;
+  }
+
+  private async read(path: string, name: string): Promise<string> {
+    const plain = await readPrefix(path, FILE_BYTES_MAX);
+    const packing = compressionOf(plain.bytes);
+    if (packing === 'xz') throw impossible(`"${name}" is packed in a way that is not read here`);
+    const prefix = packing ? await readPackedPrefix(path, packing, FILE_BYTES_MAX) : plain;
+    if (prefix?.truncated) throw impossible(`"${name}" is longer than ${FILE_BYTES_MAX / 1024 ** 2} MiB`);
+    return prefix?.bytes.toString('utf8') ?? '';
+  }
+}

@@ -1,0 +1,106 @@
+/**
+ * A job that could start the moment it is accepted has `job.started` in the batch that accepts it, and so waits for one fsync
+ * in place of two. It goes through the queue and takes its slot as any job does, only before that batch is written; nothing of
+ * it runs until the batch is synced.
+ *
+ * It passes nobody: the queue is empty then, and no job that was accepted before it is still on its way there.
+ */
+import { entrySchemas } from '../../../protocol/account/entries.js';
+import type { Draft } from '../../../protocol/account/entry.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { StoreOp } from '../../../protocol/runtime/store/store.js';
+import type { JobNote, JobQueue } from '../queue/queue.js';
+import { newTracked, type TrackedJob } from '../tracked.js';
+import type { Dispatcher } from './dispatcher.js';
+import type { Place } from './placement.js';
+
+export interface EarlyStartDeps {
+  log: Pick<AccountLog, 'append'>;
+  queue: Pick<JobQueue<TrackedJob>, 'admit'>;
+  dispatcher: Pick<Dispatcher, 'router' | 'isWaitingForWork' | 'takeEarly' | 'withdraw'>;
+  keeper: {
+    track(note: JobNote, record: undefined, isReserved: true): TrackedJob;
+    forget(item: TrackedJob): void;
+    placeOf(item: TrackedJob, view: AccountView, record: JobRecord): Place;
+  };
+}
+
+/** The batch that accepts some jobs. `notes`: one for each that is to run, in their order. */
+export interface Acceptance {
+  drafts: Draft[];
+  also: StoreOp[];
+  notes: readonly JobNote[];
+}
+
+export class EarlyStart {
+  /** Batches that are being written and have jobs for the queue. */
+  private underWay = 0;
+
+  constructor(private readonly deps: EarlyStartDeps) {}
+
+  /** As the log's `append`. The places of the jobs in the queue are reserved, and stay the caller's when this rejects. */
+  async append(account: string, build: (view: AccountView) => Acceptance): ReturnType<AccountLog['append']> {
+    const taken: TrackedJob[] = [];
+    let leavesSome = false;
+    let settle = (_isAccepted: boolean) => {};
+    const accepted = new Promise<boolean>((resolve) => {
+      settle = resolve;
+    });
+    try {
+      const appended = await this.deps.log.append(account, (view) => {
+        const { drafts, also, notes } = build(view);
+        const starts: Draft[] = [];
+        for (const note of notes) {
+          const start = this.take(note, view, drafts, accepted);
+          if (start === undefined) break;
+          taken.push(start.item);
+          starts.push(start.draft);
+        }
+        leavesSome = taken.length < notes.length;
+        if (leavesSome) this.underWay += 1;
+        return { drafts: starts.length === 0 ? drafts : [...drafts, ...starts], also };
+      });
+      settle(true);
+      return appended;
+    } catch (error) {
+      settle(false);
+      for (const item of taken) {
+        this.untrack(item);
+        this.deps.dispatcher.withdraw(item);
+      }
+      throw error;
+    } finally {
+      if (leavesSome) this.underWay -= 1;
+    }
+  }
+
+  private take(note: JobNote, view: AccountView, drafts: readonly Draft[], accepted: Promise<boolean>) {
+    const { dispatcher, keeper } = this.deps;
+    if (this.underWay > 0 || !dispatcher.isWaitingForWork) return undefined;
+    // Two requests may bring the same job of a workflow.
+    const record = view.get('job', note.job) === undefined ? recordIn(drafts, note.job) : undefined;
+    if (record === undefined) return undefined;
+    if (keeper.placeOf(newTracked(note, { attempt: 0, crashes: 0 }), view, record).in !== 'queue') return undefined;
+    const route = note.fetch === undefined ? dispatcher.router.route(view, record, note) : undefined;
+    if (route !== undefined && route.is !== 'placed') return undefined;
+    const item = keeper.track(note, undefined, true);
+    item.tool = record.tool;
+    dispatcher.router.place(item, route?.destination);
+    const draft = dispatcher.takeEarly(item, accepted);
+    if (draft === undefined) this.untrack(item);
+    return draft && { item, draft };
+  }
+
+  private untrack(item: TrackedJob): void {
+    this.deps.keeper.forget(item);
+    this.deps.queue.admit(1);
+  }
+}
+
+/** The job as the log will have it. */
+function recordIn(drafts: readonly Draft[], job: string): JobRecord | undefined {
+  const draft = drafts.find(({ type, payload }) => type === 'job.submitted' && payload.id === job);
+  const submitted = draft && entrySchemas['job.submitted'].safeParse(draft.payload).data;
+  return submitted && { ...submitted, applied: 0, writtenAt: 0, attempts: {}, cancelled: false };
+}

@@ -1,0 +1,177 @@
+/**
+ * What a handler gets to run a job: command, files and outputs, decided by the log as it is at that moment. Nothing is
+ * started or written here.
+ */
+
+import { mainFile } from '../../../protocol/account/entries.js';
+import { type AccountView, contentOf, type JobRecord } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
+import type { Toolbox } from '../../toolbox/tool.js';
+import type { DataManagers } from '../data-managers/data-managers.js';
+import type { Destination } from '../destination.js';
+import { asInteractive } from '../interactive/interactive-run.js';
+import { filesFolder } from '../outputs/collect.js';
+import { staysInside } from '../outputs/work-files.js';
+import { type RunLink, type RunOutput, type RunSpec, type RunWork, runPaths } from '../run-spec.js';
+import { asConverted, conversionsFor, insteadOf, toolOf } from '../submit/conversions.js';
+import type { FetchFile } from '../submit/spool.js';
+import { type ToolContextDeps, toolContext } from '../submit/tool-context.js';
+import { fetchWork } from '../upload/fetch-work.js';
+import { inputDatasets } from './readiness.js';
+import { type Programs, runPlace } from './run-place.js';
+
+export interface PreparedRun {
+  spec: RunSpec;
+  commandLine: string;
+  /** Dataset → the blob that it stood for. */
+  inputBlobs: Record<string, string>;
+}
+
+export interface ToPrepare {
+  job: JobRecord;
+  view: AccountView;
+  /** The files of an upload. */
+  fetch: readonly FetchFile[] | undefined;
+  sharedHome: string;
+  run: Omit<RunSpec, 'job' | 'work'>;
+  destination?: Pick<Destination, 'env' | 'setUp'> | undefined;
+}
+
+class ToolMissing extends Error {}
+
+/** This node has not got what the job needs; another one may have run it. */
+export function isLacking(error: unknown): boolean {
+  return (
+    error instanceof ToolMissing ||
+    isDomainError(error, 'data-manager/other-node') ||
+    isDomainError(error, 'toolbox/programs') ||
+    isDomainError(error, 'toolbox/interactive') ||
+    isDomainError(error, 'toolbox/unconfined')
+  );
+}
+
+/** Errors are plain ones, in words for the job's owner, and those of the toolbox. */
+export async function prepareRun(
+  deps: {
+    toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'>;
+    blobs: Pick<BlobStore, 'path'>;
+    tables: ToolContextDeps['tables'];
+    programs?: Programs | undefined;
+    dataManagers?: Pick<DataManagers, 'mayStart'> | undefined;
+    interactiveWalltimeMs?: number;
+    links: Pick<LinkedFiles, 'path'>;
+  },
+  { job, view, fetch, run, sharedHome, destination }: ToPrepare,
+): Promise<PreparedRun> {
+  const { toolbox } = deps;
+  const reads = new Set<string>();
+  const blobs = {
+    path: (blob: string) => {
+      const path = deps.blobs.path(blob);
+      reads.add(path);
+      return path;
+    },
+  };
+  const base = { ...run, job: job.id };
+  const outputFile = (name: string) => {
+    const id = job.outputs[name];
+    if (id === undefined) throw new Error(`the job has no output named ${name}`);
+    return `${runPaths(run.folder).outputs}/dataset_${id}.dat`;
+  };
+  if (fetch !== undefined) {
+    const work = fetchWork({ job, view }, fetch, runPaths(run.folder), outputFile);
+    return { spec: { ...base, work }, commandLine: '', inputBlobs: {} };
+  }
+  const tool = toolOf(deps, view, job);
+  if (tool === undefined)
+    throw new ToolMissing(`The tool ${job.tool} (version ${job.toolVersion}) is not installed here.`);
+  if (tool.dataManager) deps.dataManagers?.mayStart(view.account, tool, job.params);
+  const inputBlobs: Record<string, string> = {};
+  const links: RunLink[] = [];
+  const linked = new Map<string, string>();
+  const conversions = conversionsFor(deps, view, job);
+  for (const { id, dataset } of inputDatasets(view, job, insteadOf(conversions))) {
+    const content = dataset && contentOf(view, dataset);
+    const main = mainFile(content);
+    if (content === undefined || main === undefined) continue;
+    inputBlobs[id] = main.id;
+    const extra = content.files.filter(({ role, path }) => role === 'extra' && staysInside(path));
+    if (extra.length === 0 && main.linked === undefined) continue;
+    // Tools look for them in the folder that is named after the file. And what was linked has a name of its own choice,
+    // which a script might take for more than a name.
+    const file = `${runPaths(run.folder).inputs}/dataset_${id}.dat`;
+    linked.set(id, file);
+    if (main.linked) {
+      const { size, changedAt } = main.linked;
+      const target = await deps.links.path(main.linked, dataset?.name ?? id);
+      reads.add(target);
+      links.push({ path: file, target, stays: { size, changedAt, name: dataset?.name ?? id } });
+    } else links.push({ path: file, target: blobs.path(main.id) });
+    for (const one of extra) links.push({ path: `${filesFolder(file)}/${one.path}`, target: blobs.path(one.blob) });
+  }
+  const submitted = { state: job.params, inputs: job.inputs };
+  const known = toolContext(view, job.history, deps);
+  const { job: expanded, context } = asConverted(view, submitted, known, conversions);
+  const plan = toolbox.outputPlan(tool, expanded, context);
+  const planned = new Map(plan.outputs.map((output) => [output.name, output]));
+  const files: Parameters<Toolbox['prepare']>[3] = {
+    inputPath: (dataset) => {
+      const blob = inputBlobs[dataset];
+      if (blob === undefined) throw new Error(`dataset ${dataset} is not an input of this job, or has no content`);
+      return linked.get(dataset) ?? blobs.path(blob);
+    },
+    outputPath: outputFile,
+    plan,
+    workFolder: runPaths(run.folder).working,
+    // An index is a path for templates: `$input.metadata.bam_index`.
+    metadataPath: (dataset, name) => {
+      const record = view.get('dataset', dataset);
+      const files = (record && contentOf(view, record)?.files) ?? [];
+      const blob = files.find(({ role, path }) => role === 'metadata' && path === name)?.blob;
+      return blob === undefined ? undefined : blobs.path(blob);
+    },
+  };
+  const { cores, memoryMb } = run;
+  const command =
+    (await toolbox.evaluate?.(tool, expanded, context, { ...files, cores, memoryMb })) ??
+    toolbox.prepare(tool, expanded, context, files);
+  const outputs = Object.keys(job.outputs).map((name): RunOutput => {
+    const { fromWorkDir, metadata, discover, precreateFolder } = planned.get(name) ?? {};
+    const record = view.get('dataset', job.outputs[name] ?? '');
+    return {
+      name,
+      file: outputFile(name),
+      extension: record?.extension ?? 'data',
+      ...(record ? { label: record.name } : {}),
+      ...(fromWorkDir ? { fromWorkDir } : {}),
+      ...(metadata ? { metadata } : {}),
+      ...(discover ? { discover } : {}),
+      ...(precreateFolder ? { precreateFolder } : {}),
+      ...(tool.dataManager ? { leavesFiles: true } : {}),
+    };
+  });
+  const collections = plan.collections
+    .filter(({ discover, name }) => discover.length > 0 && job.outputCollections?.[name] !== undefined)
+    .map(({ name, collectionType, discover }) => ({ name, collectionType, discover }));
+  const commandLine = command.commandLine ?? command.script;
+  const { place, setUp: ofPrograms } = runPlace(deps.programs, tool, command, [...reads]);
+  const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
+  const work: RunWork = {
+    kind: 'command',
+    command,
+    outputs,
+    ...(collections.length > 0 ? { collections } : {}),
+    ...(links.length > 0 ? { links } : {}),
+    ...(command.home === 'shared' ? { sharedHome } : {}),
+    ...(place ? { place } : {}),
+    ...(setUp ? { setUp } : {}),
+    ...(destination && Object.keys(destination.env).length > 0 ? { environment: destination.env } : {}),
+  };
+  return { spec: asInteractive({ ...base, work }, tool.id, deps.interactiveWalltimeMs), commandLine, inputBlobs };
+}
+
+export function outputsOf({ work }: RunSpec): RunOutput[] {
+  return work.kind === 'command' ? work.outputs : work.items.flatMap(({ output, place }) => (place ? [] : [output]));
+}

@@ -1,0 +1,186 @@
+/** Whether a job's inputs are there. Pure: the view and what this node holds in, a word with its reason out. */
+import type { Content, LinkedFile } from '../../../protocol/account/entries.js';
+import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
+import { contentOf, hidOf } from '../../../protocol/account/records.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { collectionsIn, populationOf } from '../../data/collections/places.js';
+import { ownLengths } from '../../data/datasets/genome-builds.js';
+import { genomeBuildOf } from '../../toolbox/dataset-facts.js';
+import { type Converted, cannotConvert, insteadOf, isFetch } from '../submit/conversions.js';
+
+export type Readiness =
+  | { is: 'ready' }
+  /** For the outcomes of these jobs. */
+  | { is: 'waiting'; reason: string; jobs: string[]; convert?: (Converted & { is: 'absent' })[] }
+  /** The inputs are decided; their bytes are on other nodes. */
+  | { is: 'fetching'; reason: string; blobs: string[] }
+  /** An input failed, or will not come while another job is paused. */
+  | { is: 'paused'; reason: string; jobs: string[] }
+  /** It can never run. */
+  | { is: 'failed'; reason: string };
+
+export interface ReadinessFacts {
+  /** PeerId of this node. */
+  peerId: string;
+  hasBlob(blob: string): boolean;
+  isPaused(job: string): boolean;
+  /** Asked when the content of all inputs is known. */
+  conversions?(job: JobRecord): Converted[];
+}
+
+const LIST_MAX = 3;
+
+export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFacts): Readiness {
+  const waiting: DatasetRecord[] = [];
+  const paused: DatasetRecord[] = [];
+  const failed: DatasetRecord[] = [];
+  const unfilled = unfilledCollections(view, job);
+  for (const { id, dataset } of inputDatasets(view, job)) {
+    if (dataset === undefined) return { is: 'failed', reason: `An input of this job (${id}) does not exist.` };
+    if (dataset.purged || dataset.deleted) {
+      return { is: 'failed', reason: `${named(dataset)} was deleted before the job started.` };
+    }
+    const content = contentOf(view, dataset);
+    if (content === undefined) {
+      if (dataset.job !== undefined && facts.isPaused(dataset.job)) paused.push(dataset);
+      else waiting.push(dataset);
+    } else if (!isUsable(content)) failed.push(dataset);
+  }
+  if (unfilled) return unfilled;
+  if (failed.length > 0) {
+    return {
+      is: 'paused',
+      reason: `${list(failed)} failed; the job waits for it to be made again`,
+      jobs: jobsOf(failed),
+    };
+  }
+  if (paused.length > 0) {
+    return { is: 'paused', reason: `waiting for ${list(paused, false)}, whose job is paused`, jobs: jobsOf(paused) };
+  }
+  if (waiting.length > 0) {
+    return { is: 'waiting', reason: `waiting for ${list(waiting, false)}`, jobs: jobsOf(waiting) };
+  }
+  const conversions = facts.conversions?.(job) ?? [];
+  const away = staysElsewhere(view, job, conversions, facts.peerId);
+  if (away) {
+    const reason = `${named(away.dataset)} stays at ${away.linked.nodeName}, where it was linked and not copied; the job can run there`;
+    return { is: 'paused', reason, jobs: [] };
+  }
+  const unconverted = notConverted(conversions);
+  if (unconverted) return unconverted;
+  const lengthsOf = ownLengths(view);
+  const absent = inputDatasets(view, job, insteadOf(conversions)).flatMap(({ dataset }) => {
+    if (dataset === undefined) return [];
+    const content = contentOf(view, dataset);
+    // A tool that reads them would take a build whose file is elsewhere for one without chromosomes.
+    const lengths = lengthsOf(genomeBuildOf({ record: dataset, content }));
+    const needed = [...(content?.files ?? []).map(({ blob }) => blob), ...(lengths === undefined ? [] : [lengths])];
+    const blobs = needed.filter((blob) => !facts.hasBlob(blob));
+    return blobs.length > 0 ? [{ dataset, blobs }] : [];
+  });
+  if (absent.length > 0) {
+    const names = list(
+      absent.map(({ dataset }) => dataset),
+      false,
+    );
+    return {
+      is: 'fetching',
+      reason: `fetching ${names} from other nodes`,
+      blobs: absent.flatMap(({ blobs }) => blobs),
+    };
+  }
+  return { is: 'ready' };
+}
+
+/** An input that only another node can read; what is being converted of it there is waited for. */
+export function staysElsewhere(
+  view: AccountView,
+  job: Pick<JobRecord, 'inputs'>,
+  conversions: readonly Converted[],
+  peerId: string,
+): { dataset: DatasetRecord; linked: LinkedFile } | undefined {
+  const underWay = new Set(conversions.flatMap((one) => (one.is === 'under way' ? [one.source.record.id] : [])));
+  for (const { id, dataset } of inputDatasets(view, job, insteadOf(conversions))) {
+    const linked = dataset && contentOf(view, dataset)?.linked;
+    if (linked && linked.node !== peerId && !underWay.has(id)) return { dataset, linked };
+  }
+  return undefined;
+}
+
+function notConverted(conversions: readonly Converted[]): Readiness | undefined {
+  for (const one of conversions) {
+    if (one.is === 'failed') return { is: 'failed', reason: describeError(cannotConvert(one, one.reason)) };
+  }
+  const open = conversions.filter(({ is }) => is !== 'made');
+  const [first] = open;
+  if (first === undefined) return undefined;
+  const sources = new Map(open.map(({ source: { record } }) => [record.id, record]));
+  return {
+    is: 'waiting',
+    reason: `waiting for ${list([...sources.values()], false)} to be ${isFetch(first) ? 'fetched' : `converted to ${first.to}`}`,
+    // They are run in their order: when the last has ended, hardly one is left, and the job was looked at once and not for each.
+    jobs: open.slice(-1).map(({ job }) => job),
+    convert: open.filter((one) => one.is === 'absent'),
+  };
+}
+
+/** Waits for collections whose elements a job discovers: they are known when it has ended. */
+export function unfilledCollections(view: AccountView, job: Pick<JobRecord, 'inputs'>): Readiness | undefined {
+  for (const { kind, id } of Object.values(job.inputs).flat()) {
+    const record = kind === 'collection' ? view.get('collection', id) : undefined;
+    const population = record && populationOf(view, record);
+    if (record === undefined || population === undefined || population.is === 'ok') continue;
+    const jobs = [...collectionsIn(view, record)].flatMap((one) => one.job ?? []);
+    const named = `collection ${hidOf(record)}`;
+    return population.is === 'new'
+      ? { is: 'waiting', reason: `waiting for ${named}`, jobs }
+      : { is: 'paused', reason: `${named} could not be made: ${population.reason}`, jobs };
+  }
+  return undefined;
+}
+
+/** Every dataset that the job reads, those inside collections included. `instead`: what it reads in the place of one. */
+export function inputDatasets(
+  view: AccountView,
+  job: Pick<JobRecord, 'inputs'>,
+  instead: (path: string, dataset: string) => string | undefined = () => undefined,
+): { id: string; dataset: DatasetRecord | undefined }[] {
+  const found = new Map<string, DatasetRecord | undefined>();
+  let seen = new Set<string>();
+  const visit = (path: string, kind: 'dataset' | 'collection', id: string) => {
+    if (kind === 'dataset') {
+      const read = instead(path, id) ?? id;
+      found.set(read, view.get('dataset', read));
+      return;
+    }
+    if (seen.has(id)) return;
+    seen.add(id);
+    const collection = view.get('collection', id);
+    if (collection === undefined) found.set(id, undefined);
+    else for (const element of collection.elements) visit(path, element.kind, element.id);
+  };
+  for (const [path, inputs] of Object.entries(job.inputs)) {
+    seen = new Set();
+    for (const { kind, id } of inputs) visit(path, kind, id);
+  }
+  return Array.from(found, ([id, dataset]) => ({ id, dataset }));
+}
+
+function isUsable(content: Content): boolean {
+  return content.state === 'ok' || content.state === 'empty' || content.state === 'failed_metadata';
+}
+
+function jobsOf(datasets: readonly DatasetRecord[]): string[] {
+  return [...new Set(datasets.flatMap(({ job }) => (job === undefined ? [] : [job])))];
+}
+
+function named(dataset: DatasetRecord): string {
+  return `Dataset ${hidOf(dataset)} (${dataset.name})`;
+}
+
+function list(datasets: readonly DatasetRecord[], capital = true): string {
+  const numbers = datasets.slice(0, LIST_MAX).map((dataset) => String(hidOf(dataset)));
+  const more = datasets.length - numbers.length;
+  const word = datasets.length === 1 ? 'ataset' : 'atasets';
+  return `${capital ? 'D' : 'd'}${word} ${numbers.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+}

@@ -1,0 +1,22 @@
+/** Entry of a job handler process; forked by handler-pool.ts. Ends by itself when its channel has closed. */
+import { systemClock } from '../../../protocol/runtime/clock.js';
+import { createLogger, type LogLevel } from '../../../protocol/runtime/logging/logger.js';
+import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
+import { jobPath } from '../../toolbox/requirements/job-path.js';
+import { Handler } from './handler.js';
+import { processChannel } from './handler-channel.js';
+
+const log = createLogger({ name: 'job-handler', level: (process.env.GALAXY_HANDLER_LOG_LEVEL as LogLevel) ?? 'info' });
+const heartbeatMs = Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS);
+
+const channel = processChannel(log);
+
+new Handler(
+  { channel, clock: systemClock, datatypes: createDatatypes(), log },
+  { heartbeatMs, path: jobPath(), slurmConf: process.env.SLURM_CONF },
+).start();
+// Whatever it still reads or moves, the next start of the node collects the same run.
+channel.onClose(() => {
+  log.flush?.();
+  process.kill(process.pid, 'SIGKILL');
+});

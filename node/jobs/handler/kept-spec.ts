@@ -1,0 +1,165 @@
+/**
+ * The spec of a tool's run, as it is read back from the disk (run-state.ts). A run whose spec is refused is lost, so this asks
+ * for the types of run-spec.ts and no more: no ranges, and fields that it does not know are kept.
+ */
+
+import { z } from 'zod';
+import { ENGINES } from '../../toolbox/requirements/requirement-engine.js';
+import type { DiscoverRule, EntryPoint, FailureRule, PreparedCommand } from '../../toolbox/tool.js';
+import { dataManager } from '../../toolbox/wrapper/data-manager-conf.js';
+import type { Bounds, RunLimits, RunLink, RunOutput, RunPlace, RunSpec } from '../run-spec.js';
+
+const texts = z.array(z.string());
+const textsByName = z.record(z.string(), z.string());
+/** JSON writes null for a number that is not finite. Null counts as 0 wherever it is compared or added, so it is read as that. */
+const figure = z
+  .number()
+  .nullable()
+  .transform((value) => value ?? 0);
+/** A bound that was not finite is none. */
+const bound = z
+  .number()
+  .nullable()
+  .transform((value) => value ?? undefined)
+  .optional();
+
+const verdict = { level: z.enum(['warning', 'fatal', 'fatal_oom', 'log']), description: z.string() };
+
+const failureRule: z.ZodType<FailureRule> = z.discriminatedUnion('when', [
+  z.looseObject({ when: z.literal('exit-code'), from: figure, to: figure, ...verdict }),
+  z.looseObject({
+    when: z.literal('output'),
+    source: z.enum(['stdout', 'stderr', 'both']),
+    pattern: z.string(),
+    ...verdict,
+  }),
+]);
+
+const entryPoint: z.ZodType<EntryPoint> = z.looseObject({
+  name: z.string(),
+  label: z.string().optional(),
+  port: z.number(),
+  url: z.string(),
+  keepsPath: z.boolean(),
+  pathHeader: z.string().optional(),
+  variables: texts,
+  spot: z.looseObject({ file: z.string(), line: z.number() }),
+});
+
+const command: z.ZodType<PreparedCommand> = z.looseObject({
+  script: z.string(),
+  commandLine: z.string().optional(),
+  configFiles: z.array(z.looseObject({ path: z.string(), text: z.string() })),
+  environment: textsByName,
+  failureRules: z.array(failureRule),
+  versionScript: z.string().optional(),
+  home: z.enum(['job', 'shared']).optional(),
+  providedMetadataFile: z.string().optional(),
+  entryPoints: z.array(entryPoint).optional(),
+  dataManager: dataManager.optional(),
+  confine: z.literal('sandbox').optional(),
+});
+
+const discoverRule: z.ZodType<DiscoverRule> = z.looseObject({
+  pattern: z.string(),
+  directory: z.string(),
+  recurse: z.boolean(),
+  matchRelativePath: z.boolean(),
+  format: z.string(),
+  visible: z.boolean(),
+  assignPrimary: z.boolean(),
+  sortBy: z.enum(['filename', 'name', 'designation', 'dbkey', 'ext']),
+  sortReverse: z.boolean(),
+  sortNumeric: z.boolean(),
+  fromProvidedMetadata: z.boolean(),
+  genomeBuild: z.string().optional(),
+});
+
+const output: z.ZodType<RunOutput> = z.looseObject({
+  name: z.string(),
+  file: z.string(),
+  extension: z.string(),
+  fromWorkDir: z.string().optional(),
+  label: z.string().optional(),
+  metadata: z.record(z.string(), z.json()).optional(),
+  discover: z.array(discoverRule).optional(),
+  precreateFolder: z.boolean().optional(),
+  leavesFiles: z.boolean().optional(),
+});
+
+const collection = z.looseObject({ name: z.string(), collectionType: z.string(), discover: z.array(discoverRule) });
+
+const link: z.ZodType<RunLink> = z.looseObject({
+  path: z.string(),
+  target: z.string(),
+  stays: z.looseObject({ name: z.string(), size: z.number(), changedAt: z.number() }).optional(),
+});
+
+const place: z.ZodType<RunPlace> = z.discriminatedUnion('kind', [
+  z.looseObject({ kind: z.literal('sandbox'), reads: texts }),
+  z.looseObject({
+    kind: z.literal('container'),
+    reads: texts,
+    engine: z.enum(ENGINES),
+    image: z.string(),
+    pull: z.boolean(),
+    network: z.boolean(),
+    limits: z.boolean(),
+    confined: z.boolean(),
+    engineEnvironment: textsByName,
+  }),
+]);
+
+/** File sources are never written: they may hold passwords. */
+const limits: z.ZodType<RunLimits> = z.looseObject({
+  memoryMbMax: bound,
+  coresMax: bound,
+  processesMax: bound,
+  outputBytesMax: bound,
+  walltimeMs: z.number().nullable(),
+  logBytesMax: figure,
+  killGraceMs: figure,
+  fetchBytesMax: figure,
+  minFreeBytes: bound,
+  privateHosts: texts.optional(),
+});
+
+const bounds: z.ZodType<Bounds> = z.discriminatedUnion('by', [
+  z.looseObject({ by: z.literal('cgroup v2'), folder: z.string() }),
+  z.looseObject({ by: z.literal('cgroup v1'), memory: z.string(), pids: z.string(), cpu: z.string() }),
+  z.looseObject({ by: z.literal('prlimit'), program: z.string() }),
+  z.looseObject({ by: z.literal('none') }),
+]);
+
+/** Uploads are not kept: they start again. */
+export const keptSpec: z.ZodType<RunSpec> = z.looseObject({
+  job: z.string(),
+  attempt: z.number().int().positive(),
+  request: z.string().optional(),
+  folder: z.string(),
+  work: z.looseObject({
+    kind: z.literal('command'),
+    command,
+    outputs: z.array(output),
+    collections: z.array(collection).optional(),
+    links: z.array(link).optional(),
+    sharedHome: z.string().optional(),
+    setUp: z.string().optional(),
+    environment: textsByName.optional(),
+    place: place.optional(),
+  }),
+  limits,
+  cores: figure,
+  memoryMb: figure,
+  slots: z.number().optional(),
+  batch: z.looseObject({ system: z.literal('slurm'), gpus: figure, arguments: texts }).optional(),
+  bounds: bounds.optional(),
+  facts: z
+    .looseObject({
+      commandLine: z.string(),
+      inputBlobs: textsByName,
+      epoch: z.number(),
+      environment: z.string().optional(),
+    })
+    .optional(),
+});

@@ -1,0 +1,77 @@
+/** What the processes of a run find around them: their variables, and their folder. */
+import { existsSync, mkdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { join, resolve, sep } from 'node:path';
+import { filesFolder } from '../outputs/collect.js';
+import { isConfined, RUN_MARKER, type RunSpec, runPaths } from '../run-spec.js';
+import type { CommandWork } from '../runners/start.js';
+import { stateFolder } from './run-state.js';
+
+/** Nothing of the node's own environment goes to a tool but PATH: it may hold secrets. */
+export function environmentOf(spec: RunSpec, path: string, own: Record<string, string> = {}): Record<string, string> {
+  const { folder, work } = spec;
+  const { home, temporary } = runPaths(folder);
+  return {
+    PATH: path,
+    LC_ALL: 'C',
+    HOME: sharedHomeOf(spec) ?? home,
+    _GALAXY_JOB_HOME_DIR: home,
+    _GALAXY_JOB_TMP_DIR: temporary,
+    TMPDIR: temporary,
+    TMP: temporary,
+    TEMP: temporary,
+    GALAXY_SLOTS: String(spec.cores),
+    GALAXY_MEMORY_MB: String(spec.memoryMb),
+    GALAXY_MEMORY_MB_PER_SLOT: String(Math.floor(spec.memoryMb / spec.cores)),
+    ...(work.kind === 'command' ? work.environment : {}),
+    ...own,
+    [RUN_MARKER]: folder,
+  };
+}
+
+/** None for what is confined: jobs of others use it. */
+function sharedHomeOf({ work }: RunSpec): string | undefined {
+  if (work.kind !== 'command' || work.command.home !== 'shared') return undefined;
+  return isConfined(work.place) ? undefined : work.sharedHome;
+}
+
+/** Synchronous on purpose: a few small calls on the way between submit and start, where each await would cost a turn. */
+export function makeRunFolder({ folder }: RunSpec): void {
+  const paths = runPaths(folder);
+  makeEmpty(folder);
+  for (const one of [paths.working, paths.outputs, paths.temporary, paths.home]) mkdirSync(one, { mode: 0o700 });
+}
+
+/** Whether nobody has begun to make it. */
+export function isUnmade({ folder }: RunSpec): boolean {
+  return !existsSync(folder);
+}
+
+/** With all that the tool reads there, and a folder for the run's state. */
+export function makeToolFolder(spec: RunSpec, { command, outputs, links = [] }: CommandWork): void {
+  const { folder } = spec;
+  const paths = runPaths(folder);
+  makeRunFolder(spec);
+  makeEmpty(stateFolder(folder));
+  for (const { path, target } of links) symlinkSync(target, insideFolder(folder, path));
+  for (const { file, precreateFolder } of outputs) if (precreateFolder) mkdirSync(filesFolder(file), { mode: 0o700 });
+  writeFileSync(paths.script, command.script, { mode: 0o600 });
+  for (const file of command.configFiles) {
+    writeFileSync(insideFolder(folder, resolve(paths.working, file.path)), file.text, { mode: 0o600 });
+  }
+}
+
+/** It is nearly always new, and removing what is not there costs more than making it. */
+function makeEmpty(folder: string): void {
+  try {
+    mkdirSync(folder, { mode: 0o700 });
+  } catch {
+    rmSync(folder, { recursive: true, force: true });
+    mkdirSync(folder, { recursive: true, mode: 0o700 });
+  }
+}
+
+function insideFolder(folder: string, file: string): string {
+  if (!file.startsWith(folder + sep)) throw new Error(`the wrapper's configuration file ${file} is outside its folder`);
+  mkdirSync(join(file, '..'), { recursive: true });
+  return file;
+}

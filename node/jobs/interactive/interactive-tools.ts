@@ -1,0 +1,187 @@
+/**
+ * The entry points of users' interactive tools: which there are, the way to each, and their end. Nothing is stored for them.
+ * What a running one has stands in the spec of its run, which outlives the node's process and a change of the wrapper.
+ */
+
+import { writeFile } from 'node:fs/promises';
+import type { Socket } from 'node:net';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { Cancel, Clock } from '../../../protocol/runtime/clock.js';
+import { reasonText } from '../../../protocol/runtime/errors.js';
+import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { derivedId } from '../../../protocol/wire/ids.js';
+import type { EntryPoint, Toolbox } from '../../toolbox/tool.js';
+import { isAbsent, readKeptRun } from '../handler/run-state.js';
+import type { ContainerPlace, RunSpec } from '../run-spec.js';
+import { type Address, targetOf } from './addresses.js';
+import type { Connector } from './connector.js';
+import { interactiveErrors } from './errors.js';
+import { finishFile } from './interactive-run.js';
+
+export const CONNECTIONS_MAX = 128;
+const CONNECT_MS = 10_000;
+/** Between two looks for runs that have ended. */
+const SWEEP_MS = 5000;
+
+export interface InteractiveDeps {
+  jobs: {
+    local(job: string): { state: string } | undefined;
+    running(): { account: string; job: string }[];
+    runFolder(job: string): string | undefined;
+    cancel(account: string, job: string, reason?: string): Promise<void>;
+  };
+  toolbox: Pick<Toolbox, 'tool'>;
+  connector(run: { spec: RunSpec; place: ContainerPlace }): Connector;
+  clock: Clock;
+}
+
+export interface Entry extends Address {
+  id: string;
+  record: JobRecord;
+  point: EntryPoint;
+  /** Its run had not begun, so name and address are still the wrapper's templates. */
+  isTemplate?: boolean;
+}
+
+/** A run of this node. There are as many as it has slots, at most. */
+interface Running {
+  folder: string;
+  points: readonly EntryPoint[];
+  connector: Connector;
+  /** Ports that have taken a connection. */
+  answered: Set<number>;
+  sockets: Set<Socket>;
+  connecting: number;
+  isFinishing: boolean;
+}
+
+export class InteractiveTools implements Part {
+  private readonly running = new Map<string, Running>();
+  private stopSweep: Cancel | undefined;
+
+  constructor(private readonly deps: InteractiveDeps) {}
+
+  async start(): Promise<void> {
+    this.stopSweep ??= this.deps.clock.every(SWEEP_MS, () => {
+      for (const job of this.running.keys()) this.runOf(job);
+    });
+  }
+
+  /** The tools run on. */
+  async stop(): Promise<void> {
+    this.stopSweep?.();
+    this.stopSweep = undefined;
+    for (const [job, run] of this.running) this.leave(job, run);
+  }
+
+  /** Lists the entry points of her jobs that have not ended and that she has not stopped. */
+  open(view: Pick<AccountView, 'openJobs'>): Entry[] {
+    return view.openJobs().flatMap((record) => (this.hasEnded(record) ? [] : this.of(record)));
+  }
+
+  of(record: JobRecord): Entry[] {
+    const { id: job, tool, toolVersion } = record;
+    const declared = this.deps.toolbox.tool(tool, toolVersion);
+    // The runs of other tools are not read.
+    if (declared !== undefined && declared.entryPoints === undefined && !this.running.has(job)) return [];
+    const run = this.runOf(job);
+    return (run?.points ?? declared?.entryPoints ?? []).map((point, index) => {
+      const id = derivedId(job, `entry point ${index}`);
+      return { id, job, index, record, point, isTemplate: run === undefined };
+    });
+  }
+
+  /** Errors: `interactive/unknown`, also for another's: the view has only her own jobs. */
+  at(view: Pick<AccountView, 'get'>, { job, index }: Address): Entry {
+    const record = view.get('job', job);
+    const entry = record && !this.hasEnded(record) ? this.of(record)[index] : undefined;
+    if (entry === undefined) throw interactiveErrors('unknown');
+    return entry;
+  }
+
+  hasEnded(record: JobRecord): boolean {
+    return record.outcome !== undefined || record.cancelled || this.running.get(record.id)?.isFinishing === true;
+  }
+
+  /** The page to open, once the tool has taken a connection. Errors: those of `connect`. */
+  async target(entry: Entry): Promise<string> {
+    if (this.hasEnded(entry.record)) throw interactiveErrors('unknown');
+    if (!this.runOf(entry.job)?.answered.has(entry.point.port)) (await this.connect(entry)).destroy();
+    return targetOf(entry, entry.point.url);
+  }
+
+  /** It is closed when the run ends. Errors: `interactive/not-ready`, `interactive/busy`. */
+  async connect({ job, point: { port }, isTemplate }: Entry): Promise<Socket> {
+    // A handler may have begun the run since the entry was made.
+    const run = isTemplate ? undefined : this.runOf(job);
+    if (run === undefined) throw interactiveErrors('not-ready', { reason: 'its job does not run on this node' });
+    if (run.sockets.size + run.connecting >= CONNECTIONS_MAX) throw interactiveErrors('busy', { max: CONNECTIONS_MAX });
+    run.connecting += 1;
+    try {
+      const socket = await within(this.deps.clock, CONNECT_MS, undefined, (limit) =>
+        run.connector.connect(port, limit),
+      );
+      if (this.running.get(job) !== run) {
+        socket.destroy();
+        throw new Error('it has ended');
+      }
+      run.answered.add(port);
+      run.sockets.add(socket);
+      return socket.once('close', () => run.sockets.delete(socket));
+    } catch (cause) {
+      throw interactiveErrors('not-ready', { reason: reasonText(cause) }, { cause });
+    } finally {
+      run.connecting -= 1;
+    }
+  }
+
+  /** A job that runs ends well, with its outputs. One that has not begun has none, and is cancelled. Errors: `interactive/elsewhere`. */
+  async finish(account: string, { job, record }: Entry): Promise<void> {
+    const run = this.runOf(job);
+    if (run === undefined) {
+      // Cancelling would delete what she has made there.
+      const isElsewhere = this.deps.jobs.local(job)?.state === 'waiting' && Object.keys(record.attempts).length > 0;
+      if (isElsewhere) throw interactiveErrors('elsewhere');
+      return this.deps.jobs.cancel(account, job, 'The interactive tool was stopped before it ran.');
+    }
+    await writeFile(finishFile(run.folder), '', { mode: 0o600 }).catch((error: unknown) => {
+      // It has ended by itself meanwhile.
+      if (!isAbsent(error)) throw error;
+    });
+    run.isFinishing = true;
+  }
+
+  /** She reaches it at this node alone, so her account should stay. */
+  runsFor(account: string): boolean {
+    return this.deps.jobs.running().some((one) => one.account === account && this.runOf(one.job) !== undefined);
+  }
+
+  private runOf(job: string): Running | undefined {
+    const folder = this.deps.jobs.runFolder(job);
+    const known = this.running.get(job);
+    if (known !== undefined && known.folder === folder) return known;
+    if (known !== undefined) this.leave(job, known);
+    const spec = folder === undefined || this.stopSweep === undefined ? undefined : readKeptRun(folder)?.spec;
+    if (spec?.work.kind !== 'command') return undefined;
+    const { place, command } = spec.work;
+    if (place?.kind !== 'container' || command.entryPoints === undefined) return undefined;
+    const run: Running = {
+      folder: spec.folder,
+      points: command.entryPoints,
+      connector: this.deps.connector({ spec, place }),
+      answered: new Set(),
+      sockets: new Set(),
+      connecting: 0,
+      isFinishing: false,
+    };
+    this.running.set(job, run);
+    return run;
+  }
+
+  private leave(job: string, run: Running): void {
+    this.running.delete(job);
+    run.connector.close();
+    for (const socket of run.sockets) socket.destroy();
+  }
+}

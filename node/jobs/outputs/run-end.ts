@@ -1,0 +1,143 @@
+/**
+ * What is left to do when a job has ended on this node: its outputs are taken in, its outcome is made durable together
+ * with the end of its note, and only then its files are removed.
+ */
+
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { JobOutcome } from '../../../protocol/account/entries.js';
+import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { DataManagers } from '../data-managers/data-managers.js';
+import type { PreparedRun } from '../dispatch/prepared-run.js';
+import { removeRun } from '../handler/run-state.js';
+import { outcomeEpoch } from '../handover/guest-jobs.js';
+import type { Outbox } from '../handover/outbox.js';
+import type { JobQueue } from '../queue/queue.js';
+import { type RunResult, runPaths } from '../run-spec.js';
+import { uploadedPaths } from '../submit/spool.js';
+import { fetchOutput } from '../submit/submission.js';
+import type { TrackedJob } from '../tracked.js';
+import { type EndWithout, fromRun, type OutcomeBase, type Said, withLogs, withoutRun } from './outcome.js';
+import { takeOutputs } from './take-outputs.js';
+import type { Taking } from './taking.js';
+
+export interface RunEndDeps {
+  queue: Pick<JobQueue<TrackedJob>, 'forget'>;
+  log: Pick<AccountLog, 'view'>;
+  leases: Pick<LeaseSource, 'current'>;
+  outbox: Pick<Outbox, 'post'>;
+  dataManagers?: Pick<DataManagers, 'fillTables'> | undefined;
+  nodeName?: () => string;
+  clock: Pick<Clock, 'now'>;
+  logger: Logger;
+}
+
+export interface RunEndOptions {
+  /** Absolute. Each attempt has a folder in it. */
+  jobsFolder: string;
+  /** PeerId of this node. */
+  executor: string;
+}
+
+/** With the epoch under which its outcome counts. */
+export type ReadyRun = PreparedRun & { epoch: number };
+
+export interface Ran {
+  ready: ReadyRun;
+  result: Said;
+  blobs: Taking;
+}
+
+const NO_BLOBS = { stdoutBlob: undefined, stderrBlob: undefined };
+
+export class RunEnd {
+  constructor(
+    private readonly deps: RunEndDeps,
+    private readonly options: RunEndOptions,
+  ) {}
+
+  async outcomeOf(item: TrackedJob, ready: ReadyRun, result: RunResult, blobs: Taking): Promise<JobOutcome> {
+    const { spec } = ready;
+    await this.deps.dataManagers?.fillTables(spec, result);
+    const { adopted, found } = await takeOutputs({ blobs }, spec, result);
+    const names = item.note.fetch?.map(({ createdFrom }, index) => [fetchOutput(index), createdFrom] as const) ?? [];
+    return fromRun(this.baseOf(item, spec.attempt, ready.epoch), result, {
+      commandLine: ready.commandLine,
+      cores: spec.cores,
+      memoryMb: spec.memoryMb,
+      inputBlobs: ready.inputBlobs,
+      adopted,
+      ...(await takeLogs(ready, result, blobs)),
+      ...(spec.batch ? { runner: spec.batch.system } : {}),
+      environment: spec.facts?.environment,
+      node: this.deps.nodeName?.(),
+      createdFrom: new Map(names),
+      found,
+    });
+  }
+
+  async record(item: TrackedJob, outcome: JobOutcome): Promise<void> {
+    await this.deps.outbox.post(
+      item.account,
+      outcome,
+      [this.deps.queue.forget(item.job)],
+      item.note.loan !== undefined,
+    );
+    await this.clean(item);
+  }
+
+  /** The end of a job that did not run, or whose run made nothing. `ran`: what it said is kept all the same. */
+  async recordWithout(item: TrackedJob, end: EndWithout, message: string, ran?: Ran): Promise<void> {
+    const view = await this.deps.log.view(item.account);
+    const job = view.get('job', item.job);
+    if (job === undefined) return this.clean(item);
+    const base = this.baseOf(item, Math.max(1, item.attempt), this.epochOf(item));
+    const outcome = withoutRun(view, job, base, end, message);
+    await this.record(item, ran === undefined ? outcome : withLogs(outcome, ran.result, await this.logsOf(ran)));
+  }
+
+  private async logsOf({ ready, result, blobs }: Ran) {
+    const { stdoutBlob, stderrBlob } = await takeLogs(ready, result, blobs).catch(() => NO_BLOBS);
+    return { commandLine: ready.commandLine, stdoutBlob, stderrBlob };
+  }
+
+  /** The run's folder and an upload's source: needed no more once the outcome is durable. */
+  async clean(item: TrackedJob): Promise<void> {
+    const sources = item.unwanted === 'abandoned' ? [] : uploadedPaths(item.note.fetch);
+    const warn = (err: unknown) =>
+      this.deps.logger.warn({ job: item.job, err }, 'what a job left could not be removed');
+    await this.discard(item);
+    for (const path of sources) await rm(path, { recursive: true, force: true }).catch(warn);
+  }
+
+  /** What cannot be removed is in nobody's way: the next attempt has another folder. */
+  async discard(item: TrackedJob): Promise<void> {
+    if (item.attempt === 0) return;
+    await removeRun(this.folderOf(item)).catch((err: unknown) => {
+      this.deps.logger.warn({ job: item.job, err }, 'the folder of a run could not be removed');
+    });
+  }
+
+  folderOf(item: TrackedJob): string {
+    return join(this.options.jobsFolder, `${item.job}-${item.attempt}`);
+  }
+
+  epochOf(item: TrackedJob): number {
+    if (item.note.loan !== undefined) return item.note.epoch;
+    return outcomeEpoch(this.deps.leases.current(item.account)) ?? item.note.epoch;
+  }
+
+  private baseOf(item: TrackedJob, attempt: number, epoch: number): OutcomeBase {
+    return { id: item.job, epoch, attempt, executor: this.options.executor, endedAt: this.deps.clock.now() };
+  }
+}
+
+/** Logs that are longer than what an outcome holds become blobs. */
+async function takeLogs({ spec }: ReadyRun, result: Said, blobs: Taking) {
+  const paths = runPaths(spec.folder);
+  const take = async (log: 'stdout' | 'stderr') =>
+    result[log].file === undefined ? undefined : (await blobs.adopt(paths[log])).blob;
+  return { stdoutBlob: await take('stdout'), stderrBlob: await take('stderr') };
+}

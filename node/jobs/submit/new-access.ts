@@ -1,0 +1,40 @@
+/**
+ * Who may read what a job makes: nobody who may not read what it was made of; and of what was made of nothing restricted,
+ * whoever the history says. Pure.
+ */
+
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import { datasetsIn } from '../../data/collections/places.js';
+
+type Inputs = { [name: string]: readonly { kind: 'dataset' | 'collection'; id: string }[] };
+
+/** The same drafts; datasets that are new say their access. What a user has said of one since stays. */
+export function withNewAccess(view: AccountView, drafts: readonly Draft[]): Draft[] {
+  const submitted = new Map<unknown, Inputs>();
+  for (const { type, payload } of drafts) {
+    if (type === 'job.submitted') submitted.set(payload.id, (payload.inputs ?? {}) as unknown as Inputs);
+  }
+  const known = new Map<string, readonly string[]>();
+  return drafts.map((draft) => {
+    const { type, payload } = draft;
+    if (type !== 'dataset.created' || payload.access !== undefined) return draft;
+    if (view.get('dataset', String(payload.id))) return draft;
+    const inputs = submitted.get(payload.job) ?? view.get('job', String(payload.job))?.inputs ?? {};
+    const inherited = new Set(
+      Object.values(inputs).flatMap((refs) => refs.flatMap((ref) => accessOf(view, ref, known))),
+    );
+    const access = inherited.size > 0 ? [...inherited] : view.get('history', String(payload.history))?.newAccess;
+    return access === undefined ? draft : { ...draft, payload: { ...payload, access: [...access] } as JsonObject };
+  });
+}
+
+function accessOf(view: AccountView, { kind, id }: Inputs[string][number], known: Map<string, readonly string[]>) {
+  const before = known.get(id);
+  if (before) return before;
+  const collection = kind === 'collection' ? view.get('collection', id) : undefined;
+  const datasets = collection ? [...datasetsIn(view, collection)] : [view.get('dataset', id)];
+  const access = [...new Set(datasets.flatMap((dataset) => dataset?.access ?? []))];
+  known.set(id, access);
+  return access;
+}

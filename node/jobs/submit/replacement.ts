@@ -1,0 +1,87 @@
+/**
+ * A run that takes the place of one that failed. What that was to make is what this makes: the same datasets and
+ * collections under the same ids and numbers, so they are in place in every collection, and jobs that wait for them go on.
+ * Nothing that refers to them is rewritten. Pure.
+ */
+
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { hidOf } from '../../../protocol/account/records.js';
+import { collectionsIn } from '../../data/collections/places.js';
+import { jobErrors } from '../errors.js';
+import type { Submission } from '../job.js';
+import { type Identity, type PlannedJob, planSubmission } from './submission.js';
+
+/** Errors: `jobs/not-replaceable`. */
+export function planReplacement(
+  before: AccountView,
+  replaced: string,
+  submission: Submission,
+  identity: Identity,
+  hid: number,
+  now: number,
+): PlannedJob {
+  const failed = before.get('job', replaced);
+  const reason = whyNot(failed, submission);
+  if (failed === undefined || reason !== undefined) throw jobErrors('not-replaceable', { job: replaced, reason });
+  const planned = planSubmission(submission, takingOver(before, failed, identity), hid, now);
+  let next = hid;
+  const numbers = new Map<unknown, number>();
+  const drafts = planned.drafts.map((draft): Draft => {
+    const { type, payload } = draft;
+    if (type !== 'dataset.created' && type !== 'collection.created') return draft;
+    const record = before.get(type === 'dataset.created' ? 'dataset' : 'collection', String(payload.id));
+    if (record === undefined) {
+      // Numbers that were meant for what is there already are left to the next.
+      const number = numbers.get(payload.hid) ?? next;
+      if (!numbers.has(payload.hid)) next += 1;
+      numbers.set(payload.hid, number);
+      return { type, payload: { ...payload, hid: number } };
+    }
+    const { name, history, createdAt, deleted, tags = [] } = record;
+    const kept: JsonObject = { name, history, createdAt, hid: hidOf(record), ...(deleted ? { deleted: false } : {}) };
+    if (Array.isArray(payload.tags)) kept.tags = [...new Set([...tags, ...payload.tags])];
+    return { type, payload: { ...payload, ...kept } };
+  });
+  return { ...planned, drafts, hids: next - hid };
+}
+
+function whyNot(failed: JobRecord | undefined, { tool }: Submission): string | undefined {
+  if (failed === undefined) return 'there is no such job.';
+  if (failed.tool !== tool) return `it was a run of ${failed.tool}, and this is one of ${tool}.`;
+  if (failed.outcome === undefined && !failed.cancelled) return 'it has not ended.';
+  return failed.outcome?.state === 'ok' ? 'it succeeded.' : undefined;
+}
+
+/** What was purged stays so, and what another run has taken over already is that one's. */
+function takingOver(before: AccountView, failed: JobRecord, identity: Identity): Identity {
+  const ids = new Map<string, string>();
+  for (const [name, id] of Object.entries(failed.outputs)) {
+    const record = before.get('dataset', id);
+    if (record?.job === failed.id && !record.purged) ids.set(name, id);
+  }
+  for (const [name, id] of Object.entries(failed.outputCollections ?? {})) {
+    if (before.get('collection', id)?.job === failed.id) ids.set(`collection/${name}`, id);
+  }
+  return { job: identity.job, output: (name) => ids.get(name) ?? identity.output(name) };
+}
+
+/**
+ * What replacing a job would do, in Galaxy's words: `true`, jobs that wait for it go on; for an element of a collection it
+ * has a name of its own; false, nothing that a new run would not do as well.
+ */
+export function replacementOffered(view: AccountView, job: JobRecord): boolean | 'job_produced_collection_elements' {
+  if (job.outcome?.state !== 'error') return false;
+  const made = new Set(Object.values(job.outputs).filter((id) => view.get('dataset', id)?.job === job.id));
+  for (const { inputs } of view.openJobs()) {
+    if (Object.values(inputs).some((list) => list.some(({ id }) => made.has(id)))) return true;
+  }
+  if (Object.keys(job.outputCollections ?? {}).length > 0) return 'job_produced_collection_elements';
+  const around = view.changes?.itemsBehind(job.id).flatMap(({ id }) => view.get('collection', id) ?? []);
+  for (const record of around ?? view.list('collection')) {
+    for (const { elements } of record.implicit ? collectionsIn(view, record) : []) {
+      if (elements.some(({ id }) => made.has(id))) return 'job_produced_collection_elements';
+    }
+  }
+  return false;
+}

@@ -1,0 +1,250 @@
+/**
+ * From a request to accepted jobs: what cannot be done is refused before anything is written, then entries and notes of the
+ * jobs are committed in batches, and only then is anybody answered.
+ */
+
+import { rm } from 'node:fs/promises';
+import { draftOf } from '../../../protocol/account/entries.js';
+import type { Draft } from '../../../protocol/account/entry.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import { type Clock, nextTurn } from '../../../protocol/runtime/clock.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { DataManagers } from '../data-managers/data-managers.js';
+import type { Keeper } from '../dispatch/tracker.js';
+import { jobErrors } from '../errors.js';
+import { outcomeEpoch, withStandIn } from '../handover/guest-jobs.js';
+import type { FetchSubmission, ImplicitCollection, KnownEnd, Submission, SubmitOptions, SubmittedJob } from '../job.js';
+import type { JobNote, JobQueue } from '../queue/queue.js';
+import type { TrackedJob } from '../tracked.js';
+import type { ConversionDeps } from './conversions.js';
+import { withNewAccess } from './new-access.js';
+import { inOverlappingBatches } from './overlapping-batches.js';
+import { refuseUnrunnable } from './refusals.js';
+import { planReplacement } from './replacement.js';
+import type { FetchFile, Spool } from './spool.js';
+import {
+  BATCH_JOBS,
+  checkSizes,
+  FETCH_ITEMS_MAX,
+  type Identity,
+  notMadeYet,
+  openedBefore,
+  type PlannedJob,
+  planFetch,
+  planImplicit,
+  planSubmission,
+  STEP_BATCH_JOBS,
+} from './submission.js';
+
+export interface SubmitterDeps extends ConversionDeps {
+  log: Pick<AccountLog, 'view'>;
+  leases: Pick<LeaseSource, 'current'>;
+  queue: JobQueue<TrackedJob>;
+  keeper: Pick<Keeper, 'early' | 'operations' | 'consider' | 'track' | 'wake' | 'of'>;
+  dataManagers?: Pick<DataManagers, 'admit'> | undefined;
+  /** For texts that were pasted. */
+  spool: Spool;
+  /** Throws for an account that may not keep more: whatever is begun for it would. */
+  requireRoom?: (account: string) => Promise<void>;
+  clock: Pick<Clock, 'now'>;
+  logger: Pick<Logger, 'info'>;
+  ids: { next(): string };
+  /** Id of a thing made by a job, from the job's id and the thing's name. */
+  derivedId: (parent: string, name: string) => string;
+}
+
+const isJob = ({ type }: Draft) => type === 'job.submitted';
+
+type PlanWith = (identity: Identity, hid: number, now: number, before: AccountView) => PlannedJob;
+
+interface Wanted {
+  plan: PlanWith;
+  known?: KnownEnd | undefined;
+  history: string;
+  job?: string;
+  fetch?: FetchFile[];
+  /** Who has only a part of the log finds the job there with everything that it makes, or not at all. */
+  isWhole?: boolean;
+}
+
+/** A request over a long list must not hold up other users while its jobs are checked. */
+async function inTurns<T>(all: readonly T[], check: (some: T[], first: number) => void | Promise<void>): Promise<void> {
+  for (let first = 0; first < all.length; first += BATCH_JOBS) {
+    if (first > 0) await nextTurn();
+    await check(all.slice(first, first + BATCH_JOBS), first);
+  }
+}
+
+export class Submitter {
+  constructor(
+    private readonly deps: SubmitterDeps,
+    /** PeerId of this node. */
+    private readonly peerId: string,
+  ) {}
+
+  /**
+   * Errors: `jobs/queue-full`, `jobs/too-large`, `jobs/partly-accepted`, those of the log and the store, and of the toolbox
+   * for a tool whose programs are not here.
+   */
+  async submit(
+    account: string,
+    asked: Submission[],
+    implicit: ImplicitCollection[] = [],
+    { replaces, jobs, drafts = [], request }: SubmitOptions = {},
+  ): Promise<SubmittedJob[]> {
+    const submissions = asked.map((one) => this.admitted(account, one));
+    await inTurns(submissions, (some, first) => checkSizes(some, first));
+    if (replaces !== undefined && submissions.length > 1) {
+      throw jobErrors('not-replaceable', { job: replaces, reason: `this request makes ${submissions.length} jobs.` });
+    }
+    await this.deps.requireRoom?.(account);
+    const view = await this.deps.log.view(account);
+    const running = submissions.filter(({ known }) => known === undefined);
+    await inTurns(running, async (some) => {
+      refuseUnrunnable(this.deps, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
+      for (const { tool, state: params, inputs } of some) {
+        await this.deps.keeper.operations.operator.check(view, tool, { params, inputs });
+      }
+    });
+    // Known before the first is accepted: the collections around all outputs go into the log with the first batch.
+    const identities = submissions.map((_, index) => this.identityOf(jobs?.[index] ?? this.deps.ids.next()));
+    const wanted = submissions.flatMap((submission, index) => {
+      const identity = identities[index] as Identity;
+      return view.get('job', identity.job) === undefined ? [{ submission, identity, index }] : [];
+    });
+    let around = wanted[0]?.index ? openedBefore(view, implicit, submissions, identities) : undefined;
+    const opening = (hid: number, now: number) => {
+      around ??= planImplicit(implicit, submissions, identities, hid, now);
+      return around;
+    };
+    const toRun = (some: typeof wanted) => some.filter(({ submission }) => submission.known === undefined).length;
+    const giveBack = this.deps.queue.reserve(toRun(wanted));
+    const accepted: SubmittedJob[] = [];
+    const toBatch = ({ submission, identity: { job }, index }: (typeof wanted)[number]): Wanted => ({
+      history: submission.history,
+      job,
+      known: submission.known,
+      isWhole: jobs !== undefined,
+      plan: (identity, hid, now, before) => {
+        if (replaces !== undefined) return planReplacement(before, replaces, submission, identity, hid, now);
+        const isFirst = index === 0;
+        const outer = isFirst ? opening(hid, now) : around;
+        const skipped = isFirst ? (outer?.hids ?? 0) : 0;
+        const made = planSubmission(submission, identity, hid + skipped, now, outer?.around[index]);
+        if (outer && implicit.length > 0) made.submitted.implicit = outer.ids;
+        if (!isFirst) return made;
+        return { ...made, drafts: [...drafts, ...(outer?.drafts ?? []), ...made.drafts], hids: made.hids + skipped };
+      },
+    });
+    try {
+      await inOverlappingBatches(wanted, jobs === undefined ? BATCH_JOBS : STEP_BATCH_JOBS, {
+        // Nobody waits for a workflow's step, so it leaves the time of each fsync to other users.
+        write: (some, staged) => this.accept(account, some.map(toBatch), request, jobs ? undefined : staged),
+        written: (some) => accepted.push(...some),
+      });
+      // Jobs that were paused because of the one that failed wait for this one.
+      if (replaces !== undefined) this.deps.keeper.wake(this.deps.keeper.of(account).map(({ job }) => job));
+    } catch (error) {
+      giveBack(toRun(wanted.slice(accepted.length)));
+      if (accepted.length === 0 || isDomainError(error, 'store/unknown')) throw error;
+      const data = { accepted: accepted.length, total: wanted.length, reason: describeError(error) };
+      throw jobErrors('partly-accepted', data, { cause: error });
+    }
+    // Whoever asked for an operation is answered with what it made.
+    await this.deps.keeper.operations.done(accepted.map(({ job }) => job));
+    return accepted;
+  }
+
+  /** The files of an accepted upload belong to its job, which removes them; those of a refused one stay the caller's. */
+  async submitFetch(account: string, fetch: FetchSubmission): Promise<SubmittedJob> {
+    const count = fetch.items.length;
+    if (count === 0) throw jobErrors('nothing-to-upload');
+    if (count > FETCH_ITEMS_MAX) throw jobErrors('too-many-files', { count, max: FETCH_ITEMS_MAX });
+    await this.deps.requireRoom?.(account);
+    const giveBack = this.deps.queue.reserve(1);
+    const job = this.deps.ids.next();
+    let spooled: string[] = [];
+    try {
+      const { files, written } = await this.deps.spool.filesFor(job, fetch.items);
+      spooled = written;
+      const plan: PlanWith = (identity, hid, now) => planFetch(fetch, identity, hid, now, this.peerId);
+      const [submitted] = await this.accept(
+        account,
+        [{ plan, history: fetch.history, job, fetch: files }],
+        fetch.request,
+      );
+      return submitted as SubmittedJob;
+    } catch (error) {
+      giveBack(1);
+      // An upload that may have been accepted needs them; else the next start removes them.
+      if (!isDomainError(error, 'store/unknown')) for (const path of spooled) await rm(path, { force: true });
+      throw error;
+    }
+  }
+
+  /** Every way to a job comes through here, so a workflow cannot run a data manager for somebody who may not. */
+  private admitted(account: string, submission: Submission): Submission {
+    const { toolbox, dataManagers } = this.deps;
+    const tool = dataManagers && toolbox.tool(submission.tool, submission.toolVersion);
+    if (!dataManagers || !tool?.dataManager) return submission;
+    return { ...submission, state: dataManagers.admit(account, tool, submission.state) };
+  }
+
+  /** Entries and notes of some jobs in one batch; then each goes where it belongs. */
+  private async accept(
+    account: string,
+    wanted: Wanted[],
+    request: string | undefined,
+    staged?: () => void,
+  ): Promise<SubmittedJob[]> {
+    const notes: JobNote[] = [];
+    const planned: PlannedJob[] = [];
+    const { view } = await this.deps.keeper.early.append(account, (before) => {
+      const epoch = outcomeEpoch(this.deps.leases.current(account)) ?? 0;
+      const hids = new Map<string, number>();
+      const now = this.deps.clock.now();
+      for (const { plan, history, job: given, fetch, known, isWhole } of wanted) {
+        const job = given ?? this.deps.ids.next();
+        const hid = hids.get(history) ?? before.nextHid(history);
+        const made = plan(this.identityOf(job), hid, now, before);
+        hids.set(history, hid + made.hids);
+        planned.push(made);
+        if (known) made.drafts.push(this.knownOutcome(job, epoch, now, known));
+        if (isWhole) {
+          made.drafts = notMadeYet(before, made.drafts).sort((a, b) => Number(isJob(a)) - Number(isJob(b)));
+        }
+        if (known) continue;
+        notes.push({
+          account,
+          job,
+          order: this.deps.queue.nextOrder(),
+          epoch,
+          forgiven: 0,
+          ...(fetch ? { fetch } : {}),
+          ...(request ? { request } : {}),
+        });
+      }
+      const drafts = withNewAccess(
+        before,
+        planned.flatMap(({ drafts }) => withStandIn(this.deps.leases.current(account), drafts)),
+      );
+      staged?.();
+      return { drafts, notes, also: notes.map((note) => this.deps.queue.record(note)) };
+    });
+    if (request) this.deps.logger.info({ request, account, jobs: notes.map(({ job }) => job) }, 'jobs were accepted');
+    for (const note of notes) this.deps.keeper.consider(this.deps.keeper.track(note, undefined, true), view);
+    return planned.map(({ submitted }) => submitted);
+  }
+
+  private knownOutcome(id: string, epoch: number, endedAt: number, known: KnownEnd): Draft {
+    const nothing = { exitCode: null, commandLine: '', stdout: '', stderr: '', startedAt: null };
+    const run = { id, epoch, attempt: 1, executor: this.peerId, endedAt };
+    return draftOf('job.outcome', { ...nothing, ...known, ...run });
+  }
+
+  private identityOf(job: string): Identity {
+    return { job, output: (name) => this.deps.derivedId(job, name) };
+  }
+}

@@ -1,0 +1,218 @@
+/** What a tool's parameters may ask: of a user's things, read from her view, and of what this node has for its tools. */
+
+import { closeSync, openSync, readSync } from 'node:fs';
+import type { AccountView, CollectionRecord, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
+import { contentOf, hidOf, isVisitor } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import { findPlace, NESTING_MAX, type Place, placesIn, populationOf } from '../../data/collections/places.js';
+import { asList, isSheetType } from '../../data/collections/sample-sheet.js';
+import type { ContentsPage, ContentsQuery } from '../../data/datasets/contents.js';
+import { datasetErrors } from '../../data/datasets/errors.js';
+import { NO_ACTIVITY } from '../../data/datasets/facts.js';
+import { buildsOf, lengthsPath } from '../../data/datasets/genome-builds.js';
+import { listItems } from '../../data/datasets/listing.js';
+import { type LongPage, readElements } from '../../data/datasets/long-lists.js';
+import { itemsIn } from '../../data/histories/item-walk.js';
+import { compressionOf } from '../../formats/datatypes/prefix.js';
+import type { DataTable, DataTables } from '../../toolbox/data-tables/data-tables.js';
+import type { ToolCollection, ToolContext, ToolDataset, ToolElement } from '../../toolbox/tool.js';
+
+export interface ToolContextDeps {
+  blobs: Pick<BlobStore, 'path'>;
+  tables: Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
+  /** Without it, a form's choices take a walk over the whole history. */
+  datasets?: { list(view: AccountView, history: string, query: ContentsQuery): ContentsPage };
+}
+
+/** Choices that a form offers; a longer history is searched by the client through the contents list. */
+const CHOICES_MAX = 5_000;
+const CHOICES: ContentsQuery = {
+  types: ['dataset'],
+  deleted: false,
+  visible: true,
+  order: 'hid-dsc',
+  limit: CHOICES_MAX,
+};
+/** Read of a dataset whose lines are choices; Galaxy reads as much. */
+const LINES_BYTES_MAX = 1024 * 1024;
+const LINES_MAX = 50_000;
+
+/** To be awaited before a form is made: the records that it offers are read in slices, so that it finds them in memory. */
+export async function readChoices(
+  view: AccountView,
+  history: HistoryRecord,
+  deps: {
+    histories: { catchUp(view: AccountView, records: HistoryRecord[]): Promise<void> };
+    datasets: { longPage(view: AccountView, history: string, query: ContentsQuery): Promise<LongPage> };
+  },
+): Promise<void> {
+  await deps.histories.catchUp(view, [history]);
+  const slices = new Slices('reading what a form offers');
+  await slices.each((await deps.datasets.longPage(view, history.id, CHOICES)).items, () => {});
+  for (const record of itemsIn(view, history.id, 'collection')) {
+    if (isOffered(record)) await readElements(view, record, slices);
+  }
+}
+
+function isOffered({ deleted, visible }: CollectionRecord): boolean {
+  return !deleted && visible !== false;
+}
+
+export function toolContext(view: AccountView, historyId: string, deps: ToolContextDeps): ToolContext {
+  const { blobs, tables } = deps;
+  const describe = (record: DatasetRecord): ToolDataset => ({
+    record,
+    content: contentOf(view, record),
+    hid: hidOf(record),
+  });
+  const elementAt = (place: Place, depth: number): ToolElement | undefined => {
+    const { identifier, dataset, collection } = place;
+    if (dataset) {
+      return {
+        identifier,
+        dataset: describe(dataset),
+        get id() {
+          return place.id;
+        },
+      };
+    }
+    if (collection === undefined || depth > NESTING_MAX) return undefined;
+    const { id, collectionType } = collection;
+    return { id, identifier, collectionType: asList(collectionType), elements: elementsOf(collection, depth + 1) };
+  };
+  const elementsOf = (record: CollectionRecord, depth: number): ToolElement[] =>
+    placesIn(view, record).flatMap((place) => {
+      // A tool would be run over what is left, and nobody would see that it is not all.
+      if (!place.dataset && !place.collection) throw datasetErrors('elements-missing', { name: record.name });
+      return elementAt(place, depth) ?? [];
+    });
+  const describeCollection = (record: CollectionRecord): ToolCollection => {
+    const { id, name, tags } = record;
+    const collectionType = asList(record.collectionType);
+    const tree = once(() => elementsOf(record, 0));
+    const leaves = once(() => leavesOf(tree()));
+    return {
+      id,
+      name,
+      hid: hidOf(record),
+      collectionType,
+      ...(isSheetType(record.collectionType) ? { sheetType: record.collectionType } : {}),
+      get elements() {
+        return leaves();
+      },
+      get tree() {
+        return tree().every((element) => 'dataset' in element) ? undefined : tree();
+      },
+      ...(tags ? { tags } : {}),
+    };
+  };
+  /** By its record, which is replaced when anything in it changes: what was made of one stays true of it. */
+  const described = new WeakMap<CollectionRecord, ToolCollection>();
+  const collectionOf = (record: CollectionRecord): ToolCollection => {
+    const made = described.get(record) ?? describeCollection(record);
+    described.set(record, made);
+    return made;
+  };
+  const read = new Map<string, readonly string[] | undefined>();
+  const account = view.get('account', view.account);
+  return {
+    historyId,
+    tables: askedOnce(tables),
+    ownBuilds: () => buildsOf(view),
+    ownLengths: (build) => lengthsPath(view, build, blobs),
+    ...(account && !isVisitor(account)
+      ? { user: { id: account.id, email: account.email, name: account.username } }
+      : {}),
+    dataset(id) {
+      const record = view.get('dataset', id);
+      return record === undefined || record.purged ? undefined : describe(record);
+    },
+    collection(id) {
+      const record = view.get('collection', id);
+      return record && collectionOf(record);
+    },
+    element(id) {
+      const found = findPlace(view, id);
+      return found && elementAt(found.place, 0);
+    },
+    choices() {
+      const { items } =
+        deps.datasets?.list(view, historyId, CHOICES) ?? listItems(view, [historyId], CHOICES, NO_ACTIVITY);
+      return items.flatMap((item) => (item.kind === 'dataset' ? describe(item.record) : []));
+    },
+    collections() {
+      return view
+        .items(historyId)
+        .collections.filter(isOffered)
+        .filter((record) => populationOf(view, record).is === 'ok')
+        .sort((a, b) => hidOf(b) - hidOf(a))
+        .slice(0, CHOICES_MAX)
+        .map(collectionOf);
+    },
+    lines(id) {
+      if (read.has(id)) return read.get(id);
+      const record = view.get('dataset', id);
+      const content = record === undefined || record.purged ? undefined : contentOf(view, record);
+      const blob = content?.files.find(({ role }) => role === 'primary')?.blob;
+      const lines = content?.size === 0 ? [] : blob === undefined ? undefined : firstLines(blobs, blob);
+      read.set(id, lines);
+      return lines;
+    },
+  };
+}
+
+/** Each table's files are looked at when it is asked for: that is once for all jobs of a run, not once for each. */
+function askedOnce(tables: ToolContextDeps['tables']): ToolContextDeps['tables'] {
+  const held = new Map<string, DataTable | undefined>();
+  return {
+    table(name) {
+      if (!held.has(name)) held.set(name, tables.table(name));
+      return held.get(name);
+    },
+    file: (name, separator) => tables.file?.(name, separator),
+  };
+}
+
+function once<T>(make: () => T): () => T {
+  let made: { value: T } | undefined;
+  return () => {
+    made ??= { value: make() };
+    return made.value;
+  };
+}
+
+function leavesOf(tree: readonly ToolElement[]): ToolCollection['elements'] {
+  return tree.flatMap((element) =>
+    'dataset' in element ? [{ identifier: element.identifier, dataset: element.dataset }] : leavesOf(element.elements),
+  );
+}
+
+/** Undefined: the bytes are elsewhere, or are no text. */
+function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string): string[] | undefined {
+  let path: string;
+  try {
+    path = blobs.path(blob);
+  } catch (error) {
+    if (!isDomainError(error)) throw error;
+    return undefined;
+  }
+  const buffer = Buffer.alloc(LINES_BYTES_MAX);
+  const file = openSync(path, 'r');
+  let length = 0;
+  try {
+    for (let count = -1; count !== 0 && length < buffer.length; length += count) {
+      count = readSync(file, buffer, length, buffer.length - length, length);
+    }
+  } finally {
+    closeSync(file);
+  }
+  const bytes = buffer.subarray(0, length);
+  if (bytes.includes(0) || compressionOf(bytes) !== undefined) return undefined;
+  const lines = bytes.toString('utf8').split(/\r?\n/);
+  // What follows the last line end is nothing, or a line that was cut.
+  const last = lines.pop();
+  if (last && length < LINES_BYTES_MAX) lines.push(last);
+  return lines.slice(0, LINES_MAX);
+}

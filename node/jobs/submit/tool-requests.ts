@@ -1,0 +1,61 @@
+/**
+ * Requests to run a tool that their sender asks after later (`POST /api/jobs`). Ours have their jobs before they are
+ * answered, so what is kept of one is which jobs those are.
+ */
+
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView, ToolRequestRecord } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { jobErrors } from '../errors.js';
+import type { SubmittedJob } from '../job.js';
+
+export interface ToolRequestsDeps {
+  log: Pick<AccountLog, 'append'>;
+  ids: { next(): string };
+  clock: Pick<Clock, 'now'>;
+}
+
+const JOBS_PER_PART = 1000;
+/** Room for the rest of the entry. */
+const REQUEST_BYTES_MAX = 48 * 1024;
+
+export class ToolRequests {
+  constructor(private readonly deps: ToolRequestsDeps) {}
+
+  async note(
+    account: string,
+    history: string,
+    request: JsonObject,
+    { jobs: submitted, implicit }: { jobs: readonly SubmittedJob[]; implicit?: Record<string, string> | undefined },
+  ): Promise<string> {
+    const id = this.deps.ids.next();
+    const jobs = submitted.map(({ job }) => job);
+    const isShort = Buffer.byteLength(JSON.stringify(request)) <= REQUEST_BYTES_MAX;
+    const { inputs: _left, ...rest } = request;
+    const payload = {
+      id,
+      history,
+      createdAt: this.deps.clock.now(),
+      request: isShort ? request : rest,
+      ...(implicit ? { implicit } : {}),
+    };
+    const parts = Array.from({ length: Math.ceil(jobs.length / JOBS_PER_PART) }, (_, part) => ({
+      type: 'tool_request.jobs',
+      payload: { id, part, epoch: 0, attempt: 0, jobs: jobs.slice(part * JOBS_PER_PART, (part + 1) * JOBS_PER_PART) },
+    }));
+    await this.deps.log.append(account, () => [{ type: 'tool_request.created', payload }, ...parts]);
+    return id;
+  }
+
+  /** Errors: `jobs/request-unknown`. */
+  get(view: AccountView, id: string): ToolRequestRecord {
+    const record = view.get('toolRequest', id);
+    if (record === undefined) throw jobErrors('request-unknown', { id });
+    return record;
+  }
+
+  ofHistory(view: AccountView, history: string): ToolRequestRecord[] {
+    return [...view.list('toolRequest')].filter((one) => one.history === history);
+  }
+}

@@ -1,0 +1,175 @@
+/** From a request to run a tool to the jobs to submit: parameters resolved, outputs decided, nothing written. */
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { nextTurn } from '../../../protocol/runtime/clock.js';
+import type { ExpandedJob, MapOver, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
+import { readRules, typeFromRules } from '../collection-ops/apply-rules.js';
+import type { ImplicitCollection, Submission } from '../job.js';
+import { nameTags } from './name-tags.js';
+
+export type ToolRunPlan =
+  | {
+      submissions: Submission[];
+      /** When the tool is run over collections: what its jobs make together. Without a job these are empty. */
+      implicit: ImplicitCollection[];
+    }
+  /** Parameter (`queries_0|input2`) → sentence. Nothing may be submitted. */
+  | { errors: Record<string, string> };
+
+type Planner = Pick<Toolbox, 'expand' | 'outputPlan'>;
+
+/** Jobs that are planned without a break. */
+const JOBS_A_TURN = 50;
+
+export function planToolRun(toolbox: Planner, tool: Tool, inputs: JsonObject, context: ToolContext): ToolRunPlan {
+  const steps = planning(toolbox, tool, inputs, context);
+  for (;;) {
+    const { done, value } = steps.next();
+    if (done) return value;
+  }
+}
+
+/** The same with breaks: a run over a long list leaves room for the node's other users. */
+export async function planInTurns(...given: Parameters<typeof planToolRun>): Promise<ToolRunPlan> {
+  const steps = planning(...given);
+  for (;;) {
+    const { done, value } = steps.next();
+    if (done) return value;
+    await nextTurn();
+  }
+}
+
+function* planning(
+  toolbox: Planner,
+  tool: Tool,
+  inputs: JsonObject,
+  context: ToolContext,
+): Generator<undefined, ToolRunPlan> {
+  if (tool.dataSource) {
+    return { errors: { tool_id: `The data of ${tool.name} is chosen at its own site: open the tool in a browser.` } };
+  }
+  const { jobs, errors, mapOver, pattern } = toolbox.expand(tool, inputs, context);
+  if (Object.keys(errors).length > 0) return { errors };
+  if (mapOver && pattern) {
+    const one = submissionOf(toolbox, tool, pattern, context);
+    const implicit = implicitOf(toolbox, tool, [pattern], [one], mapOver, context);
+    return { submissions: [], implicit: implicit.map((made) => ({ ...made, identifiers: [] })) };
+  }
+  const outer = (mapOver?.over ?? []).map(({ id }) => context.collection(id)?.tags);
+  const submissions: Submission[] = [];
+  for (const job of jobs) {
+    if (submissions.length % JOBS_A_TURN === JOBS_A_TURN - 1) yield;
+    const tags = nameTags([...outer, ...tagsOf(job, context)]);
+    submissions.push({ ...submissionOf(toolbox, tool, job, context), ...(tags.length > 0 ? { tags } : {}) });
+  }
+  const implicit = mapOver ? implicitOf(toolbox, tool, jobs, submissions, mapOver, context) : [];
+  return { submissions, implicit };
+}
+
+function tagsOf({ inputs }: ExpandedJob, context: ToolContext): (readonly string[] | undefined)[] {
+  return Object.values(inputs)
+    .flat()
+    .flatMap(({ kind, id }) => {
+      if (kind === 'dataset') return [context.dataset(id)?.record.tags];
+      const collection = context.collection(id);
+      return [collection?.tags, ...(collection?.elements ?? []).map(({ dataset }) => dataset.record.tags)];
+    });
+}
+
+function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJob, context: ToolContext): Submission {
+  const planned = toolbox.outputPlan(tool, job, context);
+  // What an operation puts into a collection is known when it has been done.
+  const isOperation = tool.action === 'operation';
+  const outputs = isOperation ? planned.outputs.filter(({ element }) => !element) : planned.outputs;
+  const { collections } = planned;
+  return {
+    tool: tool.id,
+    toolVersion: tool.version,
+    history: context.historyId,
+    state: job.state,
+    inputs: job.inputs,
+    outputs: outputs.map(({ name, label, extension, hidden, genomeBuild, element }) => ({
+      name,
+      label,
+      extension,
+      hidden,
+      ...(genomeBuild === undefined ? {} : { genomeBuild }),
+      ...(element === undefined ? {} : { element }),
+    })),
+    ...(collections.length === 0
+      ? {}
+      : {
+          collections: collections.map(({ name, label, collectionType, hidden, discover }) => ({
+            name,
+            label,
+            collectionType: tool.id === '__APPLY_RULES__' ? typeByRules(job.state) : collectionType,
+            hidden,
+            discovered: isOperation || discover.length > 0,
+          })),
+        }),
+  };
+}
+
+function typeByRules({ rules = null }: JsonObject): string {
+  return typeFromRules(readRules(rules));
+}
+
+/** A job may leave out an output that others have: the collection is of those that have it. */
+function implicitOf(
+  toolbox: Planner,
+  tool: Tool,
+  jobs: readonly ExpandedJob[],
+  submissions: readonly Submission[],
+  mapOver: MapOver,
+  context: ToolContext,
+): ImplicitCollection[] {
+  const found = new Map<string, ImplicitCollection>();
+  for (const [index, { outputs, collections = [] }] of submissions.entries()) {
+    const items = [
+      ...outputs.filter(({ element }) => element === undefined).map((output) => ({ ...output, inner: '' })),
+      ...collections.map((one) => ({ ...one, inner: `:${one.collectionType}` })),
+    ];
+    const job = jobs[index];
+    let labels: ReadonlyMap<string, string> | undefined;
+    for (const { name, hidden, inner } of items) {
+      const { collectionType, identifiers } = shapeOf(tool, name, mapOver);
+      const type = collectionType + inner;
+      let one = found.get(name);
+      if (one === undefined) {
+        labels ??= job ? labelsOver(toolbox, tool, job, mapOver.over, context) : new Map();
+        const label = labels.get(name) ?? name;
+        one = { output: name, label, collectionType: type, hidden, identifiers: submissions.map(() => undefined) };
+        found.set(name, one);
+      }
+      one.identifiers[index] = identifiers[index];
+    }
+  }
+  return [...found.values()];
+}
+
+/** Elements are called as those of the first collection, or of the one that the output names (`default_identifier_source`). */
+function shapeOf(
+  tool: Tool,
+  output: string,
+  mapOver: MapOver,
+): { collectionType: string; identifiers: readonly string[][] } {
+  const source = (tool.outputs ?? []).find(({ name }) => name === output)?.defaultIdentifierSource;
+  if (source === undefined) return mapOver;
+  const wanted = source.replaceAll('.', '|');
+  const { over } = mapOver;
+  const named = over.find(({ path }) => path === wanted) ?? over.find(({ path }) => path.split('|').at(-1) === wanted);
+  return named?.shape ?? mapOver;
+}
+
+/** By output, the label as if the job had got the collections themselves: "on collection 3". */
+function labelsOver(
+  toolbox: Planner,
+  tool: Tool,
+  job: ExpandedJob,
+  over: MapOver['over'],
+  context: ToolContext,
+): ReadonlyMap<string, string> {
+  const whole = Object.fromEntries(over.map(({ path, id }) => [path, [{ kind: 'collection' as const, id }]]));
+  const { outputs, collections } = toolbox.outputPlan(tool, { ...job, inputs: { ...job.inputs, ...whole } }, context);
+  // The first of a name counts.
+  return new Map([...outputs, ...collections].reverse().map(({ name, label }) => [name, label]));
+}

@@ -1,0 +1,274 @@
+/**
+ * The run of an upload: what is elsewhere is fetched, archives are opened, and each file becomes a dataset (fetch.ts), an
+ * output of the job or one that is told of when it has ended. What is wrong with one file is said of that one; a collection
+ * whose files are not all there is none, unless its user wants it all the same.
+ */
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { niceSize } from '../../../protocol/runtime/text/amounts.js';
+import { misfitOf } from '../../data/collections/new-collection.js';
+import { isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.js';
+import { readSource } from '../../data/file-sources/sources.js';
+import { type ArchivedFile, bagContent, unpackArchive, withoutRoot } from '../../formats/archives/archive.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { BrokenOff, type DownloadDeps, download, type Remote } from '../../remote/download.js';
+import type { FetchArchive } from '../job.js';
+import { explain, failedOutput, isUndecided } from '../outputs/collect.js';
+import { FOUND_MAX } from '../outputs/found.js';
+import { freeBytesAt, isNoRoom, RoomLacking, writeInRoom } from '../room.js';
+import {
+  type RunFetch,
+  type RunOutputResult,
+  type RunResult,
+  type RunSpec,
+  type RunWork,
+  runPaths,
+} from '../run-spec.js';
+import { deferredOutput, originOf } from '../submit/deferred.js';
+import { fetchItem } from './fetch.js';
+import { checkHashes, linkItem } from './fetch-link.js';
+import type { FetchOptions } from './unpack-upload.js';
+
+export interface FetchRunDeps extends Pick<DownloadDeps, 'resolve'> {
+  datatypes: Datatypes;
+  clock: Clock;
+  /** Adds the index that belongs to a file. */
+  indexed: (result: RunOutputResult) => Promise<RunOutputResult>;
+  /** What it is at, in words that go on after "is". */
+  tell: (text: string) => void;
+}
+
+type FetchWork = Extract<RunWork, { kind: 'fetch' }>;
+type Fetched = Pick<RunResult, 'state' | 'outputs' | 'found' | 'elements' | 'message'>;
+
+/** Whole downloads of one file, where a server cannot go on in the middle. */
+const DOWNLOADS_MAX = 3;
+const TOLD_MS = 2000;
+const SENTENCES_MAX = 20;
+
+export function runFetch(deps: FetchRunDeps, spec: RunSpec, work: FetchWork, signal: AbortSignal): Promise<Fetched> {
+  return new FetchRun(deps, spec, work, signal).run();
+}
+
+class FetchRun {
+  private readonly outputs: RunOutputResult[] = [];
+  private readonly found: { item: RunFetch; result: RunOutputResult & { file: string } }[] = [];
+  /** By collection: what is wrong with it. */
+  private readonly problems = new Map<string, string[]>();
+  private readonly limits: FetchOptions;
+  private toldAt = Number.NEGATIVE_INFINITY;
+
+  constructor(
+    private readonly deps: FetchRunDeps,
+    private readonly spec: RunSpec,
+    private readonly work: FetchWork,
+    private readonly signal: AbortSignal,
+  ) {
+    const { fetchBytesMax: bytesMax, minFreeBytes = 0 } = spec.limits;
+    this.limits = { bytesMax, minFreeBytes, signal };
+  }
+
+  async run(): Promise<Fetched> {
+    await mkdir(runPaths(this.spec.folder).found, { recursive: true, mode: 0o700 });
+    for (const [index, item] of this.work.items.entries()) await this.take(item, index);
+    const elements: NonNullable<RunResult['elements']> = {};
+    const dropped = new Set<string>();
+    for (const { name, collectionType } of this.work.collections ?? []) {
+      const members = this.found.filter(({ item }) => item.place?.collection === name);
+      const places = members.map(({ item }) => item.place?.identifiers ?? []);
+      const misfit = this.problems.has(name) ? undefined : misfitOf(collectionType, places);
+      if (misfit !== undefined) this.problems.set(name, [`The collection cannot be made: ${misfit}.`]);
+      if (this.problems.has(name)) dropped.add(name);
+      else elements[name] = members.map(({ result }, at) => ({ identifiers: places[at] ?? [], key: result.name }));
+    }
+    const found = this.found.filter(({ item }) => !dropped.has(item.place?.collection ?? ''));
+    const singles = [
+      ...this.outputs,
+      ...found.filter(({ item }) => !item.place?.collection).map(({ result }) => result),
+    ];
+    const failed = singles.filter(({ state }) => state === 'error');
+    const isFailed = dropped.size > 0 || (singles.length > 0 && failed.length === singles.length);
+    const sentences = [...[...this.problems.values()].flat(), ...failed.map(({ info }) => info)];
+    const left = sentences.length - SENTENCES_MAX;
+    const told = [...sentences.slice(0, SENTENCES_MAX), ...(left > 0 ? [`… and ${left} more`] : [])].join('\n');
+    return {
+      state: isFailed ? 'error' : 'ok',
+      outputs: this.outputs,
+      ...(found.length > 0 ? { found: found.map(({ item, result }) => asFound(item, result)) } : {}),
+      ...(Object.keys(elements).length > 0 ? { elements } : {}),
+      ...(told ? { message: told } : {}),
+    };
+  }
+
+  private async take(item: RunFetch, index: number): Promise<void> {
+    this.signal.throwIfAborted();
+    const fetched = [item.remote && item.source, ...(item.extra ?? []).map(({ remote, file }) => remote && file)];
+    const unpacked = `${runPaths(this.spec.folder).temporary}/archive-${index}`;
+    try {
+      if (item.isDeferred) return await this.settle(item, deferredOutput(item, typeByName(this.deps, item)));
+      if (item.link) {
+        const linked = await linkItem(this.deps, item, this.spec.limits.fileSources ?? []);
+        return await this.settle(item, { ...linked, ...originOf(item) });
+      }
+      await this.bring(item, index);
+      const whole = await this.withExtra(item, `${unpacked}-extra`);
+      if (item.archive === undefined) await this.make(whole, originOf(item));
+      else for (const one of await this.opened(item, unpacked)) await this.make(one);
+    } catch (error) {
+      this.signal.throwIfAborted();
+      if (isNoRoom(error)) throw error;
+      await this.settle(item, failedOutput(item.output, explain(error)));
+    } finally {
+      for (const file of fetched) if (file !== undefined) await rm(file, { force: true });
+      for (const one of [unpacked, `${unpacked}-extra`]) await rm(one, { recursive: true, force: true });
+    }
+  }
+
+  private async make(item: RunFetch, origin: Pick<RunOutputResult, 'origin'> = {}): Promise<void> {
+    this.signal.throwIfAborted();
+    const made = await this.deps.indexed(await fetchItem(this.deps, item, this.limits));
+    await this.settle(item, made.state === 'error' ? made : { ...made, ...origin });
+  }
+
+  private async settle(item: RunFetch, result: RunOutputResult): Promise<void> {
+    const { place } = item;
+    if (place === undefined) {
+      this.outputs.push(result);
+      return;
+    }
+    const { collection, mayFail } = place;
+    if (result.state === 'error' && collection !== undefined && !mayFail) {
+      const problems = this.problems.get(collection) ?? [];
+      this.problems.set(collection, [...problems, `${place.identifiers.join(', ') || item.name}: ${result.info}`]);
+      return;
+    }
+    const { file } = item.output;
+    // What is found after a run is a file, that of a failure an empty one.
+    if (result.file === undefined) await writeFile(file, '');
+    this.found.push({ item, result: { ...result, file } });
+  }
+
+  /** What is elsewhere, and whether it is what it should be. */
+  private async bring(item: RunFetch, index: number): Promise<void> {
+    const of = this.work.items.length > 1 ? `${index + 1} of ${this.work.items.length}, ` : '';
+    if (item.remote) await this.download(item.remote, item.source, `${of}${item.name}`);
+    for (const { remote, file, path } of item.extra ?? [])
+      if (remote) await this.download(remote, file, `${of}${path}`);
+    await checkHashes(item.source, item.hashes);
+  }
+
+  private async download(remote: Remote, target: string, shown: string): Promise<void> {
+    const { privateHosts = [], fileSources = [] } = this.spec.limits;
+    const { bytesMax, minFreeBytes = 0 } = this.limits;
+    const onProgress = (arrived: number, size: number | undefined) => {
+      const now = this.deps.clock.monotonic();
+      if (now - this.toldAt < TOLD_MS) return;
+      this.toldAt = now;
+      const part = size === undefined ? niceSize(arrived) : `${niceSize(arrived)} of ${niceSize(size)}`;
+      this.deps.tell(`downloading ${shown.slice(0, 255)} (${part})`);
+    };
+    // What does not fit is not begun.
+    const onSize = async (bytes = 0) => {
+      const needed = bytes + minFreeBytes;
+      if (bytes > 0 && (await freeBytesAt(this.spec.folder)) < needed) throw new RoomLacking(needed);
+    };
+    for (let tries = 1; ; tries++) {
+      try {
+        const options = { bytesMax, signal: this.signal, onProgress, onSize };
+        const bytes = isSourceUri(remote.url)
+          ? readSource(this.deps, sourcePlace(fileSources, remote.url), options)
+          : download(this.deps, remote, { ...options, privateHosts });
+        return await writeInRoom(bytes, target, this.limits);
+      } catch (error) {
+        if (!(error instanceof BrokenOff) || tries >= DOWNLOADS_MAX) throw error;
+      }
+    }
+  }
+
+  /** With what is in its archives of extra files, in place of them. */
+  private async withExtra(item: RunFetch, folder: string): Promise<RunFetch> {
+    if (!item.extra?.some(({ archive }) => archive !== undefined)) return item;
+    const extra: NonNullable<RunFetch['extra']> = [];
+    for (const [index, one] of item.extra.entries()) {
+      const files = one.archive && (await this.filesIn(one.file, one.archive, `${folder}/${index}`));
+      const around = one.path === '' ? '' : `${one.path}/`;
+      if (files === undefined) extra.push(one);
+      else extra.push(...files.map(({ path, file }) => ({ path: `${around}${path}`, file })));
+    }
+    return { ...item, extra };
+  }
+
+  private async filesIn(source: string, archive: FetchArchive, folder: string): Promise<ArchivedFile[]> {
+    await mkdir(folder, { recursive: true, mode: 0o700 });
+    let left = this.limits.bytesMax;
+    const all = await unpackArchive(source, {
+      folder,
+      filesMax: FOUND_MAX,
+      write: (content, file) => {
+        const bounded = atMost(content, left, (bytes) => {
+          left -= bytes;
+        });
+        return writeInRoom(bounded, file, this.limits);
+      },
+    });
+    const payload = archive.kind === 'bag' ? await bagContent(all) : all;
+    const files = archive.dropsRoot ? withoutRoot(payload) : payload;
+    if (files.length === 0) throw new Error('There are no files in the archive.');
+    return files;
+  }
+
+  /** The files of an archive, each as an item of its own. */
+  private async opened(item: RunFetch, folder: string): Promise<RunFetch[]> {
+    const { archive, place, remote: _, extra: __, hashes: ___, ...rest } = item;
+    const files = archive ? await this.filesIn(item.source, archive, folder) : [];
+    return files.map(({ path, file }, number) => {
+      const parts = path.split('/');
+      const name = parts.at(-1) ?? path;
+      const { output } = item;
+      return {
+        ...rest,
+        name,
+        source: file,
+        place: { ...place, identifiers: [...(place?.identifiers ?? []), ...parts] },
+        output: { ...output, name: `${output.name}/${number}`, file: `${output.file}-${number}` },
+      };
+    });
+  }
+}
+
+/** The longest ending of the file's name that is a datatype, when nobody has chosen one. */
+function typeByName({ datatypes }: Pick<FetchRunDeps, 'datatypes'>, { name, output }: RunFetch): string {
+  if (!isUndecided(output.extension)) return output.extension;
+  const parts = name.toLowerCase().split('.').slice(1);
+  const endings = parts.map((_, index) => parts.slice(index).join('.'));
+  return endings.find((ending) => datatypes.get(ending) !== undefined) ?? 'data';
+}
+
+async function* atMost(
+  content: AsyncIterable<Buffer>,
+  bytesMax: number,
+  onRead: (bytes: number) => void,
+): AsyncGenerator<Buffer> {
+  let bytes = 0;
+  for await (const chunk of content) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw new Error('What is in the archive is larger than this node takes.');
+    onRead(chunk.length);
+    yield chunk;
+  }
+}
+
+function asFound(
+  { place, name, createdFrom, tags = [], genomeBuild }: RunFetch,
+  result: RunOutputResult & { file: string },
+) {
+  return {
+    ...result,
+    key: result.name,
+    name,
+    ...(createdFrom === undefined ? {} : { createdFrom }),
+    visible: place?.collection === undefined,
+    ...(tags.length > 0 ? { tags } : {}),
+    ...(genomeBuild === undefined ? {} : { genomeBuild }),
+  };
+}

@@ -1,0 +1,48 @@
+/** What a handler is told of an upload: where each of its files is or comes from, and what it is to become. Pure. */
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { RunFetch, RunWork, runPaths } from '../run-spec.js';
+import type { FetchFile } from '../submit/spool.js';
+import { fetchOutput } from '../submit/submission.js';
+
+export function fetchWork(
+  { job, view }: { job: JobRecord; view: AccountView },
+  files: readonly FetchFile[],
+  paths: ReturnType<typeof runPaths>,
+  outputFile: (name: string) => string,
+): RunWork {
+  const items = files.map((file, index): RunFetch => {
+    const { name, toPosixLines, spaceToTab, autoDecompress, extension, genomeBuild, tags } = file;
+    const output = fetchOutput(index);
+    const isDeclared = job.outputs[output] !== undefined;
+    const local = (source: FetchFile['source'], number: string) => {
+      if (source.kind === 'file') return { file: source.path };
+      const { kind: _, ...remote } = source;
+      return { file: `${paths.temporary}/${number}`, remote };
+    };
+    const { file: source, remote } = local(file.source, `${index}`);
+    const extra = file.extra?.map((one, place) => ({
+      path: one.path,
+      ...(one.archive ? { archive: one.archive } : {}),
+      ...local(one.source, `${index}-${place}`),
+    }));
+    return {
+      ...{ name, source, toPosixLines, spaceToTab, autoDecompress },
+      ...(remote === undefined ? {} : { remote }),
+      ...(file.info === undefined ? {} : { info: file.info }),
+      ...(extra === undefined ? {} : { extra }),
+      ...(file.archive === undefined ? {} : { archive: file.archive }),
+      ...(file.isPage ? { isPage: true } : {}),
+      ...(file.isDeferred ? { isDeferred: true } : {}),
+      ...(file.createdFrom === undefined ? {} : { createdFrom: file.createdFrom }),
+      ...(file.link ? { link: file.link } : {}),
+      ...(file.hashes === undefined ? {} : { hashes: file.hashes }),
+      ...(isDeclared ? {} : { place: file.place ?? { identifiers: [] }, tags, genomeBuild }),
+      output: { name: output, file: isDeclared ? outputFile(output) : `${paths.found}/${index}`, extension },
+    };
+  });
+  const collections = Object.entries(job.outputCollections ?? {}).map(([name, id]) => ({
+    name,
+    collectionType: view.get('collection', id)?.collectionType ?? 'list',
+  }));
+  return { kind: 'fetch', items, ...(collections.length > 0 ? { collections } : {}) };
+}

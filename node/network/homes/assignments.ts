@@ -1,0 +1,106 @@
+/**
+ * Which accounts are at home on this node by the coordinator's word: compared with what the node holds each time it has
+ * registered, and changed by the coordinator's commands.
+ */
+
+import type { Command } from '../../../protocol/calls/register.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { orAborted, within } from '../../../protocol/runtime/waiting/deadline.js';
+import { checkLeaseFor } from '../../../protocol/trust/lease.js';
+import type { DirectoryAccount } from '../../accounts/directory.js';
+import type { NodeCore } from '../../app/core.js';
+import { type ClaimsDeps, claimOwn } from './claims.js';
+import type { Homecoming } from './failback.js';
+import type { AccountUploads } from './hand-over.js';
+import type { Homes } from './homes.js';
+import { type ReminderDeps, remindAfterArrival, remindDirectory } from './reminder.js';
+
+/** Note of the coordinator's term in which it was told everything. */
+const TERM = 'term';
+/** The new home serves the account already, so the former one does not go on for long. */
+const PACK_UPLOADS_MS = 10_000;
+
+export interface AssignmentsDeps {
+  core: NodeCore;
+  /** PeerId of the coordinator: leases of nobody else count. */
+  coordinator: string;
+  homes: Pick<Homes, 'beginCheck' | 'confirm' | 'reconcile' | 'leave' | 'adopt' | 'status'>;
+  homecoming: Pick<Homecoming, 'note'>;
+  uploads: Pick<AccountUploads, 'leave'>;
+  directory: ReminderDeps['directory'] &
+    ClaimsDeps['network'] & {
+      /** Those that this node is to have. */
+      leases(): AsyncIterable<{ account: string; epoch: number; lease: string; preferred?: string | undefined }>;
+      byId(account: string): Promise<DirectoryAccount | undefined>;
+    };
+}
+
+export class Assignments {
+  constructor(private readonly deps: AssignmentsDeps) {}
+
+  /** Takes up what changed while this node was not registered, and tells the directory of accounts that it does not have yet. */
+  async compare(term: number | undefined): Promise<void> {
+    const { core, homes, directory } = this.deps;
+    const held = new Map<string, { epoch: number; token: string }>();
+    homes.beginCheck();
+    for await (const { account, epoch, lease, preferred } of directory.leases()) {
+      homes.confirm(account, epoch);
+      this.deps.homecoming.note(account, preferred);
+      const known = core.leases.current(account);
+      held.set(account, known?.epoch === epoch ? known : this.lease(account, lease));
+    }
+    // An older coordinator has no terms, and forgets nothing that could be told to it.
+    if (term !== undefined) await this.remind(held, term);
+    await homes.reconcile(held, async (account) => directory.byId(account));
+    const { store, leases, log, runtime } = core;
+    await claimOwn({ store, own: core.localDirectory, network: directory, leases, log, logger: runtime.logger }, held);
+  }
+
+  async carryOut(command: Command): Promise<void> {
+    const { homes } = this.deps;
+    const { account } = command;
+    this.deps.homecoming.note(account, command.what === 'seal' ? undefined : command.preferred);
+    if (command.what === 'adopt') {
+      const from = command.from === this.deps.core.key.peerId ? undefined : command.from;
+      return homes.adopt(account, from, this.lease(account, command.lease));
+    }
+    const isServed = homes.status(account).at === 'here';
+    if (isServed && this.deps.core.leases.knownEpoch(account) < command.epoch) await this.packUploads(account);
+    await homes.leave(account, command.epoch, command.to);
+  }
+
+  /** The account was moved without a hand-over, as by an operator: its unused uploads follow with the tail of its log. */
+  private async packUploads(account: string): Promise<void> {
+    const { clock, logger } = this.deps.core.runtime;
+    try {
+      await within(clock, PACK_UPLOADS_MS, undefined, (limit) =>
+        orAborted(this.deps.uploads.leave(account, limit), limit),
+      );
+    } catch (error) {
+      logger.warn({ account, reason: describeError(error) }, 'unused uploads stay behind and have to be sent again');
+    }
+  }
+
+  private async remind(held: Map<string, { epoch: number; token: string }>, term: number): Promise<void> {
+    const { directory, homes } = this.deps;
+    const { key, leases, lineage, log, runtime } = this.deps.core;
+    const known = Number(lineage.noted(TERM) ?? 1);
+    const deps = { self: key.peerId, leases, log, directory, logger: runtime.logger };
+    await remindDirectory(deps, held, term > known);
+    // This node may have been restored too. Then the newest passwords and keys are in the logs that it takes back from others.
+    for (const [account, lease] of term > known ? held : []) {
+      if (leases.knownEpoch(account) >= lease.epoch) continue;
+      void remindAfterArrival(deps, account, lease.token, homes.adopt(account, undefined, lease));
+    }
+    for (const [account, { epoch }] of held) homes.confirm(account, epoch);
+    await lineage.note(TERM, String(term));
+  }
+
+  /** Errors: those of `checkLeaseFor`: one for another account or node is never kept. */
+  private lease(account: string, token: string): { epoch: number; token: string } {
+    const { core, coordinator } = this.deps;
+    const lease = checkLeaseFor(token, { account, node: core.key.peerId, coordinator });
+    core.origins.note(lease);
+    return { epoch: lease.epoch, token };
+  }
+}

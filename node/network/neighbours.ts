@@ -1,0 +1,186 @@
+/**
+ * All that a node asks of other nodes. While it stands alone `alone` answers; once it has joined a network, also while it
+ * runs, joined.ts does. Whoever asks looks up who answers at each question (`CurrentNeighbours.now`), takes the part that it
+ * needs, and never asks which of the two it is.
+ */
+import type { OnComing } from '../../protocol/blobs/blob.js';
+import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import type { Reachability } from '../../protocol/calls/join.js';
+import type { LeaseSource } from '../../protocol/log/account-log.js';
+import { defineErrors } from '../../protocol/runtime/errors.js';
+import type { HostFigures } from '../../protocol/runtime/p2p/host.js';
+import type { PasswordsElsewhere } from '../accounts/auth/password-links.js';
+import { CurrentDirectory } from '../accounts/current-directory.js';
+import type { Directory } from '../accounts/directory.js';
+import { accountErrors } from '../accounts/errors.js';
+import type { EntranceElsewhere } from '../accounts/openid/entrance.js';
+import type { VisitorsElsewhere } from '../accounts/visitors.js';
+import type { LandingsElsewhere } from '../data/landings/landings.js';
+import type { AtOtherHomes } from '../data/sharing/owners.js';
+import { type HomeLine, noOtherHome } from '../jobs/handover/outbox.js';
+import type { NetworkFacts } from '../status/node-status.js';
+import type { Absence } from './away/absence.js';
+import type { OtherJudge } from './deletion/node-judges.js';
+import type { Leaving } from './drain/leaving.js';
+import type { DetourLine } from './failover/detours.js';
+import { CurrentHomes, type HomeGate } from './homes/home-gate.js';
+import type { SentCount } from './replication/blob-replicator.js';
+import { CurrentHolders } from './replication/current-holders.js';
+import type { Holders } from './replication/holders.js';
+import type { LogReplicator } from './replication/log-replicator.js';
+
+const nodeErrors = defineErrors('node', {
+  alone: {
+    kind: 'unavailable',
+    say: 'The data {blob} is not on this node, and it belongs to no network.',
+    mend: 'Restore the data folder from a backup.',
+  },
+});
+
+/** Nodes are named by their PeerId. */
+export interface Preference {
+  /** Null where there is no network. */
+  preferred: string | null;
+  /** Those that can be chosen. */
+  nodes: { id: string; name: string }[];
+}
+
+/** What metrics show of a member, besides its `NetworkFacts`. */
+export interface NetworkFigures {
+  host: HostFigures | undefined;
+  sent: SentCount;
+  /** In ms since 1970. */
+  credentialExpiresAt: number | undefined;
+}
+
+export interface Neighbours {
+  /** What the home of an account does for its owner, or a visitor, who is here. */
+  readonly accountCalls: PasswordsElsewhere & EntranceElsewhere & VisitorsElsewhere & LandingsElsewhere;
+  /** Where outcomes and give-ups of jobs go whose account is at home elsewhere. */
+  readonly jobCalls: HomeLine;
+  /** Whose a thing is that is not here, and what is new of it. */
+  readonly otherHomes: AtOtherHomes;
+  /** How this node hands everything over; undefined where nobody could take it. */
+  readonly leaving: Leaving | undefined;
+  /** How it goes away for a while; undefined where nobody would miss it. */
+  readonly absence: Absence | undefined;
+  /** How requests get to other nodes while the coordinator is away; undefined where there are none. */
+  readonly detour: DetourLine | undefined;
+  /** Whether other members speak for users at the moment. */
+  readonly takesDetours: boolean;
+
+  /** Into the own store. Errors: `node/alone`, `blobs/unavailable`. `from`: a peer that is known to have it. */
+  bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string): Promise<void>;
+  /** Whether another holder says now that it has the blob. */
+  isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
+  readonly mayDelete: OtherJudge;
+  /** What becomes of entries that other nodes wrote for accounts at home here. */
+  readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
+  /** A request in the name of that account begins; what is returned is called at its end. `isWork`: it is no GET of a page. */
+  asks(account: string, isWork: boolean): () => void;
+  /** The node that an account at home here prefers; with `node` its user chooses it. Errors: `directory/…`. */
+  prefer(account: string, node?: string): Promise<Preference>;
+  isPaused(): boolean;
+  setPaused(paused: boolean): void;
+  /** What only this node has, before it stops. */
+  bringAway(what: 'all' | 'last changes'): Promise<void>;
+
+  /** By the member list. */
+  admits(peer: string): boolean;
+  /** The network's address for users. */
+  readonly networkUrl: string | undefined;
+  /** Where peers reach this node. */
+  addresses(): string[];
+  facts(): NetworkFacts | undefined;
+  figures(): NetworkFigures | undefined;
+  /** Blobs that were asked for, and how many of them the DHT found. */
+  readonly fetched: { asked: number; dht: number };
+  /** Resolves when the coordinator was asked for the first time, or found to be away. */
+  readonly tried: Promise<void>;
+  /** Resolves when it is known of each account whether it is at home here. */
+  whenChecked(): Promise<void>;
+  /** Resolves when others count on this node, with the coordinator's trial of its public URL. */
+  whenRegistered(signal: AbortSignal): Promise<Reachability | undefined>;
+  stop(): Promise<void>;
+}
+
+/** What a network has that is kept, or listened to, by those who ask. */
+export interface NetworkNeighbours extends Neighbours {
+  readonly holders: Holders;
+  /** Which accounts are served here: those at home, and guests. */
+  readonly served: HomeGate;
+  readonly directory: Directory;
+}
+
+export const alone: Neighbours = {
+  accountCalls: {
+    sendLink: async () => {},
+    choose: () => Promise.reject(accountErrors('bad-link')),
+    enter: () => Promise.reject(accountErrors('elsewhere')),
+    takeVisitor: () => Promise.reject(accountErrors('elsewhere')),
+    landing: async () => undefined,
+  },
+  jobCalls: noOtherHome,
+  otherHomes: {
+    ownerOf: async () => undefined,
+    refresh: async () => {},
+    refreshSharedWith: async () => {},
+    refreshPublished: async () => {},
+  },
+  leaving: undefined,
+  absence: undefined,
+  detour: undefined,
+  takesDetours: false,
+  bringBlob: (blob) => Promise.reject(nodeErrors('alone', { blob })),
+  isHeldElsewhere: async () => false,
+  // Nobody objects.
+  mayDelete: async () => [],
+  logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },
+  asks: () => () => {},
+  prefer: async (_account, node) => {
+    if (node !== undefined) throw directoryErrors('no-such-node');
+    return { preferred: null, nodes: [] };
+  },
+  isPaused: () => false,
+  setPaused: () => {},
+  bringAway: async () => {},
+  admits: () => false,
+  networkUrl: undefined,
+  addresses: () => [],
+  facts: () => undefined,
+  figures: () => undefined,
+  fetched: { asked: 0, dht: 0 },
+  tried: Promise.resolve(),
+  whenChecked: async () => {},
+  whenRegistered: async () => undefined,
+  stop: async () => {},
+};
+
+export class CurrentNeighbours {
+  readonly holders = new CurrentHolders();
+  readonly homes: CurrentHomes;
+  readonly directory: CurrentDirectory;
+  private current = alone;
+
+  constructor(deps: { leases: LeaseSource; directory: Directory }) {
+    this.homes = new CurrentHomes(deps);
+    // Epoch 0 in a network: made here before joining, and not taken by the network's directory.
+    this.directory = new CurrentDirectory(deps.directory, (account) => deps.leases.current(account)?.epoch === 0);
+  }
+
+  get now(): Neighbours {
+    return this.current;
+  }
+
+  get isAlone(): boolean {
+    return this.current === alone;
+  }
+
+  /** The node has joined: the one place where everything changes over. */
+  use(network: NetworkNeighbours): void {
+    this.current = network;
+    this.holders.use(network.holders);
+    this.homes.use(network.served);
+    this.directory.use(network.directory);
+  }
+}

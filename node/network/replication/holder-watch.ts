@@ -1,0 +1,169 @@
+/**
+ * The holders, each with what its absence means by now (repair.ts). Time is counted on the monotonic clock from when this
+ * process missed the holder, so a clock that is set starts no repair, and a restart begins the grace period anew.
+ */
+
+import type { PeerStatus } from '../../../protocol/calls/register.js';
+import type { Liveness } from '../../../protocol/membership/liveness.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import { type Holder, type HolderAbsence, type Holders, holderOf } from './holders.js';
+import { absenceAfter } from './repair.js';
+
+export interface HolderWatchDeps {
+  peers: Holders & {
+    liveness(peer: string): Liveness | undefined;
+    status(peer: string): Pick<PeerStatus, 'state' | 'awayUntil'> | undefined;
+  };
+  clock: Clock;
+  log: Logger;
+}
+
+export interface MissingHolder {
+  name: string;
+  silentMs: number;
+  /** Until its copies are replaced; 0: they are. */
+  repairInMs: number;
+}
+
+interface Absent {
+  name: string;
+  sinceMs: number;
+  absence: HolderAbsence | undefined;
+}
+
+const LOOK_MS = 1000;
+
+export class HolderWatch implements Holders, Part {
+  private readonly background: Background;
+  private readonly wakeup: Wakeup;
+  private readonly listeners = new Listeners();
+  private absent = new Map<string, Absent>();
+  /** When this node last heard nobody at all: the silence until then may have been its own. */
+  private cutOffAtMs = Number.NEGATIVE_INFINITY;
+  private isCutOff = false;
+  /** The peer book has said something since all members were looked at. */
+  private isStale = true;
+  private release: (() => void) | undefined;
+
+  constructor(
+    private readonly deps: HolderWatchDeps,
+    private readonly options: { graceMs: number },
+  ) {
+    this.background = new Background({ log: deps.log });
+    this.wakeup = new Wakeup(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    this.release = this.deps.peers.onChange(() => {
+      this.isStale = true;
+      this.wakeup.wake();
+    });
+    this.background.run('watch holders', async (signal) => {
+      while (!signal.aborted) {
+        this.look();
+        const isCounting = [...this.absent.values()].some(({ absence }) => absence !== 'gone');
+        await this.wakeup.wait(signal, isCounting ? LOOK_MS : undefined);
+      }
+    });
+  }
+
+  stop(): Promise<void> {
+    this.release?.();
+    return this.background.stop();
+  }
+
+  get domain(): string | undefined {
+    return this.deps.peers.domain;
+  }
+
+  list(): Holder[] {
+    return this.deps.peers.list().map((holder) => this.withAbsence(holder));
+  }
+
+  get(peer: string): Holder | undefined {
+    const holder = holderOf(this.deps.peers, peer);
+    return holder && this.withAbsence(holder);
+  }
+
+  onChange(listener: () => void): () => void {
+    const releases = [this.deps.peers.onChange(listener), this.listeners.add(listener)];
+    return () => {
+      for (const release of releases) release();
+    };
+  }
+
+  /** Whether the peer went without handing anything over. */
+  isLost(peer: string): boolean {
+    return isSilent(this.absent.get(peer)) || this.deps.peers.status(peer)?.state === 'revoked';
+  }
+
+  missing(): MissingHolder[] {
+    const now = this.deps.clock.monotonic();
+    return [...this.absent.values()].filter(isSilent).map(({ name, sinceMs }) => ({
+      name,
+      silentMs: Math.round(now - sinceMs),
+      repairInMs: Math.max(0, Math.round(sinceMs + this.graceOf(sinceMs) - now)),
+    }));
+  }
+
+  private withAbsence(holder: Holder): Holder {
+    const absent = this.absent.get(holder.peer);
+    if (absent === undefined) return holder;
+    const { absence } = absent;
+    return this.isReturning(holder.peer)
+      ? { ...holder, absence, serving: true, reachable: false }
+      : { ...holder, absence };
+  }
+
+  /** Time alone changes nothing for those who are there, so only a word of the peer book has everybody looked at. */
+  private look(): void {
+    const { peers, clock, log } = this.deps;
+    const now = clock.monotonic();
+    const holders = this.isStale
+      ? peers.list()
+      : [...this.absent.keys()].flatMap((peer) => holderOf(peers, peer) ?? []);
+    if (this.isStale) this.isCutOff = !holders.some(({ connected }) => connected);
+    this.isStale = false;
+    if (this.isCutOff) this.cutOffAtMs = now;
+    const next = new Map<string, Absent>();
+    let isChanged = false;
+    for (const holder of holders) {
+      const absent = this.judge(holder, now);
+      if (absent !== undefined) next.set(holder.peer, absent);
+      if (absent?.absence === this.absent.get(holder.peer)?.absence) continue;
+      isChanged = true;
+      if (absent?.absence === 'gone') log.warn({ peer: holder.peer }, 'a holder is gone; its copies are replaced');
+    }
+    this.absent = next;
+    if (isChanged) this.listeners.tell();
+  }
+
+  private judge({ peer, domain: name, kind, serving, connected }: Holder, now: number): Absent | undefined {
+    const { peers, clock } = this.deps;
+    const isReturning = this.isReturning(peer);
+    if (!serving && !isReturning) return undefined;
+    if ((peers.status(peer)?.awayUntil ?? 0) > clock.now()) return { name, sinceMs: now, absence: 'away' };
+    const liveness = peers.liveness(peer);
+    const isThere = kind === 'repository' ? connected : liveness !== 'dead' && liveness !== 'left';
+    if (isThere && !isReturning) return undefined;
+    const sinceMs = this.absent.get(peer)?.sinceMs ?? now;
+    return { name, sinceMs, absence: absenceAfter(now - sinceMs, kind, this.graceOf(sinceMs)) };
+  }
+
+  private graceOf(sinceMs: number): number {
+    return this.options.graceMs + Math.max(0, this.cutOffAtMs - sinceMs);
+  }
+
+  /** Between its start and its first report a node does not serve. That moment is part of its absence, not a departure. */
+  private isReturning(peer: string): boolean {
+    return this.absent.has(peer) && this.deps.peers.status(peer)?.state === 'joining';
+  }
+}
+
+function isSilent(absent: Absent | undefined): boolean {
+  return absent?.absence === 'missing' || absent?.absence === 'gone';
+}

@@ -1,0 +1,48 @@
+/** Fetches the files of one revision: as the Tool Shed's archive, and by Mercurial when it gives none. */
+import { createWriteStream } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { pipeline } from 'node:stream/promises';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { download } from '../../remote/download.js';
+import { ARCHIVE_BOUNDS, unpackRepository } from './archive.js';
+import { shedErrors } from './errors.js';
+import { archiveByClone, type MercurialDeps } from './mercurial.js';
+import { labelOf, type Revision } from './names.js';
+import { ownHost } from './shed-client.js';
+
+export interface Fetching {
+  signal: AbortSignal;
+  say(line: string): void;
+  onBytes?: ((arrived: number, size: number | undefined) => void) | undefined;
+}
+
+/** `target` is not there yet. Errors: `shed/no-files`, `shed/bad-archive`. */
+export async function fetchFiles(
+  deps: MercurialDeps,
+  of: Revision,
+  target: string,
+  { signal, say, onBytes = () => {} }: Fetching,
+): Promise<{ by: 'archive' | 'hg'; paths: string[] }> {
+  const archive = `${target}.tar.gz`;
+  const { bytesMax } = ARCHIVE_BOUNDS;
+  const url = `${of.shed}/repos/${of.owner}/${of.name}/archive/${of.revision}.tar.gz`;
+  const sentence = (error: unknown) => describeError(error).replace(/\.?$/, '.');
+  let by: 'archive' | 'hg' = 'archive';
+  try {
+    const bytes = download(deps, { url }, { privateHosts: ownHost(of.shed), bytesMax, signal, onProgress: onBytes });
+    await pipeline(bytes, createWriteStream(archive));
+  } catch (first) {
+    signal.throwIfAborted();
+    say(`The Tool Shed gives no archive of ${labelOf(of)}; trying hg clone.`);
+    by = 'hg';
+    await rm(archive, { force: true });
+    await archiveByClone(deps, of, archive, { signal, bytesMax }).catch((cause: unknown) => {
+      signal.throwIfAborted();
+      const reasons = { archive: sentence(first), mercurial: sentence(cause) };
+      throw shedErrors('no-files', { repository: labelOf(of), ...reasons }, { cause });
+    });
+  }
+  const paths = await unpackRepository(archive, target, { of, signal });
+  await rm(archive);
+  return { by, paths };
+}

@@ -1,0 +1,66 @@
+/**
+ * The data tables that a repository brings, and its sample `.loc` files. Nothing that the node has is overwritten:
+ * somebody may have filled it.
+ */
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
+import { makeFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { isConfigurationName, readConfiguration } from '../data-tables/data-table-conf.js';
+import { createDataTables, type DataTablesOptions, LOC_BYTES_MAX } from '../data-tables/data-tables.js';
+import { defineSampleTables, SAMPLE_NAME } from '../data-tables/sample-tables.js';
+import { columnNames } from '../data-tables/table-fields.js';
+import type { Repository } from './names.js';
+
+export interface BroughtTables {
+  /** Tables that the node did not have before. */
+  tables: string[];
+  notes: string[];
+}
+
+/** `paths`: the files of the repository, below `files`. */
+export function bringTables(
+  { owner, name }: Repository,
+  files: string,
+  paths: readonly string[],
+  place: Pick<DataTablesOptions, 'folder' | 'adopted'>,
+): BroughtTables {
+  const { folder } = place;
+  const notes: string[] = [];
+  const own = paths.filter((path) => !/(?:^|\/)test[-_]data\//.test(path));
+  const read = own
+    .filter((path) => basename(path) === SAMPLE_NAME)
+    .flatMap((path) => {
+      try {
+        return [{ file: join(files, path), tables: readConfiguration(join(files, path)) }];
+      } catch (error) {
+        notes.push(`Its data tables were left out: ${describeError(error).replaceAll(`${files}/`, '')}`);
+        return [];
+      }
+    });
+  makeFolder(folder);
+  const samples = read.map(({ file }) => file);
+  const tables = defineSampleTables(samples, folder, `${owner}_${name}`, place.adopted);
+  const known = createDataTables(place);
+  // The node may keep a table in a file of another name than the repository does.
+  const targets = new Map<string, string | undefined>();
+  for (const theirs of read.flatMap((one) => one.tables)) {
+    const ours = known.definition(theirs.name);
+    if (ours === undefined) continue;
+    const [wanted, held] = [columnNames(theirs).join(', '), columnNames(ours).join(', ')];
+    if (wanted !== held)
+      notes.push(`Its tools expect the columns ${wanted} in ${theirs.name}, which has ${held} here.`);
+    for (const loc of theirs.files.map((file) => basename(file))) {
+      const target = ours.files.find((file) => basename(file) === loc) ?? ours.files[0];
+      targets.set(loc, wanted === held ? target : undefined);
+    }
+  }
+  for (const path of own.filter((one) => /\.loc\.sample$|(?:^|\/)tool-data\/[^/]+\.sample$/.test(one))) {
+    const loc = basename(path, '.sample');
+    const target = targets.has(loc) ? targets.get(loc) : join(folder, loc);
+    if (target === undefined || dirname(target) !== folder || existsSync(target)) continue;
+    if (isConfigurationName(basename(target)) || statSync(join(files, path)).size > LOC_BYTES_MAX) continue;
+    writeDurably(folder, basename(target), readFileSync(join(files, path)), 0o644);
+  }
+  return { tables, notes };
+}

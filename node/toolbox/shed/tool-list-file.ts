@@ -1,0 +1,108 @@
+/**
+ * The YAML in which administrators of Galaxy list their tools, for Ephemeris: `tool_list.yaml`, and its `.lock` with
+ * revisions. Every value is read as text, because a revision such as 123456789e12 would otherwise be a number. Pure.
+ */
+import { parse, stringify } from 'yaml';
+import { z } from 'zod';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { nearMiss } from '../../../protocol/runtime/text/near-miss.js';
+import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { shedErrors } from './errors.js';
+import type { InstalledRepository, SectionWish } from './installed.js';
+import type { Wish } from './installer.js';
+import { keyOf, namePart, revision, shedAddress, shedOf } from './names.js';
+
+/** An entry that is wrong fails alone. */
+export type Listed = { wish: Wish } | { label: string; error: unknown };
+
+const ENTRIES_MAX = 20_000;
+const ALIASES_MAX = 100_000;
+
+const isNothing = (value: unknown) => value === null || (typeof value === 'string' && /^(?:|~|null)$/i.test(value));
+const maybe = <S extends z.ZodType>(schema: S) =>
+  z.preprocess((value) => (isNothing(value) ? undefined : value), schema.optional());
+const yesOrNo = z
+  .string()
+  .regex(/^(?:true|false|yes|no|on|off)$/i, 'must be true or false')
+  .transform((text) => /^(?:true|yes|on)$/i.test(text));
+
+/** These may stand at the top for all entries, and in each entry. */
+const shared = z.object({
+  tool_shed_url: maybe(shedAddress),
+  tool_panel_section_id: maybe(z.string().max(255)),
+  tool_panel_section_label: maybe(z.string().max(255)),
+  install_repository_dependencies: maybe(yesOrNo),
+  install_resolver_dependencies: maybe(yesOrNo),
+  install_tool_dependencies: maybe(yesOrNo),
+});
+const whole = shared.extend({ tools: z.array(z.unknown()).max(ENTRIES_MAX) });
+const entry = shared.extend({
+  name: namePart,
+  owner: namePart,
+  revisions: maybe(z.array(revision).max(1000)),
+  changeset_revision: maybe(revision),
+});
+/** Ephemeris finds its Galaxy by these; the command has its data folder. */
+const FOR_EPHEMERIS = ['api_key', 'galaxy_instance'];
+
+/** `defaults`: for what neither an entry nor the top of the file says. Errors: `shed/bad-list`. */
+export function readToolList(
+  text: string,
+  file: string,
+  defaults: Pick<Wish, 'shed' | 'section' | 'withDependencies'>,
+): { entries: Listed[]; notes: string[] } {
+  const refuse = (reason: string) => shedErrors('bad-list', { file, reason });
+  let document: unknown;
+  try {
+    document = parse(text, { schema: 'failsafe', merge: true, maxAliasCount: ALIASES_MAX, logLevel: 'error' });
+  } catch (error) {
+    throw refuse(describeError(error instanceof Error ? error.message.split(/:?\n/)[0] : error));
+  }
+  const { data: top, problem } = check(whole, document);
+  if (problem !== undefined) throw refuse(sentenceOf(problem));
+  const notes = new Set(unknownKeys(document, [...Object.keys(whole.shape), ...FOR_EPHEMERIS]));
+  const entries = top.tools.flatMap((given, index): Listed[] => {
+    const { data: one, problem: wrong } = check(entry, given);
+    if (wrong !== undefined) return [{ label: `entry ${index + 1}`, error: refuse(sentenceOf(wrong, 'the entry')) }];
+    for (const note of unknownKeys(given, Object.keys(entry.shape))) notes.add(note);
+    const wish = {
+      shed: shedOf(one.tool_shed_url ?? top.tool_shed_url ?? defaults.shed),
+      owner: one.owner,
+      name: one.name,
+      section: sectionOf(one) ?? sectionOf(top) ?? defaults.section,
+      withDependencies:
+        one.install_repository_dependencies ?? top.install_repository_dependencies ?? defaults.withDependencies,
+    };
+    const revisions = one.revisions?.length ? one.revisions : [one.changeset_revision];
+    return revisions.map((at) => ({ wish: { ...wish, revision: at } }));
+  });
+  return { entries, notes: [...notes] };
+}
+
+function sectionOf(given: z.output<typeof shared>): SectionWish | undefined {
+  const { tool_panel_section_id: id, tool_panel_section_label: label } = given;
+  return id === undefined && label === undefined ? undefined : { id, label };
+}
+
+function unknownKeys(given: unknown, known: readonly string[]): string[] {
+  return Object.keys(given ?? {})
+    .filter((key) => !known.includes(key))
+    .map((key) => {
+      const meant = nearMiss(key, known);
+      return `The key "${key}" is not known and has no effect.${meant ? ` Did you mean ${meant}?` : ''}`;
+    });
+}
+
+/** A list that installs exactly these revisions. `installed`: the oldest revision of each repository first. */
+export function toolListText(installed: readonly InstalledRepository[]): string {
+  const tools = new Map<string, { revisions: string[]; [key: string]: unknown }>();
+  for (const one of installed) {
+    tools.set(keyOf(one), {
+      ...{ name: one.name, owner: one.owner, tool_shed_url: one.shed },
+      ...{ tool_panel_section_id: one.section?.id, tool_panel_section_label: one.section?.label },
+      revisions: [...(tools.get(keyOf(one))?.revisions ?? []), one.revision],
+    });
+  }
+  // Ephemeris reads YAML 1.1, which takes more texts for numbers.
+  return stringify({ install_repository_dependencies: false, tools: [...tools.values()] }, { version: '1.1' });
+}

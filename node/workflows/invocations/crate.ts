@@ -1,0 +1,291 @@
+/**
+ * The run of a workflow in the terms of the Workflow Run RO-Crate profiles (https://w3id.org/ro/wfrun/provenance/0.5): what
+ * was planned (the workflow, its parameters, steps and tools), and what happened (the run, and each job). Pure.
+ */
+
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { AccountView, InvocationInput, JobRecord } from '../../../protocol/account/records.js';
+import { datasetsIn } from '../../data/collections/places.js';
+import type { StoreMember } from '../../data/model-store/export.js';
+import { addressOf, type Crate, type Reference } from '../../data/model-store/ro-crate.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
+import type { Toolbox } from '../../toolbox/tool.js';
+import { toolAddress } from '../../toolbox/tool-address.js';
+import { GALAXY_VERSION } from '../../version.js';
+import { isInput } from '../check.js';
+import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import { inputRules } from './input-rules.js';
+import { type Invocation, innerOf, jobsIn, jobsWithin, outputOf } from './progress.js';
+
+/** Further jobs are told by the archive's list of jobs alone. */
+const JOBS_MAX = 10_000;
+
+const PROFILES = [
+  ['https://w3id.org/ro/wfrun/process/0.5', 'Process Run Crate'],
+  ['https://w3id.org/ro/wfrun/workflow/0.5', 'Workflow Run Crate'],
+  ['https://w3id.org/ro/wfrun/provenance/0.5', 'Provenance Run Crate'],
+] as const;
+const BIOSCHEMAS = 'https://bioschemas.org/profiles';
+const STATUS = 'http://schema.org';
+const WORKFLOW = ['SoftwareSourceCode', 'ComputationalWorkflow', 'HowTo'];
+
+const VALUE_TYPES: Readonly<Record<string, string>> = {
+  ...{ data_input: 'File', data_collection_input: 'Collection' },
+  ...{ integer: 'Integer', float: 'Float', boolean: 'Boolean' },
+};
+
+export interface RunInCrate {
+  /** The file of the workflow. */
+  workflow: StoreMember;
+  toolbox: Pick<Toolbox, 'tool'>;
+}
+
+export function describeRun(crate: Crate, invocation: Invocation, run: RunInCrate): void {
+  for (const [id, name] of PROFILES) crate.conformsTo(id, name, '0.5');
+  crate.conformsTo('https://w3id.org/workflowhub/workflow-ro-crate/1.0', 'Workflow RO-Crate', '1.0', { isBase: true });
+  const writer = new RunWriter(crate, invocation.view, run.toolbox);
+  const main = addressOf(run.workflow.path);
+  const file = { encodingFormat: 'application/json', contentSize: String(run.workflow.size) };
+  const workflow = writer.workflow(invocation.definition, main, ['File', ...WORKFLOW], file);
+  crate.say('hasPart', workflow);
+  crate.say('mainEntity', workflow);
+  const action = writer.run(invocation, main);
+  const engine = crate.add('#engine', 'SoftwareApplication', {
+    name: 'Galaxy workflow engine',
+    url: 'https://galaxyproject.org/',
+    softwareVersion: `${GALAXY_VERSION.major}.${GALAXY_VERSION.minor}`,
+  });
+  const organized = crate.add('#orchestration', 'OrganizeAction', {
+    name: 'Run of the Galaxy workflow engine',
+    instrument: engine,
+    startTime: timeOf(invocation.record.createdAt),
+    result: action,
+  });
+  crate.link(organized['@id'], 'object', ...writer.controls);
+}
+
+class RunWriter {
+  readonly controls: Reference[] = [];
+  private jobsLeft = JOBS_MAX;
+
+  constructor(
+    private readonly crate: Crate,
+    private readonly view: AccountView,
+    private readonly toolbox: Pick<Toolbox, 'tool'>,
+  ) {}
+
+  workflow(definition: WorkflowDefinition, id: string, type: string[], file: JsonObject = {}): Reference {
+    const { crate } = this;
+    const { license, creator } = definition.rest;
+    const language = crate.add('https://w3id.org/workflowhub/workflow-ro-crate#galaxy', 'ComputerLanguage', {
+      ...{ name: 'Galaxy', identifier: 'https://galaxyproject.org/', url: 'https://galaxyproject.org/' },
+    });
+    const said = crate.add(id, type, {
+      name: definition.name,
+      description: definition.annotation || undefined,
+      keywords: definition.tags.length > 0 ? definition.tags.join(', ') : undefined,
+      license: typeof license === 'string' && license !== '' ? crate.license(license) : undefined,
+      programmingLanguage: language,
+      conformsTo: { '@id': `${BIOSCHEMAS}/ComputationalWorkflow/1.0-RELEASE` },
+      ...file,
+    });
+    for (const [index, one] of (Array.isArray(creator) ? creator : []).entries()) {
+      if (isObject(one)) crate.link(id, 'creator', this.creator(one, index));
+    }
+    for (const [index, step] of definition.steps.entries()) {
+      if (isInput(step.type)) crate.link(id, 'input', this.input(id, index, step));
+      for (const { output, label } of step.outputs) {
+        const parameter = this.parameter(outputId(id, index, output), label ?? output, { additionalType: 'File' });
+        crate.link(id, 'output', parameter);
+      }
+      if (step.type !== 'tool' && step.type !== 'subworkflow') continue;
+      const does = step.subworkflow
+        ? this.workflow(step.subworkflow, innerWorkflowId(id, index), WORKFLOW)
+        : this.tool(step.tool?.id ?? '', step.tool?.version ?? '');
+      crate.link(id, 'hasPart', does);
+      const planned = crate.add(stepId(id, index), 'HowToStep', {
+        name: step.label ?? step.subworkflow?.name ?? step.tool?.id ?? '',
+        description: step.annotation || undefined,
+        position: String(index),
+        workExample: does,
+      });
+      crate.link(id, 'step', planned);
+    }
+    return said;
+  }
+
+  run(invocation: Invocation, workflow: string): Reference {
+    const { crate } = this;
+    const { record, definition } = invocation;
+    const jobs = jobsWithin(invocation).flatMap((id) => this.view.get('job', id) ?? []);
+    const isOver = record.ended !== undefined && jobs.every(({ outcome, cancelled }) => outcome || cancelled);
+    const isFailed = (record.ended && record.ended.state !== 'scheduled') || jobs.some((job) => isFailure(job));
+    const ends = jobs.map(({ outcome }) => outcome?.endedAt ?? 0);
+    const ended = ends.reduce((last, end) => Math.max(last, end), record.ended?.endedAt ?? 0);
+    const action = crate.add(`#run-${record.id}`, 'CreateAction', {
+      name: `Run of ${definition.name}`,
+      instrument: { '@id': workflow },
+      agent: crate.owner,
+      startTime: timeOf(record.createdAt),
+      endTime: isOver ? timeOf(ended) : undefined,
+      actionStatus: `${STATUS}/${isFailed ? 'Failed' : isOver ? 'Completed' : 'Active'}ActionStatus`,
+    });
+    const id = action['@id'];
+    crate.say('mentions', action);
+    for (const [index, step] of definition.steps.entries()) {
+      if (isInput(step.type)) {
+        const given = outputOf(invocation, index, 'output');
+        if (given.is === 'known') this.thing(id, 'object', given.value, inputId(workflow, index), nameOf(step, index));
+      }
+      for (const { output, label } of step.outputs) {
+        const made = outputOf(invocation, index, output);
+        if (made.is !== 'known') continue;
+        this.thing(id, 'result', made.value, outputId(workflow, index, output), label ?? output);
+      }
+      const inner = step.type === 'subworkflow' ? innerOf(invocation, index) : undefined;
+      const runs = inner ? [this.run(inner, innerWorkflowId(workflow, index))] : this.jobs(invocation, index, step);
+      if (runs.length === 0) continue;
+      const control = crate.add(`#step-${record.id}-${index}`, 'ControlAction', {
+        name: `Step ${index + 1}${step.label ? `: ${step.label}` : ''}`,
+        instrument: { '@id': stepId(workflow, index) },
+      });
+      crate.link(control['@id'], 'object', ...runs);
+      this.controls.push(control);
+    }
+    return action;
+  }
+
+  private jobs(invocation: Invocation, index: number, step: WorkflowStep): Reference[] {
+    const ids = jobsIn(invocation, index).slice(0, this.jobsLeft);
+    this.jobsLeft -= ids.length;
+    return ids.flatMap((id) => {
+      const job = this.view.get('job', id);
+      return job ? [this.job(job, this.tool(step.tool?.id ?? job.tool, step.tool?.version ?? job.toolVersion))] : [];
+    });
+  }
+
+  private job(job: JobRecord, instrument: Reference): Reference {
+    const { crate } = this;
+    const { outcome } = job;
+    const action = crate.add(`#job-${job.id}`, 'CreateAction', {
+      name: `Run of ${job.tool} ${job.toolVersion}`,
+      description: outcome?.commandLine || undefined,
+      instrument,
+      agent: crate.owner,
+      startTime: timeOf(outcome?.startedAt ?? job.createdAt),
+      endTime: outcome && timeOf(outcome.endedAt),
+      actionStatus: `${STATUS}/${isFailure(job) ? 'Failed' : outcome ? 'Completed' : 'Active'}ActionStatus`,
+      error: isFailure(job) ? outcome?.message || undefined : undefined,
+    });
+    const id = action['@id'];
+    for (const { id: dataset } of Object.values(job.inputs).flat()) crate.link(id, 'object', this.dataset(dataset));
+    for (const dataset of Object.values(job.outputs)) crate.link(id, 'result', this.dataset(dataset));
+    crate.say('mentions', action);
+    return action;
+  }
+
+  private tool(named: string, version: string): Reference {
+    const tool = this.toolbox.tool(named, version) ?? this.toolbox.tool(named);
+    const isAddress = toolAddress(named) !== undefined;
+    return this.crate.add(
+      isAddress ? `https://${named}` : `#tool-${addressOf(`${named}/${version}`)}`,
+      'SoftwareApplication',
+      {
+        name: tool?.name ?? named,
+        description: tool?.description || undefined,
+        identifier: named,
+        softwareVersion: version || undefined,
+        url: isAddress ? `https://${named}` : undefined,
+      },
+    );
+  }
+
+  private creator(given: JsonObject, index: number): Reference {
+    const text = (field: string) =>
+      typeof given[field] === 'string' && given[field] !== '' ? given[field] : undefined;
+    const orcid = /\d{4}-\d{4}-\d{4}-\d{3}[\dX]$/.exec(text('identifier') ?? '')?.[0];
+    const url = text('url');
+    const address = orcid ? `https://orcid.org/${orcid}` : /^https?:\/\/\S+$/.test(url ?? '') ? url : undefined;
+    return this.crate.add(
+      address ?? `#creator-${index + 1}`,
+      given.class === 'Organization' ? 'Organization' : 'Person',
+      {
+        name: text('name') ?? text('email') ?? address ?? '',
+        identifier: text('identifier'),
+        email: text('email'),
+        url,
+      },
+    );
+  }
+
+  private input(workflow: string, index: number, step: WorkflowStep): Reference {
+    const { optional, default: otherwise, type } = inputRules(step);
+    return this.parameter(inputId(workflow, index), nameOf(step, index), {
+      additionalType: VALUE_TYPES[type] ?? 'Text',
+      description: step.annotation || undefined,
+      valueRequired: optional || otherwise !== undefined ? 'False' : 'True',
+      defaultValue: otherwise === undefined ? undefined : written(otherwise),
+    });
+  }
+
+  private parameter(id: string, name: string, fields: Record<string, JsonValue | undefined>): Reference {
+    const conformsTo = { '@id': `${BIOSCHEMAS}/FormalParameter/1.0-RELEASE` };
+    return this.crate.add(id, 'FormalParameter', { name, conformsTo, ...fields });
+  }
+
+  /** What a parameter stood for in this run. */
+  private thing(action: string, word: string, given: InvocationInput, parameter: string, name: string): void {
+    const { crate } = this;
+    if (given.kind === 'value' && given.value === null) return;
+    const said = this.said(given, `${action}-${parameter.split('#').at(-1)}`, name);
+    crate.link(said['@id'], 'exampleOfWork', { '@id': parameter });
+    crate.link(action, word, said);
+  }
+
+  private said(given: InvocationInput, id: string, name: string): Reference {
+    if (given.kind === 'value') return this.crate.add(id, 'PropertyValue', { name, value: written(given.value) });
+    return given.kind === 'dataset' ? this.dataset(given.id) : this.collection(given.id);
+  }
+
+  /** One whose bytes are not in the archive is named all the same. */
+  private dataset(id: string): Reference {
+    const name = this.view.get('dataset', id)?.name ?? id;
+    return this.crate.fileOf(id) ?? this.crate.add(`#dataset-${id}`, 'CreativeWork', { name });
+  }
+
+  private collection(id: string): Reference {
+    const { crate, view } = this;
+    const record = view.get('collection', id);
+    const said = crate.add(`#collection-${id}`, 'Collection', { name: record?.name ?? id });
+    for (const one of record ? datasetsIn(view, record) : []) crate.link(said['@id'], 'hasPart', this.dataset(one.id));
+    crate.say('mentions', said);
+    return said;
+  }
+}
+
+const inputId = (workflow: string, index: number) => `${fragment(workflow)}input-${index}`;
+const outputId = (workflow: string, index: number, output: string) =>
+  `${fragment(workflow)}output-${index}-${encodeURIComponent(output)}`;
+const stepId = (workflow: string, index: number) => `${fragment(workflow)}step-${index}`;
+const innerWorkflowId = (workflow: string, index: number) => `${fragment(workflow)}workflow-${index}`;
+
+/** Parts of a workflow that is part of another have names that begin with its own. */
+function fragment(workflow: string): string {
+  return workflow.includes('#') ? `${workflow}-` : `${workflow}#`;
+}
+
+function nameOf({ label, type }: WorkflowStep, index: number): string {
+  return label ?? `${type} ${index + 1}`;
+}
+
+function written(value: JsonValue): string {
+  return typeof value === 'string' ? value : JSON.stringify(value);
+}
+
+function timeOf(milliseconds: number): string {
+  return new Date(milliseconds).toISOString();
+}
+
+function isFailure({ outcome, cancelled }: JobRecord): boolean {
+  return cancelled === true || (outcome !== undefined && outcome.state !== 'ok' && outcome.state !== 'skipped');
+}

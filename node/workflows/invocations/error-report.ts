@@ -1,0 +1,40 @@
+/** The e-mail with which a user reports an invocation that went wrong. Pure. */
+import { type ReportFact, type ReportText, reportText } from '../../jobs/error-report.js';
+import { type Invocation, jobsWithin } from './progress.js';
+
+/** Further ones are counted. */
+const JOBS_SHOWN = 10;
+
+export function invocationReport(
+  invocation: Invocation,
+  { message, url }: { message: string; url: string },
+): { subject: string; text: string } {
+  const { view, record, definition } = invocation;
+  const owner = view.get('account', view.account);
+  const failed = jobsWithin(invocation).flatMap((id) => {
+    const job = view.get('job', id);
+    return job?.outcome && !['ok', 'skipped', 'deleted'].includes(job.outcome.state) ? [job] : [];
+  });
+  const reasons = (record.ended?.messages ?? []).map((one) => JSON.stringify(one));
+  const facts: ReportFact[] = [
+    ['User', `${owner?.username} <${owner?.email}>`],
+    ['Galaxy', url],
+    ['Workflow', `${definition.name} (${record.workflow})`],
+    ['Invocation', record.id],
+    ['History', `${view.get('history', record.history)?.name} (${record.history})`],
+    ['State', record.ended?.state ?? 'under way'],
+    ['Failed jobs', failed.length],
+  ];
+  const texts: ReportText[] = [
+    ['Message', message],
+    ['Reasons', reasons.join('\n')],
+    ...failed.slice(0, JOBS_SHOWN).map(({ id, tool, toolVersion, outcome }): ReportText => {
+      const lines = [outcome?.message, outcome?.commandLine, outcome?.stderr].filter((text) => text);
+      return [`Job ${id}: ${tool}, version ${toolVersion}`, lines.join('\n') || `It ended as "${outcome?.state}".`];
+    }),
+  ];
+  return {
+    subject: `Galaxy: a report about the workflow ${definition.name.slice(0, 200)} from ${owner?.username}`,
+    text: reportText(facts, texts),
+  };
+}

@@ -1,0 +1,61 @@
+/**
+ * Which part of a collection one job of a step gets, where the tool's parameter does not say it alone. As in Galaxy many
+ * datasets are taken list by list, so that of a list of lists each inner one is taken together. And a subworkflow that gets
+ * more than its input takes is run for each part of it: no step within puts together what belongs to different runs. Pure.
+ */
+import { SINGLE } from '../../toolbox/parameters/map-over.js';
+import type { ToolParameter } from '../../toolbox/tool.js';
+import type { WorkflowStep } from '../definition.js';
+import { connectionsOf, type Invocation } from './progress.js';
+
+/** The kind of collection; undefined: what the parameter takes anyway. */
+export type PartOf = (path: string, parameter: ToolParameter, collection: string) => string | undefined;
+
+export function partsFor(invocation: Invocation, step: number): PartOf {
+  const levels = levelsAround(invocation);
+  const sources = connectionsOf(invocation.definition, step);
+  return (path, parameter, id) => {
+    const type = invocation.view.get('collection', id)?.collectionType;
+    const around = Math.max(0, ...(sources.get(path) ?? []).map((from) => levels[from.step] ?? 0));
+    return type === undefined ? undefined : partTaken(parameter, type, around);
+  };
+}
+
+/** `around`: how many of the collection's levels tell runs of the subworkflow apart. */
+export function partTaken(
+  parameter: Pick<ToolParameter, 'type' | 'multiple' | 'collectionTypes'>,
+  type: string,
+  around: number,
+): string | undefined {
+  const inner = type.split(':').slice(around).join(':');
+  if (parameter.type === 'data_collection') {
+    if (around === 0 || inner === '') return undefined;
+    const taken = parameter.collectionTypes ?? [];
+    return taken.length === 0 || taken.includes(inner) ? inner : undefined;
+  }
+  if (!parameter.multiple) return undefined;
+  if (inner === '') return SINGLE;
+  return inner.endsWith(':list') ? 'list' : inner;
+}
+
+/** How many levels of what each step gives tell runs of the subworkflow apart. */
+function levelsAround({ view, record, definition }: Invocation): number[] {
+  if (record.parent === undefined) return [];
+  const levels: number[] = [];
+  for (const [index, step] of definition.steps.entries()) {
+    const given = record.inputs[index];
+    const type = given?.kind === 'collection' ? view.get('collection', given.id)?.collectionType : undefined;
+    const before = step.connections.map(({ from }) => levels[from.step] ?? 0);
+    levels.push(type === undefined ? Math.max(0, ...before) : beyond(step, type));
+  }
+  return levels;
+}
+
+/** How many more levels a collection has than the input takes. */
+function beyond({ type: kind, state }: WorkflowStep, type: string): number {
+  const levels = type.split(':').length;
+  if (kind === 'data_input') return levels;
+  const taken = String(state.collection_type || 'list').split(',');
+  const fitting = taken.map((one) => one.trim()).filter((one) => type === one || type.endsWith(`:${one}`));
+  return fitting.length === 0 ? 0 : levels - Math.max(...fitting.map((one) => one.split(':').length));
+}

@@ -1,0 +1,95 @@
+/**
+ * The report of an invocation: the workflow's own, or the one that Galaxy writes where there is none. What stands there
+ * of "this invocation" and of its outputs by label gets the ids that the client shows things by. Pure.
+ */
+import type { InvocationInput } from '../../../protocol/account/records.js';
+import type { WorkflowStep } from '../definition.js';
+import { type Invocation, jobsIn, outputOf } from './progress.js';
+
+type Kind = 'input' | 'output' | 'step';
+
+const DEFAULT_REPORT = `# Workflow Execution Report
+
+## Workflow Inputs
+\`\`\`galaxy
+invocation_inputs()
+\`\`\`
+
+## Workflow Outputs
+\`\`\`galaxy
+invocation_outputs()
+\`\`\`
+
+## Workflow
+\`\`\`galaxy
+workflow_display()
+\`\`\`
+`;
+
+export function reportOf(invocation: Invocation): string {
+  const { report } = invocation.definition;
+  const markdown = report?.trim() ? report : DEFAULT_REPORT;
+  const named = (text: string) =>
+    text.replace(/(\w+)\(([^)]*)\)/g, (_, name: string, given: string) => {
+      return `${name}(${argumentsFor(invocation, name, given.trim())})`;
+    });
+  return markdown
+    .replace(
+      /(```galaxy[ \t]*\n)([\s\S]*?)(```)/g,
+      (_, start: string, text: string, end: string) => start + named(text) + end,
+    )
+    .replace(/(\$\{galaxy )([^}]*)(\})/g, (_, start: string, text: string, end: string) => start + named(text) + end);
+}
+
+/** How a call names something of the invocation: `output="mapped"`, `step='map'`, `input=reads`. */
+const NAMED = /\b(input|output|step)\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s,]+))/;
+
+/** `output="mapped"` is the dataset with that label, `step="map"` the job of that step; without any word it is this invocation. */
+function argumentsFor(invocation: Invocation, name: string, given: string): string {
+  if (/\b\w+_id\s*=/.test(given)) return given;
+  const found = NAMED.exec(given);
+  const id = found ? idOf(invocation, found[1] as Kind, found[2] ?? found[3] ?? found[4] ?? '') : undefined;
+  if (found === null || id === undefined) return withFirst(ownId(invocation, name), given);
+  return withFirst(id, given.replace(found[0], ''));
+}
+
+function withFirst(first: string, others: string): string {
+  const rest = others.replace(/^[\s,]+|[\s,]+$/g, '');
+  return rest === '' ? first : `${first}, ${rest}`;
+}
+
+function ownId({ record }: Invocation, name: string): string {
+  if (name.startsWith('workflow_')) return `workflow_id=${record.workflow}`;
+  return name === 'history_link' ? `history_id=${record.history}` : `invocation_id=${record.id}`;
+}
+
+function idOf(invocation: Invocation, kind: Kind, label: string): string | undefined {
+  if (kind === 'step') {
+    // The client shows one job; of a step that was mapped over a collection that is the first.
+    const step = invocation.definition.steps.findIndex((one) => one.label === label);
+    const [job] = step < 0 ? [] : jobsIn(invocation, step);
+    return job && `job_id=${job}`;
+  }
+  const thing = labelled(invocation, kind, label);
+  if (thing === undefined || thing.kind === 'value') return undefined;
+  return thing.kind === 'dataset' ? `history_dataset_id=${thing.id}` : `history_dataset_collection_id=${thing.id}`;
+}
+
+function labelled(invocation: Invocation, kind: 'input' | 'output', label: string): InvocationInput | undefined {
+  for (const [index, step] of invocation.definition.steps.entries()) {
+    const output = kind === 'input' ? inputLabelled(step, label) : outputLabelled(step, label);
+    if (output === undefined) continue;
+    const made = outputOf(invocation, index, output);
+    if (made.is === 'known') return made.value;
+  }
+  return undefined;
+}
+
+/** An input's step has one output, which is what was given. */
+function inputLabelled(step: WorkflowStep, label: string): string | undefined {
+  return step.label === label ? 'output' : undefined;
+}
+
+function outputLabelled({ outputs }: WorkflowStep, label: string): string | undefined {
+  return outputs.find((one) => one.label === label)?.output;
+}

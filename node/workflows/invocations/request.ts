@@ -1,0 +1,202 @@
+/**
+ * From a request to run a workflow to what is run: inputs by the index of their step, parameters of steps flat and by
+ * index, in each form that Galaxy's clients have ever sent, and one run for each value of a batch. Pure.
+ */
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { isInput } from '../check.js';
+import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import { invocationErrors } from './errors.js';
+import { inputRules } from './input-rules.js';
+import { checkedValue } from './input-value.js';
+
+export interface InvocationRequest {
+  /** Undefined: nothing was said of inputs. */
+  inputs?: JsonObject | undefined;
+  inputsBy?: string | undefined;
+  parameters?: JsonObject | undefined;
+  /** The parameters are named by the index of their step. */
+  isNormalized?: boolean | undefined;
+}
+
+export interface RequestedRun {
+  /** By the index of the step: a value, or what names a dataset or collection. */
+  inputs: { [step: string]: JsonValue };
+  parameters: { [step: string]: JsonObject };
+  /** Values of a batch that tell this run from the others. */
+  chosen: JsonValue[];
+}
+
+const RUNS_MAX = 1000;
+const DEFAULT_INPUTS_BY = 'step_index|step_uuid';
+
+/** Errors: `invocations/cannot-run`. */
+export function requestedRuns(definition: WorkflowDefinition, request: InvocationRequest): RequestedRun[] {
+  if (definition.steps.length === 0) throw cannotRun('it does not have any steps');
+  const parameters = parametersByStep(definition, request.parameters ?? {}, request.isNormalized ?? false);
+  return expandBatches(request.inputs ?? {}, parameters).map(({ inputs: given, parameters: said, chosen }) => {
+    const inputs = inputsByStep(definition, given, request.inputsBy || DEFAULT_INPUTS_BY);
+    for (const [index, step] of definition.steps.entries()) {
+      if (!isInput(step.type)) continue;
+      // The form of a workflow asks for its inputs as for parameters of their steps.
+      const own = said[index];
+      if (own !== undefined && inputs[index] === undefined) inputs[index] = inputAmong(own, index, step);
+      delete said[index];
+      const value = inputs[index];
+      if (value === undefined || value === null) {
+        const { optional, default: otherwise } = inputRules(step);
+        if (otherwise === undefined && !optional) {
+          throw cannotRun(`the input ${nameOf(index, step)} is not optional and no input provided`);
+        }
+        if (value === undefined) delete inputs[index];
+      } else if (step.type === 'parameter_input')
+        inputs[index] = checkedValue(value, inputRules(step), nameOf(index, step));
+    }
+    return { inputs, parameters: said, chosen };
+  });
+}
+
+function inputAmong(own: JsonObject, index: number, step: WorkflowStep): JsonValue {
+  if (Object.hasOwn(own, 'input')) return own.input as JsonValue;
+  throw cannotRun(
+    `the input ${nameOf(index, step)} is given by "inputs", or by "input" among the parameters of its step`,
+  );
+}
+
+function inputsByStep({ steps }: WorkflowDefinition, given: JsonObject, by: string): { [step: string]: JsonValue } {
+  const inputs: { [step: string]: JsonValue } = {};
+  const ways = by.split('|');
+  const known = new Set<string>();
+  for (const [index, step] of steps.entries()) {
+    for (const way of ways) {
+      const key = keyOf(step, index, way);
+      if (key === undefined || !Object.hasOwn(given, key)) continue;
+      known.add(key);
+      if (isInput(step.type)) inputs[index] = given[key] as JsonValue;
+    }
+  }
+  const unknown = Object.keys(given).find((key) => !known.has(key));
+  if (unknown !== undefined) {
+    const labels = steps.flatMap((step, index) => (isInput(step.type) ? [nameOf(index, step)] : []));
+    const possible = labels.length > 0 ? `its inputs are ${labels.join(', ').slice(0, 500)}` : 'it has no inputs';
+    throw cannotRun(`an input is given for "${unknown.slice(0, 100)}", which is no step of it; ${possible}`);
+  }
+  return inputs;
+}
+
+function keyOf(step: WorkflowStep, index: number, way: string): string | undefined {
+  switch (way) {
+    case 'step_index':
+    case 'step_id':
+      return String(index);
+    case 'step_uuid':
+      return step.uuid;
+    case 'name':
+      return step.label;
+    default:
+      throw cannotRun(`"${way.slice(0, 40)}" is no way to name inputs; use step_index, step_uuid or name`);
+  }
+}
+
+/** By the id of the tool, the index of the step and its UUID; the later ones win. */
+function parametersByStep(
+  { steps }: WorkflowDefinition,
+  given: JsonObject,
+  isNormalized: boolean,
+): { [step: string]: JsonObject } {
+  const found: { [step: string]: JsonObject } = {};
+  const known = new Set<string>();
+  for (const [index, step] of steps.entries()) {
+    const keys = isNormalized ? [String(index)] : [step.tool?.id ?? '', String(index), step.uuid];
+    for (const key of keys) known.add(key);
+    const said: JsonObject = {};
+    for (const key of keys) if (key !== '' && isObject(given[key])) Object.assign(said, given[key]);
+    // One parameter, as it was said long ago.
+    if (typeof said.param === 'string' && Object.hasOwn(said, 'value')) {
+      const { param, value, ...rest } = said;
+      found[index] = flat({ ...rest, [param as string]: value as JsonValue });
+    } else if (Object.keys(said).length > 0) found[index] = flat(said);
+    if (found[index] && step.type === 'subworkflow' && !isNormalized) {
+      throw cannotRun('parameters of the steps of a subworkflow are only taken with "parameters_normalized"');
+    }
+  }
+  const unknown = Object.keys(given).find((key) => !known.has(key));
+  if (unknown !== undefined) {
+    throw cannotRun(`parameters are given for "${unknown.slice(0, 200)}", which is no step or tool of it`);
+  }
+  return found;
+}
+
+/** `{cond: {moo: 4}}` is `cond|moo`. What names data, and a batch, stays whole. */
+function flat(said: JsonObject, prefix = '', depth = 0): JsonObject {
+  const all: JsonObject = {};
+  for (const [name, value] of Object.entries(said)) {
+    const isWhole = !isObject(value) || 'src' in value || 'values' in value || '__class__' in value || depth > 20;
+    if (isWhole || name === '__POST_JOB_ACTIONS__') all[prefix + name] = value as JsonValue;
+    else Object.assign(all, flat(value, `${prefix}${name}|`, depth + 1));
+  }
+  return all;
+}
+
+interface Batch {
+  values: JsonValue[];
+  isLinked: boolean;
+  put(run: Unbatched, value: JsonValue): void;
+}
+
+interface Unbatched {
+  inputs: JsonObject;
+  parameters: { [step: string]: JsonObject };
+  chosen: JsonValue[];
+}
+
+/** Linked batches advance together, the others multiply. */
+function expandBatches(inputs: JsonObject, parameters: { [step: string]: JsonObject }): Unbatched[] {
+  const batches: Batch[] = [];
+  const find = (value: JsonValue | undefined, put: Batch['put']) => {
+    if (!isObject(value) || !Array.isArray(value.values) || value.batch !== true) return;
+    batches.push({ values: value.values, isLinked: value.product !== true, put });
+  };
+  for (const [key, value] of Object.entries(inputs)) {
+    find(value, (run, one) => {
+      run.inputs[key] = one;
+    });
+  }
+  for (const [step, said] of Object.entries(parameters)) {
+    for (const [key, value] of Object.entries(said)) {
+      find(value, (run, one) => {
+        run.parameters[step] = { ...run.parameters[step], [key]: one };
+      });
+    }
+  }
+  const linked = batches.filter(({ isLinked }) => isLinked);
+  const count = linked[0]?.values.length ?? 1;
+  if (linked.some(({ values }) => values.length !== count)) {
+    throw cannotRun('the inputs that are run one by one do not have the same number of values');
+  }
+  let runs = Array.from({ length: count }, (_, at) =>
+    linked.map((batch) => ({ batch, value: batch.values[at] ?? null })),
+  );
+  for (const batch of batches.filter(({ isLinked }) => !isLinked)) {
+    if (runs.length * batch.values.length > RUNS_MAX) break;
+    runs = runs.flatMap((run) => batch.values.map((value) => [...run, { batch, value }]));
+  }
+  if (runs.length > RUNS_MAX) throw cannotRun(`one request may run it ${RUNS_MAX} times`);
+  return runs.map((choices) => {
+    const run: Unbatched = {
+      inputs: { ...inputs },
+      parameters: { ...parameters },
+      chosen: choices.map(({ value }) => value),
+    };
+    for (const { batch, value } of choices) batch.put(run, value);
+    return run;
+  });
+}
+
+function nameOf(index: number, { label }: Pick<WorkflowStep, 'label'>): string {
+  return label ? `"${label}"` : `of step ${index + 1}`;
+}
+
+function cannotRun(reason: string): Error {
+  return invocationErrors('cannot-run', { reason });
+}

@@ -1,0 +1,101 @@
+/** How an archive tells of an invocation, in Galaxy's words: its steps with their jobs, what it read and made. Pure. */
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { isInput } from '../check.js';
+import { type Invocation, innerOf, jobsIn, outputsOf, stepId, withInner } from './progress.js';
+
+/** `workflow`: the name of its file, but for the ending. `has`: whether the archive has a dataset or collection. */
+export function runLine(invocation: Invocation, workflow: string, has: (id: string) => boolean): JsonObject {
+  const { record, definition } = invocation;
+  const { ended } = record;
+  const times = { create_time: runTime(record.createdAt), update_time: runTime(ended?.endedAt ?? record.createdAt) };
+  const given = definition.steps.flatMap(({ type, label }, index) => {
+    const value = record.inputs[index];
+    return isInput(type) && value ? [{ value, place: { order_index: index, name: label ?? null } }] : [];
+  });
+  const things = (kind: 'dataset' | 'collection') =>
+    given.flatMap(({ value, place }) => (value.kind === kind ? [{ id: value.id, place }] : []));
+  return {
+    model_class: 'WorkflowInvocation',
+    encoded_id: record.id,
+    state: ended?.state ?? 'ready',
+    ...times,
+    workflow,
+    steps: definition.steps.flatMap((_, index) => stepLine(invocation, index, workflow, has, times) ?? []),
+    input_parameters: Object.entries(record.replacements ?? {}).map(([name, value]) => ({
+      ...{ model_class: 'WorkflowRequestInputParameter', name, value, type: 'replacements' },
+    })),
+    step_states: [],
+    input_step_parameters: given.flatMap(({ value, place }) =>
+      value.kind === 'value' ? [{ ...place, parameter_value: value.value }] : [],
+    ),
+    input_datasets: things('dataset').map(({ id, place }) => ({ ...place, dataset: linkTo(id, has) })),
+    input_dataset_collections: things('collection').map(({ id, place }) => ({
+      ...{ ...place, dataset_collection: linkTo(id, has) },
+    })),
+    output_dataset_collections: [],
+    output_datasets: [],
+    output_values: [],
+  };
+}
+
+function stepLine(
+  invocation: Invocation,
+  index: number,
+  workflow: string,
+  has: (id: string) => boolean,
+  times: JsonObject,
+): JsonObject | undefined {
+  const { record } = invocation;
+  const made = outputsOf(invocation, index);
+  const inner = innerOf(invocation, index);
+  const isTool = invocation.definition.steps[index]?.type === 'tool';
+  if (isTool && made === undefined) return undefined;
+  const outputs = [...(isTool ? (made ?? []) : [])].flatMap(([name, value]) =>
+    value.kind !== 'value' && has(value.id) ? [{ name, ...value }] : [],
+  );
+  const [job] = jobsIn(invocation, index);
+  const isImplicit = record.steps[index]?.implicit !== undefined;
+  return {
+    model_class: 'WorkflowInvocationStep',
+    encoded_id: stepId(record.id, index),
+    ...times,
+    order_index: index,
+    action: record.reviews[index] ?? null,
+    state: 'scheduled',
+    ...(isImplicit ? { implicit_collection_jobs: { encoded_id: stepId(record.id, index) } } : {}),
+    ...(!isImplicit && job !== undefined ? { job: { model_class: 'Job', encoded_id: job } } : {}),
+    outputs: outputs.flatMap(({ kind, name, id }) =>
+      kind === 'dataset' ? [{ output_name: name, dataset: linkTo(id, has) }] : [],
+    ),
+    output_collections: outputs.flatMap(({ kind, name, id }) =>
+      kind === 'collection' ? [{ output_name: name, dataset_collection: linkTo(id, has) }] : [],
+    ),
+    ...(inner ? { subworkflow_invocation: runLine(inner, workflow, has) } : {}),
+  };
+}
+
+/** The jobs of each step that was run over a collection, those of subworkflows included. */
+export function implicitLines(invocation: Invocation): JsonObject[] {
+  return withInner(invocation).flatMap((one) =>
+    Object.entries(one.record.steps).flatMap(([index, { implicit }]) =>
+      implicit === undefined
+        ? []
+        : [
+            {
+              model_class: 'ImplicitCollectionJobs',
+              encoded_id: stepId(one.record.id, Number(index)),
+              populated_state: 'ok',
+              jobs: jobsIn(one, Number(index)),
+            },
+          ],
+    ),
+  );
+}
+
+function linkTo(id: string, has: (id: string) => boolean): JsonObject | null {
+  return has(id) ? { encoded_id: id } : null;
+}
+
+function runTime(milliseconds: number): string {
+  return new Date(milliseconds).toISOString().replace('Z', '000');
+}

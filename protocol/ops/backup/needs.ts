@@ -1,0 +1,71 @@
+/** Which files of a target snapshots need: what `verify` reads, and what pruning leaves. */
+import { isDomainError } from '../../runtime/errors.js';
+import { FILE_PIECE_BYTES, type Snapshot } from './snapshot.js';
+import { blobsOf, entriesOf, lackingOf, TABLE_NAMES } from './tables.js';
+import type { Area, Target } from './target.js';
+
+export interface Need {
+  area: Area;
+  /** About how many bytes it holds. */
+  size: number;
+  /** What it is a part of, for people. */
+  what: string;
+}
+
+export class Needs {
+  /** By the file's name. It grows with the target, as the index of blobs does with a node. */
+  readonly all = new Map<string, Need>();
+  /** Snapshots share most pieces of their lists, and each is read once. */
+  private readonly listed = new Set<string>();
+
+  constructor(
+    private readonly target: Target,
+    private readonly signal: AbortSignal,
+  ) {}
+
+  /** Gives why a part of its lists cannot be read; what the other parts name is added all the same. */
+  async add({ tables }: Snapshot): Promise<string | undefined> {
+    const { target, all } = this;
+    for (const name of ['store', 'blobs', 'lacking', 'files'] as const) {
+      const { pieces, bytes } = tables[name];
+      const need: Need = { area: 'pieces', size: Math.round(bytes / pieces.length), what: TABLE_NAMES[name] };
+      for (const hash of pieces) all.set(hash, need);
+    }
+    let problem: string | undefined;
+    const read = async (work: () => Promise<void>) => {
+      this.signal.throwIfAborted();
+      await work().catch((error: unknown) => {
+        if (!isDomainError(error, 'backup/damaged')) throw error;
+        problem ??= `${error.data.what}: ${error.data.reason}`;
+      });
+    };
+    let lacking = new Map<string, string>();
+    await read(async () => {
+      lacking = await lackingOf(target, tables.lacking);
+    });
+    for (const hash of tables.blobs.pieces.filter((one) => !this.listed.has(one))) {
+      await read(async () => {
+        let isWhole = true;
+        for await (const { blob, size } of blobsOf(target, { pieces: [hash] })) {
+          if (lacking.has(blob)) isWhole = false;
+          else all.set(blob, { area: 'blobs', size, what: `the user's file ${blob}` });
+        }
+        // Another snapshot with the same list may have what this one lacks.
+        if (isWhole) this.listed.add(hash);
+      });
+    }
+    for (const hash of tables.files.pieces.filter((one) => !this.listed.has(one))) {
+      await read(async () => {
+        for await (const [path, entry] of entriesOf(target, { pieces: [hash] })) {
+          if (entry.is !== 'file') continue;
+          for (const [index, piece] of entry.pieces.entries()) {
+            const size = Math.min(FILE_PIECE_BYTES, entry.size - index * FILE_PIECE_BYTES);
+            all.set(piece, { area: 'pieces', size, what: `the file ${path}` });
+          }
+        }
+        this.listed.add(hash);
+      });
+    }
+    return problem;
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * Removes old snapshots, and then the files that no other one needs, those of killed backups among them. In this order a command that
+ * is killed leaves only files that the next one removes.
+ */
+import { lstat, rm } from 'node:fs/promises';
+import { isBlobId } from '../../blobs/manifest.js';
+import { isDomainError } from '../../runtime/errors.js';
+import { syncPath } from '../../runtime/folders.js';
+import { type BackupDeps, meter } from './copying.js';
+import { backupErrors } from './errors.js';
+import { Needs } from './needs.js';
+import { inPool } from './pool.js';
+import { type Amount, toRemove } from './snapshot.js';
+import { AREAS, namesIn, type Target } from './target.js';
+
+export interface Pruned {
+  removed: number[];
+  kept: number[];
+  freed: Amount;
+}
+
+/** What somebody else has put there stays. */
+const isOurs = (name: string) => isBlobId(name) || /^[0-9a-f]{64}$/.test(name);
+
+/** `target` is locked for writing. Error: `backup/not-pruned`. */
+export async function prune(deps: BackupDeps, target: Target, keep: number): Promise<Pruned> {
+  const ids = await target.ids();
+  const removed = toRemove(ids, keep);
+  const kept = ids.slice(removed.length);
+  const needs = new Needs(target, deps.signal);
+  for (const id of kept) {
+    const reason = await target.snapshot(id).then(
+      (snapshot) => needs.add(snapshot),
+      (error: unknown) => (isDomainError(error, 'backup/damaged') ? String(error.data.reason) : Promise.reject(error)),
+    );
+    if (reason !== undefined) {
+      throw backupErrors('not-pruned', { target: target.path, id, reason, file: target.snapshotFile(id) });
+    }
+  }
+  await target.assertHeld();
+  for (const id of removed) await rm(target.snapshotFile(id));
+  if (removed.length > 0) await syncPath(target.file('snapshots'));
+
+  const freed: Amount = { files: 0, bytes: 0 };
+  const onBytes = meter(deps, 'removing what no snapshot needs', 0);
+  await inPool(deps.signal, async (begin) => {
+    for (const area of AREAS) {
+      for (const fan of (await namesIn(target.file(area))).filter(({ length }) => length === 2)) {
+        await target.assertHeld();
+        for (const name of await namesIn(target.file(area, fan))) {
+          if (needs.all.has(name) || !isOurs(name)) continue;
+          await begin(async () => {
+            const file = target.file(area, fan, name);
+            const { size } = await lstat(file);
+            await rm(file);
+            freed.files += 1;
+            freed.bytes += size;
+            onBytes(size);
+          });
+        }
+      }
+    }
+  });
+  return { removed, kept, freed };
+}

@@ -1,0 +1,288 @@
+/**
+ * Makes a data folder from a snapshot. Every byte is held against its hash on the way. The folder then knows that it was restored: it
+ * is another store, which has confirmed nothing to anybody, and `restored.json` says from which moment.
+ */
+import { chmod, mkdir, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import type { BlobRef } from '../../blobs/blob.js';
+import { errnoOf } from '../../blobs/disk.js';
+import { noteBlobFolder, SUBFOLDER_PREFIX, shareErrors } from '../../blobs/shared-folder.js';
+import { DataFolder, FOLDER_FORMAT, folderErrors, writeDurably } from '../../runtime/data-folder.js';
+import { describeError, isDomainError } from '../../runtime/errors.js';
+import { syncPath } from '../../runtime/folders.js';
+import { randomHex } from '../../runtime/random.js';
+import { STORE, writeStoreFormat } from '../../runtime/store/migrations/store-format.js';
+import { createStoreFrom } from '../../runtime/store/store-snapshots.js';
+import { inBytes, inDate } from '../../runtime/text/amounts.js';
+import { CHUNK_BYTES, CLOCK_SKEW_MAX_MS } from '../../wire/limits.js';
+import {
+  type BackupDeps,
+  type Damage,
+  holdsBlob,
+  isFull,
+  meter,
+  piecesIn,
+  ReadFailure,
+  WRONG_BYTES,
+  writeBlob,
+  writeSynced,
+} from './copying.js';
+import { backupErrors } from './errors.js';
+import { NewFolder, settleTree } from './new-folder.js';
+import { inPool } from './pool.js';
+import { recordRestore } from './record.js';
+import { bytesOfRow } from './rows.js';
+import { bytesOf, type FileEntry, type Snapshot } from './snapshot.js';
+import { blobsOf, entriesOf, lackingOf, pagesOf, TABLE_NAMES } from './tables.js';
+import { refuseNested } from './take.js';
+import type { Target } from './target.js';
+import { damageIn } from './verify.js';
+
+/** A folder without one of these would not start, or would start as something else. */
+const KEYS_AND_OPTIONS = /^[^/]+\.(?:key|yml)$/;
+
+export interface RestoreOptions {
+  folder: string;
+  /** Undefined: the newest. */
+  snapshot?: number | undefined;
+  /** Blobs go into the node's subfolder of it, and not into the data folder. */
+  sharedFolder?: string | undefined;
+  /** Blobs stay out, because the bucket has them. */
+  skipBucket?: boolean | undefined;
+  /** Damaged files stay out and are named. The store and the keys cannot be done without. */
+  skipDamaged?: boolean | undefined;
+}
+
+export interface Restored {
+  folder: string;
+  snapshot: Snapshot;
+  /** What the backup never had, and what was damaged in it. */
+  leftOut: Damage[];
+  notes: string[];
+}
+
+export async function restore(deps: BackupDeps, target: Target, options: RestoreOptions): Promise<Restored> {
+  const snapshot = await target.snapshot(await target.choose(options.snapshot));
+  const found = Math.max(snapshot.folder.format, snapshot.storeFormat ?? 0);
+  if (found > FOLDER_FORMAT) {
+    const what = `Snapshot ${snapshot.id} in ${target.path}, of version ${snapshot.version},`;
+    throw backupErrors('newer', { what, found, format: FOLDER_FORMAT });
+  }
+  if (options.skipBucket && snapshot.bucket === 'none') throw backupErrors('no-bucket');
+  const { sharedFolder } = options;
+  if (sharedFolder !== undefined && !(await stat(sharedFolder).catch(() => undefined))?.isDirectory()) {
+    throw shareErrors('missing', { folder: sharedFolder });
+  }
+  await refuseNested(options.folder, target.path);
+  if (sharedFolder !== undefined) refuseShareInside(sharedFolder, options.folder);
+  let folder: NewFolder | undefined;
+  try {
+    folder = await NewFolder.take(deps, options.folder);
+    return await new Restore(deps, target, snapshot, folder, options).run();
+  } catch (error) {
+    // What stays behind does not start, and the next restore removes it.
+    await folder?.abandon().catch(() => {});
+    const path = resolve(options.folder);
+    if (isFull(error))
+      throw backupErrors('no-room', { folder: path, needed: inBytes(bytesOf(snapshot)) }, { cause: error });
+    if (isDomainError(error) || errnoOf(error) === undefined) throw error;
+    throw folderErrors('unwritable', { folder: path, reason: describeError(error) }, { cause: error });
+  }
+}
+
+function refuseShareInside(sharedFolder: string, folder: string): void {
+  if (`${resolve(sharedFolder)}/`.startsWith(`${resolve(folder)}/`)) {
+    throw shareErrors('in-data-folder', { folder: sharedFolder });
+  }
+}
+
+/** The restore is done by then, and must not fail because the old folder is somebody else's. */
+function runningOn(folder: string) {
+  try {
+    return DataFolder.running(folder);
+  } catch (error) {
+    if (isDomainError(error, 'folder/no-permission')) return undefined;
+    throw error;
+  }
+}
+
+class Restore {
+  private readonly leftOut: Damage[] = [];
+
+  constructor(
+    private readonly deps: BackupDeps,
+    private readonly target: Target,
+    private readonly snapshot: Snapshot,
+    private readonly folder: NewFolder,
+    private readonly options: RestoreOptions,
+  ) {}
+
+  async run(): Promise<Restored> {
+    const { deps, target, snapshot, folder } = this;
+    const { sharedFolder, skipBucket } = this.options;
+    // The store is packed on the disk, and a file system may pack the rest: only what cannot fit is refused at once.
+    const atLeast = snapshot.files.bytes + (skipBucket || sharedFolder !== undefined ? 0 : snapshot.blobs.bytes);
+    if (deps.disk.freeBytes(folder.path) < atLeast / 2) {
+      throw backupErrors('no-room', { folder: folder.path, needed: inBytes(atLeast) });
+    }
+    await this.writeStore();
+    const links = await this.writeFiles();
+    if (sharedFolder !== undefined) {
+      const subfolder = resolve(sharedFolder, `${SUBFOLDER_PREFIX}${target.info.peerId}`);
+      await this.writeBlobs(subfolder);
+      await settleTree(subfolder, folder.owner);
+      await syncPath(sharedFolder);
+      noteBlobFolder(folder.staging, subfolder);
+    } else if (!skipBucket) await this.writeBlobs(join(folder.staging, 'blobs'));
+    await this.writeLinks(links);
+    this.writeIdentity();
+    await folder.finish();
+    return { folder: folder.path, snapshot, leftOut: this.leftOut, notes: await this.notes() };
+  }
+
+  private async writeStore(): Promise<void> {
+    const { deps, target, snapshot } = this;
+    const onBytes = meter(deps, 'the store', snapshot.tables.store.bytes);
+    async function* pages() {
+      for await (const rows of pagesOf(target, snapshot.tables.store, TABLE_NAMES.store)) {
+        deps.signal.throwIfAborted();
+        yield rows;
+        onBytes(rows.reduce((sum, row) => sum + bytesOfRow(row), 0));
+      }
+    }
+    const store = join(this.folder.staging, STORE);
+    await createStoreFrom(store, pages());
+    if (snapshot.storeFormat !== undefined) writeStoreFormat(store, snapshot.storeFormat);
+  }
+
+  /** Gives the symbolic links. They are made when all else is there, so that nothing is written through one. */
+  private writeFiles(): Promise<[path: string, to: string][]> {
+    const { deps, target, snapshot, folder } = this;
+    const onBytes = meter(deps, 'keys, tools and other files', snapshot.files.bytes);
+    return inPool(deps.signal, async (begin) => {
+      const links: [string, string][] = [];
+      for await (const [path, entry] of entriesOf(target, snapshot.tables.files)) {
+        const file = join(folder.staging, path);
+        await mkdir(dirname(file), { recursive: true, mode: 0o700 });
+        if (entry.is === 'link') links.push([path, entry.to]);
+        else if (entry.is === 'file') await begin(() => this.writeFile(path, entry, onBytes));
+        else {
+          await mkdir(file, { recursive: true });
+          await chmod(file, entry.mode | 0o700);
+        }
+      }
+      return links;
+    });
+  }
+
+  private async writeFile(path: string, entry: FileEntry, onBytes: (bytes: number) => void): Promise<void> {
+    const { target } = this;
+    const file = join(this.folder.staging, path);
+    async function* content() {
+      for (const hash of entry.pieces) {
+        const piece = await target.piece(hash, `the file ${path}`);
+        onBytes(piece.length);
+        yield piece;
+      }
+    }
+    try {
+      await writeSynced(this.deps, file, content());
+      await chmod(file, entry.mode);
+      await utimes(file, entry.mtimeMs / 1000, entry.mtimeMs / 1000);
+    } catch (error) {
+      if (KEYS_AND_OPTIONS.test(path)) throw error;
+      this.passOver(error);
+      await rm(file, { force: true });
+    }
+  }
+
+  private async writeBlobs(blobs: string): Promise<void> {
+    const { deps, target, snapshot } = this;
+    const lacking = await lackingOf(target, snapshot.tables.lacking);
+    const onBytes = meter(deps, "users' files", snapshot.blobs.bytes);
+    await mkdir(join(blobs, 'tmp'), { recursive: true });
+    await inPool(deps.signal, async (begin) => {
+      for await (const ref of blobsOf(target, snapshot.tables.blobs)) {
+        await begin(async () => {
+          const file = join(blobs, ref.blob.slice(-2), ref.blob);
+          // A shared folder may have outlived the data folder.
+          if (await holdsBlob(file, ref, deps.signal).catch(() => false)) return onBytes(ref.size);
+          const reason = lacking.get(ref.blob);
+          // A later backup may have brought it.
+          if (reason !== undefined && !(await target.hasBlob(ref))) {
+            this.leftOut.push({ what: `the user's file ${ref.blob}`, reason: `when the backup was made, ${reason}` });
+          } else await this.writeBlob(ref, blobs, file, onBytes).catch((error: unknown) => this.passOver(error));
+        });
+      }
+    });
+  }
+
+  private async writeBlob(ref: BlobRef, blobs: string, to: string, onBytes: (bytes: number) => void): Promise<void> {
+    const { deps, target } = this;
+    const what = `the user's file ${ref.blob}`;
+    const file = join(blobs, 'tmp', randomHex(deps.random, 12));
+    try {
+      const content = piecesIn(target.fileOf('blobs', ref.blob), CHUNK_BYTES);
+      if (!(await writeBlob(deps, ref, content, { file, mode: 0o444, onBytes })))
+        throw target.damage(what, WRONG_BYTES);
+      await chmod(file, 0o444);
+      await mkdir(dirname(to), { recursive: true });
+      await rename(file, to);
+    } catch (error) {
+      await rm(file, { force: true });
+      throw error instanceof ReadFailure ? target.readError(error, what) : error;
+    }
+  }
+
+  private async writeLinks(links: readonly (readonly [string, string])[]): Promise<void> {
+    for (const [path, to] of links) {
+      await symlink(to, join(this.folder.staging, path)).catch((error: unknown) => {
+        // `uploads` was a link to another disk, and is a folder here, with the uploads that were under way.
+        if (errnoOf(error) !== 'EEXIST') throw error;
+      });
+    }
+  }
+
+  /** Throws unless it is damage and the operator has said to go on. */
+  private passOver(error: unknown): void {
+    const damage = damageIn(error);
+    if (!this.options.skipDamaged) throw backupErrors('damaged-file', { target: this.target.path, ...damage });
+    this.leftOut.push(damage);
+  }
+
+  /** As `galaxy-node rejoin` does it. All other fields stay as they were, the format first of all. */
+  private writeIdentity(): void {
+    const { clock, random } = this.deps;
+    const { staging } = this.folder;
+    const { id, takenAt, folder } = this.snapshot;
+    const write = (fields: object) => writeDurably(staging, 'folder.json', `${JSON.stringify(fields, null, 2)}\n`);
+    recordRestore(staging, { snapshot: id, takenAt, restoredAt: Math.floor(clock.now()) });
+    write(folder);
+    const { storeId, boot } = DataFolder.open(staging, this.target.info.kind).beginAnew(
+      randomHex(random, 16),
+      clock.now(),
+    );
+    write({ ...folder, storeId, boot });
+  }
+
+  private async notes(): Promise<string[]> {
+    const { takenAt, path, uid, bucket } = this.snapshot;
+    const { folder } = this;
+    const notes: string[] = [];
+    if (this.deps.clock.now() < takenAt - CLOCK_SKEW_MAX_MS) {
+      notes.push(
+        `This machine's clock is before ${inDate(takenAt)}. Set it right before the start, or ids may repeat.`,
+      );
+    }
+    if (uid !== 0 && (await stat(folder.path)).uid === 0) {
+      notes.push(`The files belong to root. Give them to the service's user: chown -R USER: ${folder.path}`);
+    }
+    if (bucket === 'skipped' || this.options.skipBucket)
+      notes.push("Users' files were not restored: the bucket has them.");
+    const original = path === folder.path ? undefined : runningOn(path);
+    if (original !== undefined) {
+      notes.push(`The original still runs on ${path} (process ${original.pid}). Do not start this copy beside it.`);
+    }
+    return notes;
+  }
+}

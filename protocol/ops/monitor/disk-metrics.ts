@@ -1,0 +1,72 @@
+/** Files and the disks under them: the same on a node and in the repository. */
+import { statfsSync } from 'node:fs';
+import type { BlobStore } from '../../blobs/blob.js';
+import type { ScrubStatus } from '../../blobs/scrub.js';
+import type { DeletionStatus } from '../../deletion/deletion.js';
+import type { Part } from '../../runtime/lifecycle.js';
+import type { Metrics } from './metrics.js';
+import { inSeconds } from './samples.js';
+
+export interface DiskSources {
+  /** By the value of the label `folder`. */
+  folders: Record<string, string>;
+  /** It is not asked for before the part that is returned has started. */
+  blobs(): Pick<BlobStore, 'usage' | 'room' | 'onAdded'>;
+  scrub: { status(): ScrubStatus };
+  deletion: { status(): DeletionStatus };
+}
+
+export function declareDisk(metrics: Metrics, { folders, blobs, scrub, deletion }: DiskSources): Part {
+  const disks = metrics.once(() => Object.entries(folders).map(([name, path]) => ({ name, ...statfsSync(path) })));
+  metrics.gauges(
+    'galaxy_disk_size_bytes',
+    'Size of the file system under the data folder or the shared folder.',
+    ['folder'],
+    () => disks().map(({ name, blocks, bsize }) => [[name], blocks * bsize]),
+  );
+  metrics.gauges('galaxy_disk_available_bytes', 'Free space on that file system.', ['folder'], () =>
+    disks().map(({ name, bavail, bsize }) => [[name], bavail * bsize]),
+  );
+  metrics.gauge(
+    'galaxy_disk_room_bytes',
+    'What may still be written: the free space less minFreeBytes and reservations.',
+    () => blobs().room(),
+  );
+
+  const usage = metrics.once(() => blobs().usage());
+  metrics.gauge(
+    'galaxy_disk_room_for_copies_bytes',
+    'Room for copies from other nodes, within capacityBytes.',
+    () => usage().freeBytes,
+  );
+  metrics.gauge('galaxy_files', 'Files that are kept here, including copies for others.', () => usage().blobs);
+  metrics.gauge('galaxy_files_bytes', 'Size of the files that are kept here.', () => usage().bytes);
+  const added = metrics.counter(
+    'galaxy_files_added_bytes_total',
+    'Size of the files that were added: uploads, outputs and copies.',
+  );
+  metrics.gauge('galaxy_files_awaiting_deletion_bytes', 'Size of the files that nothing refers to any more.', () => {
+    const { waiting, lookedAt } = deletion.status();
+    return lookedAt === null ? undefined : waiting.bytes;
+  });
+
+  const scrubbed = metrics.once(() => scrub.status());
+  metrics.gauge(
+    'galaxy_scrub_damaged_files',
+    'Damaged files that were not fetched again yet.',
+    () => scrubbed().damaged.objects,
+  );
+  metrics.gauge('galaxy_scrub_unreadable_files', 'Files that the disk cannot read.', () => scrubbed().unreadable);
+  metrics.total('galaxy_scrub_healed_files_total', 'Damaged files that were fetched again.', () => scrubbed().healed);
+  metrics.gauge('galaxy_scrub_last_round_age_seconds', 'Time since the last check of all files ended.', () =>
+    inSeconds(scrubbed().checkedAgoMs),
+  );
+
+  let release = () => {};
+  return {
+    start: async () => {
+      release = blobs().onAdded(({ size }) => added.inc(size));
+    },
+    stop: async () => release(),
+  };
+}

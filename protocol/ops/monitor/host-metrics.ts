@@ -1,0 +1,49 @@
+/** Connections, fast lanes, gossip and the DHT. A node that stands alone has no host, and none of these series. */
+import type { HostFigures } from '../../runtime/p2p/host.js';
+import type { Metrics, Sample } from './metrics.js';
+import { samplesOf } from './samples.js';
+
+export function declareHost(metrics: Metrics, read: () => HostFigures | undefined): void {
+  const host = metrics.once(read);
+  const topics = () => Object.entries(host()?.topics ?? {});
+  metrics.gauge('galaxy_p2p_peers', 'Peers with an open connection.', () => host()?.peers);
+  metrics.gauge('galaxy_p2p_streams', 'Open streams to and from peers.', () => host()?.streams);
+  metrics.gauge('galaxy_fast_lanes', 'Open fast lanes for large files.', () => host()?.lanes?.open);
+  metrics.totals(
+    'galaxy_fast_lanes_total',
+    'Fast lanes by result: dialled, accepted, missed (asked for in vain, or broken) or refused (a caller without a key).',
+    ['result'],
+    () => {
+      const lanes = host()?.lanes;
+      return samplesOf(lanes && { ...lanes.opened, missed: lanes.missed, refused: lanes.refused });
+    },
+  );
+  metrics.totals(
+    'galaxy_fast_lane_bytes_total',
+    'Bytes on fast lanes. The direction is sent or received.',
+    ['direction'],
+    () => samplesOf(host()?.lanes?.bytes),
+  );
+  metrics.gauges('galaxy_gossip_subscribers', 'Connected peers that listen to a gossip topic.', ['topic'], () =>
+    topics().map(([topic, { subscribers }]) => [[topic], subscribers]),
+  );
+  metrics.totals('galaxy_gossip_published_total', 'Gossip messages that were published here.', ['topic'], () =>
+    topics().map(([topic, { published }]) => [[topic], published]),
+  );
+  metrics.totals(
+    'galaxy_gossip_received_total',
+    'Gossip messages from others. The verdict is accept, ignore or reject.',
+    ['topic', 'verdict'],
+    () =>
+      topics().flatMap(([topic, { received }]) =>
+        Object.entries(received).map(([verdict, count]): Sample => [[topic, verdict], count]),
+      ),
+  );
+  metrics.gauge('galaxy_dht_routing_table_peers', 'Peers in the routing table of the DHT.', () => host()?.dht?.peers);
+  metrics.totals('galaxy_dht_provides_total', 'Announcements to the DHT. The result is ok or failed.', ['result'], () =>
+    samplesOf(host()?.dht?.provides),
+  );
+  metrics.totals('galaxy_dht_lookups_total', 'Searches in the DHT. The result is found or none.', ['result'], () =>
+    samplesOf(host()?.dht?.lookups),
+  );
+}

@@ -1,0 +1,58 @@
+/** The port of `metrics.listen`. It is a server of its own, so it answers while the usual one is not open yet or is flooded. */
+import { once } from 'node:events';
+import { createServer, type IncomingMessage, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { splitHostPort, whyNotListening } from '../../runtime/p2p/listen.js';
+import { monitorErrors } from './errors.js';
+
+export interface MonitorAnswer {
+  status: number;
+  headers: Record<string, string>;
+  body: string;
+}
+
+const CONNECTIONS_MAX = 64;
+const REQUEST_MS = 10_000;
+/** A client that stops reading must not keep its connection. */
+const SILENCE_MS = 60_000;
+
+export class MonitorPort {
+  private readonly server: Server;
+  /** http://HOST:PORT; undefined while it does not listen. */
+  url: string | undefined;
+
+  /** `answer` never rejects. */
+  constructor(
+    answer: (path: string, request: IncomingMessage) => Promise<MonitorAnswer>,
+    private readonly listen: string,
+  ) {
+    const limits = { requestTimeout: REQUEST_MS, connectionsCheckingInterval: REQUEST_MS };
+    this.server = createServer(limits, async (request, response) => {
+      const path = (request.url ?? '').replace(/\/?(\?.*)?$/, '');
+      const { status, headers, body } = await answer(path, request);
+      response.writeHead(status, headers).end(body);
+    });
+    this.server.maxConnections = CONNECTIONS_MAX;
+    this.server.timeout = SILENCE_MS;
+  }
+
+  /** Error: `monitor/cannot-listen`. */
+  async start(): Promise<void> {
+    const { host, port } = splitHostPort(this.listen);
+    try {
+      await once(this.server.listen({ host, port }), 'listening');
+    } catch (cause) {
+      throw monitorErrors('cannot-listen', { address: this.listen, reason: whyNotListening(cause) }, { cause });
+    }
+    const bound = (this.server.address() as AddressInfo).port;
+    this.url = `http://${host.includes(':') ? `[${host}]` : host}:${bound}`;
+  }
+
+  async stop(): Promise<void> {
+    if (this.url === undefined) return;
+    this.url = undefined;
+    const closed = once(this.server.close(), 'close');
+    this.server.closeAllConnections();
+    await closed;
+  }
+}

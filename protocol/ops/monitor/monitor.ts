@@ -1,0 +1,180 @@
+/**
+ * What a node or a coordinator tells those who watch it: /healthz, /readyz and /metrics (docs/MONITORING.md). The doors hand
+ * these paths to `answer`, and so does the port of `metrics.listen`.
+ *
+ *   starting → running → stopping
+ *
+ * The monitor starts before all other parts and stops after them. `running` starts after them and stops before them.
+ * While metrics are off, no library is loaded, no timer runs while nothing happens, and no request is counted.
+ */
+import type { IncomingMessage } from 'node:http';
+import { isLoopbackHost } from '../../runtime/addresses.js';
+import type { Cancel, Clock } from '../../runtime/clock.js';
+import { describeError } from '../../runtime/errors.js';
+import type { OpenEventLoop } from '../../runtime/event-loop.js';
+import { Background, type Part } from '../../runtime/lifecycle.js';
+import type { Logger } from '../../runtime/logging/logger.js';
+import { splitHostPort } from '../../runtime/p2p/listen.js';
+import { type Port, whyNoMetrics } from './access.js';
+import { monitorErrors } from './errors.js';
+import { type CountRequest, declareHttp } from './http-metrics.js';
+import { LoopWatch } from './loop-watch.js';
+import type { Metrics } from './metrics.js';
+import { type MonitorAnswer, MonitorPort } from './monitor-port.js';
+import type { LoopOptions, MetricsOptions } from './options.js';
+import { declareProcess } from './process-metrics.js';
+import { decideReadiness, type NodeFacts, type Phase, REASONS, type Readiness } from './readiness.js';
+import { StoreWatch, type WatchedStore } from './store-watch.js';
+
+export const MONITOR_PATHS: readonly string[] = ['/healthz', '/readyz', '/metrics'];
+
+export interface MonitorDeps {
+  program: 'node' | 'coordinator';
+  clock: Clock;
+  log: Logger;
+  /** Without it the event loop is not watched. */
+  eventLoop?: OpenEventLoop | undefined;
+}
+
+/** What a door needs. */
+export type MonitorDoor = Pick<Monitor, 'answer' | 'countRequest' | 'loop'>;
+
+const HEADERS = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
+
+export class Monitor implements Part {
+  /** Undefined while metrics are off. What is declared here is read only while all parts run. */
+  readonly metrics: Metrics | undefined;
+  /** Undefined while metrics are off. */
+  readonly countRequest: CountRequest | undefined;
+  /** It watches while all parts run: a start and a stop hold nobody up. */
+  readonly loop: LoopWatch;
+  /** The root adds it after the parts that serve users. */
+  readonly running: Part = {
+    start: async () => {
+      this.phase = 'running';
+      this.loop.start();
+    },
+    stop: async () => {
+      this.phase = 'stopping';
+      this.loop.stop();
+    },
+  };
+  private phase: Phase = 'starting';
+  private nodeFacts: (() => NodeFacts) | undefined;
+  private readonly background: Background;
+  private readonly store: StoreWatch;
+  private readonly port: MonitorPort | undefined;
+  private readonly timeLoop: (() => Cancel) | undefined;
+  private stopTiming: Cancel | undefined;
+
+  static async create(deps: MonitorDeps, options: MetricsOptions & Partial<LoopOptions>): Promise<Monitor> {
+    const isOn = options['metrics.listen'] !== null || options['metrics.token'] !== null;
+    return new Monitor(deps, options, isOn ? (await import('./metrics.js')).Metrics.create(deps.log) : undefined);
+  }
+
+  private constructor(
+    private readonly deps: MonitorDeps,
+    private readonly options: MetricsOptions & Partial<LoopOptions>,
+    metrics: Metrics | undefined,
+  ) {
+    const { program, clock, log } = deps;
+    const listen = options['metrics.listen'];
+    this.background = new Background({ log });
+    this.port = listen === null ? undefined : new MonitorPort((...asked) => this.answer(...asked, 'own'), listen);
+    if (metrics !== undefined) this.declareReadiness(metrics);
+    this.timeLoop = metrics && declareProcess(metrics, program, clock);
+    this.loop = new LoopWatch({ clock, log, open: deps.eventLoop, metrics }, options);
+    this.countRequest = metrics && declareHttp(metrics, clock);
+    this.store = new StoreWatch({ clock, background: this.background, metrics });
+    // A part that has not loaded its state yet would report zeros that are not true.
+    this.metrics = metrics?.when(() => this.phase === 'running');
+  }
+
+  /** Where the separate port serves the metrics; undefined without one. */
+  get metricsUrl(): string | undefined {
+    return this.port?.url && `${this.port.url}/metrics`;
+  }
+
+  /** Error: `monitor/cannot-listen`. */
+  async start(): Promise<void> {
+    const { 'metrics.listen': listen, 'metrics.token': token } = this.options;
+    await this.port?.start();
+    this.stopTiming ??= this.timeLoop?.();
+    if (listen === null) return;
+    const url = this.metricsUrl;
+    if (token !== null || isLoopbackHost(splitHostPort(listen).host)) this.deps.log.info({ url }, 'metrics are served');
+    else this.deps.log.warn({ url }, 'metrics are served to everybody who reaches this port; metrics.token closes it');
+  }
+
+  async stop(): Promise<void> {
+    this.stopTiming?.();
+    await this.port?.stop();
+    await this.background.stop();
+  }
+
+  watchStore(store: WatchedStore, folder: string): void {
+    this.store.watch(store, folder);
+  }
+
+  watchNode(facts: () => NodeFacts): void {
+    this.nodeFacts = facts;
+  }
+
+  readiness(): Readiness {
+    if (this.phase === 'running') this.store.tryAgain();
+    return decideReadiness(this.phase, this.store.facts(), this.nodeFacts?.());
+  }
+
+  /** Never rejects. */
+  async answer(
+    path: string,
+    request: Pick<IncomingMessage, 'method' | 'headers'>,
+    port: Port = 'usual',
+  ): Promise<MonitorAnswer> {
+    if (!MONITOR_PATHS.includes(path)) return refusal(404, 'no-such-path');
+    if (request.method !== 'GET' && request.method !== 'HEAD') return refusal(405, 'only-get', { allow: 'GET, HEAD' });
+    try {
+      if (path === '/metrics') return await this.answerMetrics(port, request.headers.authorization);
+      const { program } = this.deps;
+      if (path === '/healthz') return json(200, { program, alive: true });
+      const readiness = this.readiness();
+      return json(readiness.ready ? 200 : 503, { program, ...readiness });
+    } catch (error) {
+      this.deps.log.error({ path, err: error }, 'a request for health or metrics failed');
+      return text(500, 'This failed. The log says why.');
+    }
+  }
+
+  private async answerMetrics(port: Port, authorization: string | undefined): Promise<MonitorAnswer> {
+    const why = whyNoMetrics(this.options, port, authorization);
+    if (why === 'bad-token') return refusal(401, why, { 'www-authenticate': 'Bearer realm="metrics"' });
+    if (why !== undefined || this.metrics === undefined) return refusal(404, why ?? 'off');
+    const { contentType, text: body } = await this.metrics.scrape();
+    return { status: 200, headers: { ...HEADERS, 'content-type': contentType }, body };
+  }
+
+  private declareReadiness(metrics: Metrics): void {
+    const now = metrics.once(() => this.readiness());
+    metrics.gauge('galaxy_ready', '1 while /readyz answers 200.', () => Number(now().ready));
+    metrics.gauges('galaxy_not_ready', '1 for each reason that /readyz gives, and 0 for the others.', ['reason'], () =>
+      Object.keys(REASONS).map((reason) => [[reason], Number(now().reasons.some(({ code }) => code === reason))]),
+    );
+  }
+}
+
+function json(status: number, value: object): MonitorAnswer {
+  const headers = { ...HEADERS, 'content-type': 'application/json; charset=utf-8' };
+  return { status, headers, body: `${JSON.stringify(value)}\n` };
+}
+
+function text(status: number, line: string, more: Record<string, string> = {}): MonitorAnswer {
+  return { status, headers: { ...HEADERS, 'content-type': 'text/plain; charset=utf-8', ...more }, body: `${line}\n` };
+}
+
+function refusal(
+  status: number,
+  why: Parameters<typeof monitorErrors>[0],
+  more?: Record<string, string>,
+): MonitorAnswer {
+  return text(status, describeError(monitorErrors(why)), more);
+}

@@ -1,0 +1,99 @@
+/**
+ * Follows the writes of the store, for readiness and for metrics.
+ *
+ * A program that is not ready may get no requests, and then nothing would ever show that its disk works again. So after a
+ * failed write, whoever asks sets off a write that changes nothing.
+ */
+import { readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { type Clock, sleep } from '../../runtime/clock.js';
+import { isDomainError } from '../../runtime/errors.js';
+import type { Background } from '../../runtime/lifecycle.js';
+import type { Store } from '../../runtime/store/store.js';
+import type { Metrics } from './metrics.js';
+import type { StoreFacts } from './readiness.js';
+
+export type WatchedStore = Pick<Store, 'commit' | 'onBatch'>;
+
+const TRY_EVERY_MS = 5000;
+const SIZE_EVERY_MS = 60_000;
+const BUCKETS = [0.0005, 0.002, 0.01, 0.025, 0.1, 0.25, 1, 5];
+
+export class StoreWatch {
+  private store: WatchedStore | undefined;
+  private lastWrite: StoreFacts['lastWrite'] = 'saved';
+  private begunAt: number | undefined;
+  private endedAt = 0;
+  private commits = 0;
+  private failures = 0;
+  private sizeBytes: number | undefined;
+  private readonly duration: { observe(seconds: number): void } | undefined;
+
+  constructor(private readonly deps: { clock: Clock; background: Background; metrics: Metrics | undefined }) {
+    const { metrics } = deps;
+    metrics?.total('galaxy_store_commits_total', 'Changes that were saved in the store.', () => this.commits);
+    metrics?.total('galaxy_store_write_failures_total', 'Writes to the store that failed.', () => this.failures);
+    metrics?.gauge('galaxy_store_size_bytes', 'Size of the store, measured once a minute.', () => this.sizeBytes);
+    this.duration = metrics?.histogram(
+      'galaxy_store_write_duration_seconds',
+      'Time of one write with its fsync. Commits that wait together share a write.',
+      [],
+      BUCKETS,
+    );
+  }
+
+  watch(store: WatchedStore, folder: string): void {
+    const { clock, background, metrics } = this.deps;
+    this.store = store;
+    store.onBatch?.((batch) => {
+      const now = clock.monotonic();
+      if (batch.is === 'begun') {
+        this.begunAt = now;
+        return;
+      }
+      this.duration?.observe((now - (this.begunAt ?? now)) / 1000);
+      this.begunAt = undefined;
+      this.endedAt = now;
+      if (batch.failure === undefined) {
+        this.commits += batch.commits;
+        this.lastWrite = 'saved';
+      } else {
+        this.failures += 1;
+        this.lastWrite = isDomainError(batch.failure, 'store/full') ? 'no-space' : 'failed';
+      }
+    });
+    if (metrics === undefined) return;
+    // The files grow in number with the data, so no scrape looks at them.
+    background.run('measuring the store', async (signal) => {
+      for (;;) {
+        this.sizeBytes = await sizeOf(folder, signal).catch(() => undefined);
+        await sleep(clock, SIZE_EVERY_MS, signal);
+      }
+    });
+  }
+
+  facts(): StoreFacts {
+    const { begunAt, lastWrite } = this;
+    return { lastWrite, writingMs: begunAt === undefined ? 0 : this.deps.clock.monotonic() - begunAt };
+  }
+
+  /** Does nothing while the store is well. Its result shows in later `facts`. */
+  tryAgain(): void {
+    const { clock, background } = this.deps;
+    if (this.lastWrite === 'saved' || this.begunAt !== undefined) return;
+    if (clock.monotonic() - this.endedAt < TRY_EVERY_MS) return;
+    background.run('trying the store', async () => {
+      await this.store?.commit([{ ns: 'monitor', key: 'try', delete: true }]).catch(() => {});
+    });
+  }
+}
+
+async function sizeOf(folder: string, signal: AbortSignal): Promise<number> {
+  let bytes = 0;
+  for (const name of await readdir(folder)) {
+    signal.throwIfAborted();
+    // The database deletes files as it compacts them.
+    bytes += (await stat(join(folder, name)).catch(() => undefined))?.size ?? 0;
+  }
+  return bytes;
+}

@@ -1,0 +1,345 @@
+/**
+ * One step through the log of one account. Entries only say which things have changed. The rows are made from the folded
+ * records, which are the same in whatever order and however often entries arrive. So a job that ran twice, or whose user moved,
+ * or whose log was merged from two homes, is one row.
+ *
+ * A row may need a record that another segment has not brought yet. Its task then waits for an entry about that record.
+ */
+import type { Content } from '../../account/content.js';
+import { entrySchemas } from '../../account/entries.js';
+import { type Entry, stampOf } from '../../account/entry.js';
+import type { DatasetRecord, JobRecord, RecordKind } from '../../account/records.js';
+import type { Notes } from './notes.js';
+import { isCopiedJob, isCopiedRun } from './origin.js';
+import { accountRow, type Happening, jobRow, pseudonym, runRow, storageRow } from './rows.js';
+import { type Found, msOf, type StoredLog } from './stored-log.js';
+import type { Change, TableName } from './tables.js';
+import { jobOfStep, MARKS_MAX, stepsAt } from './workflow-steps.js';
+
+const ENTRIES_MAX = 200;
+const WAITING_MAX = 2000;
+const NESTING_MAX = 50;
+const ID = /^[0-9a-f]{16}$/;
+
+export interface SliceDeps {
+  log: StoredLog;
+  /** What the slice writes here is dropped if it fails. */
+  notes: Notes;
+  key: Uint8Array;
+  /** Another one each time the tables are made anew. */
+  generation: string;
+  nameOf(peer: string): string | undefined;
+  /** A node counts only what was made at it, although it holds the logs of others. The coordinator counts everything. */
+  self: string | undefined;
+}
+
+/** In this order, because each may add tasks of the kinds after it. */
+const TASKS = ['steps', 'step', 'run', 'job', 'dataset', 'owner'] as const;
+type Task = (typeof TASKS)[number];
+
+interface Cursor {
+  /** The last entry that was read, by segment. */
+  read: Record<string, number>;
+  waiting: [missing: string, task: Task, subject: string][];
+  isPurged: boolean;
+}
+
+interface Purge {
+  at: number;
+  isRepeated: boolean;
+}
+
+/** `isDone`: nothing of the account is left to read. */
+export async function nextSlice(deps: SliceDeps, account: string): Promise<{ changes: Change[]; isDone: boolean }> {
+  const { log, notes, generation, self } = deps;
+  const ends = await log.ends(account);
+  let cursor = (await notes.find<Cursor>(generation, account)) ?? { read: {}, waiting: [], isPurged: false };
+  const unread = () => ends.filter(([segment, seq]) => seq > (cursor.read[segment] ?? 0));
+  if (unread().length === 0) return { changes: [], isDone: true };
+  const writers = self === undefined ? undefined : await log.writersAt(self, account);
+  if (writers?.size === 0) return { changes: [], isDone: true };
+  await log.refold(account);
+  // The whole log of a purged account is read once more, and its rows are written without the pseudonym.
+  if (!cursor.isPurged && (await log.record(account, 'account', account))?.record.purged) {
+    cursor = { read: {}, waiting: [], isPurged: true };
+  }
+  const slice = new Slice(deps, account, cursor, writers);
+  let room = ENTRIES_MAX;
+  for (const [segment, last] of unread()) {
+    if (room <= 0 || slice.isFull) break;
+    const from = (cursor.read[segment] ?? 0) + 1;
+    for (const entry of await log.entries(segment, from, Math.min(last, from + room - 1))) {
+      if (slice.isFull) break;
+      await slice.see(entry);
+      cursor.read[segment] = entry.seq;
+      room -= 1;
+    }
+  }
+  const changes = await slice.work();
+  notes.put(generation, account, cursor);
+  return { changes, isDone: unread().length === 0 };
+}
+
+/** Those of a page of accounts that have entries which were not read yet. */
+export async function withUnread(
+  { log, notes, generation }: Pick<SliceDeps, 'log' | 'notes' | 'generation'>,
+  page: readonly string[],
+): Promise<string[]> {
+  const cursorOf = async (account: string) => [account, await notes.find<Cursor>(generation, account)] as const;
+  const cursors = new Map(await Promise.all(page.map(cursorOf)));
+  const unread = new Set<string>();
+  for (const [segment, seq] of await log.endsOfPage(page)) {
+    const [account = ''] = segment.split('/');
+    if (seq > (cursors.get(account)?.read[segment] ?? 0)) unread.add(account);
+  }
+  return page.filter((account) => unread.has(account));
+}
+
+class Slice {
+  private readonly tasks = new Map<Task, Set<string>>(TASKS.map((task) => [task, new Set()]));
+  private readonly records = new Map<string, Promise<unknown>>();
+  private readonly changes: Change[] = [];
+  private readonly pass: string;
+  private readonly user: string | null;
+  private marks = 0;
+
+  constructor(
+    private readonly deps: SliceDeps,
+    private readonly account: string,
+    private readonly cursor: Cursor,
+    private readonly writers: ReadonlySet<string> | undefined,
+  ) {
+    this.pass = cursor.isPurged ? `${deps.generation} purged` : deps.generation;
+    this.user = cursor.isPurged ? null : pseudonym(deps.key, 'user', account);
+  }
+
+  /** A few entries can stand for very many jobs of a workflow. */
+  get isFull(): boolean {
+    return this.marks >= MARKS_MAX;
+  }
+
+  async see(entry: Entry): Promise<void> {
+    const { type, payload } = entry;
+    const { id } = payload;
+    if (typeof id !== 'string' || !ID.test(id)) return;
+    for (const [missing, task, subject] of this.cursor.waiting) if (missing === id) this.add(task, subject);
+    this.cursor.waiting = this.cursor.waiting.filter(([missing]) => missing !== id);
+    if (type.startsWith('job.')) this.add('job', id);
+    else if (type === 'dataset.created') await this.seeDataset(id, entry);
+    else if (type === 'dataset.purged') await this.seePurge('dataset', id, entry);
+    else if (type === 'account.purged') await this.seePurge('owner', this.account, entry);
+    else if (type === 'account.created' || (type === 'account.updated' && 'email' in payload)) {
+      this.add('owner', this.account);
+    } else if (type === 'invocation.ended') this.add('run', id);
+    else if (type === 'invocation.created') {
+      this.add('run', id);
+      this.add('steps', id);
+    } else if (type === 'invocation.advanced') {
+      const { data } = entrySchemas[type].safeParse(payload);
+      for (const [step, { jobs = 1 }] of Object.entries(data?.steps ?? {})) {
+        if (jobs < 2 || this.marks >= 2 * MARKS_MAX) continue;
+        this.add('step', `${id}/${step}`);
+        this.marks += Math.min(jobs, MARKS_MAX);
+      }
+    }
+  }
+
+  async work(): Promise<Change[]> {
+    for (const [task, subjects] of this.tasks) for (const subject of subjects) await this[task](subject);
+    return this.changes;
+  }
+
+  /** What a run left beside its declared outputs is not in its outcome. Its sizes are added up for each attempt. */
+  private async seeDataset(id: string, entry: Entry): Promise<void> {
+    this.add('dataset', id);
+    if (entry.payload.made === undefined || entry.payload.output !== undefined) return;
+    const found = await this.get('dataset', id);
+    if (found === undefined || found.contentStamp !== stampOf(entry)) return;
+    const { job, made, content, copiedFrom } = found.record;
+    if (job === undefined || made === undefined || content === undefined || copiedFrom !== undefined) return;
+    const name = `found/${job}/${made.epoch}/${made.attempt}`;
+    this.note(name, ((await this.noted<number>(name)) ?? 0) + content.size);
+    this.add('job', job);
+  }
+
+  /** A record says that it is purged, and not since when. The earliest entry counts. */
+  private async seePurge(task: 'dataset' | 'owner', id: string, { time }: Entry): Promise<void> {
+    const before = await this.noted<Purge>(`purged/${id}`);
+    const at = Math.min(msOf(time), before?.at ?? Number.POSITIVE_INFINITY);
+    this.note(`purged/${id}`, { at, isRepeated: before !== undefined } satisfies Purge);
+    this.add(task, id);
+  }
+
+  private async steps(id: string): Promise<void> {
+    const place = await this.placeOf(id, 'steps', id);
+    if (place === undefined) return;
+    const version = await this.get('workflowVersion', place.root.version);
+    const steps = version && (await stepsAt(version.record, place.path));
+    if (steps === undefined) return this.wait(place.root.version, 'steps', id);
+    for (let step = 0; step < steps; step++) this.mark(jobOfStep(id, step, 0), place.root.id);
+  }
+
+  private async step(subject: string): Promise<void> {
+    const [id = '', step = ''] = subject.split('/');
+    const place = await this.placeOf(id, 'step', subject);
+    if (place === undefined) return;
+    const jobs = Math.min(place.run.steps[step]?.jobs ?? 1, MARKS_MAX);
+    for (let number = 1; number < jobs; number++) this.mark(jobOfStep(id, step, number), place.root.id);
+  }
+
+  private mark(job: string, run: string): void {
+    this.note(`run/${job}`, run);
+    this.add('job', job);
+  }
+
+  /** The outermost run around a subworkflow, and the steps that lead from there to it. */
+  private async placeOf(id: string, task: Task, subject: string) {
+    const run = (await this.get('invocation', id))?.record;
+    const path: number[] = [];
+    let missing = id;
+    for (let root = run; run && root; root = (await this.get('invocation', missing))?.record) {
+      if (root.parent === undefined) return { run, root, path };
+      if (path.unshift(root.parent.step) > NESTING_MAX) return undefined;
+      missing = root.parent.invocation;
+    }
+    this.wait(missing, task, subject);
+    return undefined;
+  }
+
+  private async run(id: string): Promise<void> {
+    const found = await this.get('invocation', id);
+    if (found === undefined || found.record.parent !== undefined) return;
+    const { record } = found;
+    const version = await this.get('workflowVersion', record.version);
+    if (version === undefined) this.wait(record.version, 'run', id);
+    const facts = { workflow: this.hidden('workflow', record.workflow), steps: version?.record.steps };
+    const row = runRow(record, { id: this.hidden('run', id), user: this.user, ...facts });
+    this.put('workflow_runs', row, found, { gone: isCopiedRun(record, found.writtenAt) });
+  }
+
+  private async job(id: string): Promise<void> {
+    const found = await this.get('job', id);
+    if (found === undefined) return;
+    const { record } = found;
+    const { outcome } = record;
+    if (outcome) for (const dataset of Object.values(record.outputs)) this.add('dataset', dataset);
+    const run = await this.noted<string>(`run/${id}`);
+    const bytesFound = outcome && (await this.noted<number>(`found/${id}/${outcome.epoch}/${outcome.attempt}`));
+    const row = jobRow(record, {
+      id: this.hidden('job', id),
+      user: this.user,
+      nameOf: this.deps.nameOf,
+      bytesIn: outcome ? await this.bytesIn(record) : null,
+      bytesFound: bytesFound ?? 0,
+      run: run === undefined ? null : this.hidden('run', run),
+    });
+    const ranHere = Object.values(record.attempts).some(({ executor }) => executor === this.deps.self);
+    this.put('jobs', row, found, { gone: isCopiedJob(record, found.writtenAt), isOwn: ranHere });
+  }
+
+  /** A run names the datasets that it read, which includes the elements of collections. */
+  private async bytesIn({ id, inputs, outcome }: JobRecord): Promise<number | null> {
+    const named = Object.values(inputs).flatMap((list) => list.filter(({ kind }) => kind === 'dataset'));
+    const datasets = outcome?.inputBlobs ? Object.keys(outcome.inputBlobs) : named.map((input) => input.id);
+    let bytes = 0;
+    for (const input of new Set(datasets.filter((one) => ID.test(one)))) {
+      const owner = (await this.get('dataset', input)) ? this.account : await this.deps.log.ownerOf(input);
+      const dataset = owner === undefined ? undefined : (await this.get('dataset', input, owner))?.record;
+      const content = dataset && (await this.contentOf(dataset, owner));
+      if (content === undefined) {
+        this.wait(dataset?.job ?? input, 'job', id);
+        return null;
+      }
+      bytes += content.size;
+    }
+    return bytes;
+  }
+
+  private async dataset(id: string): Promise<void> {
+    const found = await this.get('dataset', id);
+    if (found === undefined) return;
+    const { record } = found;
+    const content = await this.contentOf(record);
+    const job = record.job === undefined ? undefined : (await this.get('job', record.job))?.record;
+    if (content === undefined) {
+      // The end of a job brings its own outputs here by itself, but not the copies that were made of them meanwhile.
+      const isOutput = job !== undefined && job.outputs[record.output ?? ''] === id;
+      if (record.job !== undefined && !isOutput) this.wait(record.job, 'dataset', id);
+      return;
+    }
+    const isCopy = record.copiedFrom !== undefined || job?.copiedFrom !== undefined;
+    for (const [happening, moved] of await this.lifeOf('dataset', found)) {
+      this.put('storage', storageRow(content, isCopy, happening), found, { moved });
+    }
+  }
+
+  private async contentOf({ content, job, output }: DatasetRecord, owner = this.account): Promise<Content | undefined> {
+    if (content !== undefined || job === undefined || output === undefined) return content;
+    const outputs = (await this.get('job', job, owner))?.record.outcome?.outputs;
+    return outputs && Object.hasOwn(outputs, output) ? outputs[output] : undefined;
+  }
+
+  private async owner(): Promise<void> {
+    const found = await this.get('account', this.account);
+    if (found === undefined) return;
+    for (const [happening, moved] of await this.lifeOf('account', found)) {
+      this.put('accounts', accountRow(found.record, happening), found, { moved });
+    }
+  }
+
+  private async lifeOf(kind: 'dataset' | 'account', found: Found<typeof kind>): Promise<[Happening, boolean][]> {
+    const { id, purged } = found.record;
+    const of = (event: Happening['event'], at: number): Happening => ({
+      id: this.hidden(`${kind} ${event}`, id),
+      user: this.user,
+      event,
+      at,
+    });
+    const life: [Happening, boolean][] = [[of('made', found.writtenAt), false]];
+    const purge = purged ? await this.noted<Purge>(`purged/${id}`) : undefined;
+    if (purge) life.push([of('purged', purge.at), purge.isRepeated]);
+    return life;
+  }
+
+  private put(
+    table: TableName,
+    row: Pick<Change, 'id' | 'day'>,
+    { writer, isRepeated }: Found<RecordKind>,
+    { gone = false, moved = false, isOwn = false },
+  ): void {
+    const counts = isOwn || (this.writers?.has(writer) ?? true);
+    // Only what was created twice can have counted here before.
+    if (!counts && !isRepeated) return;
+    const kept = gone || !counts ? { id: row.id, day: row.day, gone: true } : row;
+    this.changes.push({ ...kept, table, moved: moved || isRepeated });
+  }
+
+  private add(task: Task, subject: string): void {
+    this.tasks.get(task)?.add(subject);
+  }
+
+  private wait(missing: string, task: Task, subject: string): void {
+    const { waiting } = this.cursor;
+    if (waiting.some((one) => one[0] === missing && one[1] === task && one[2] === subject)) return;
+    if (waiting.push([missing, task, subject]) > WAITING_MAX) waiting.shift();
+  }
+
+  private get<K extends RecordKind>(kind: K, id: string, owner = this.account): Promise<Found<K> | undefined> {
+    const name = `${owner}/${kind}/${id}`;
+    if (this.records.size > 10 * ENTRIES_MAX) this.records.clear();
+    if (!this.records.has(name)) this.records.set(name, this.deps.log.record(owner, kind, id));
+    return this.records.get(name) as Promise<Found<K> | undefined>;
+  }
+
+  private hidden(kind: string, id: string): string {
+    return pseudonym(this.deps.key, kind, `${this.account}/${id}`);
+  }
+
+  private noted<T>(name: string): Promise<T | undefined> {
+    return this.deps.notes.find<T>(this.pass, `${this.account}/${name}`);
+  }
+
+  private note(name: string, value: unknown): void {
+    this.deps.notes.put(this.pass, `${this.account}/${name}`, value);
+  }
+}

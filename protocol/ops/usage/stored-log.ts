@@ -1,0 +1,119 @@
+/**
+ * The account log as it lies in the store. It is read there and not through views: a pass over all accounts would push those of
+ * the users at work out of memory, and a view runs ahead of the disk.
+ */
+
+import { type Entry, timeOf } from '../../account/entry.js';
+import type { RecordKind, Records } from '../../account/records.js';
+import type { AccountLog } from '../../log/account-log.js';
+import { REDUCER_VERSION } from '../../log/fold.js';
+import { parseHybridTime } from '../../log/hybrid-clock.js';
+import { toPlain } from '../../log/merge.js';
+import { below, entryKey, LOG_NAMESPACE, parseSegmentKey, recordKey } from '../../log/namespaces.js';
+import { accountRow, positionRow, RowReader, segmentRow } from '../../log/rows.js';
+import { decodeEntry } from '../../log/segment.js';
+import type { Store } from '../../runtime/store/store.js';
+
+export interface Found<K extends RecordKind> {
+  record: Records[K];
+  /** When it was first written into the log, and by which process. */
+  writtenAt: number;
+  writer: string;
+  /** It was created more than once, as happens when two homes take the same step of a workflow. */
+  isRepeated: boolean;
+  /** The stamp of the entry that decides its `content`. */
+  contentStamp: string | undefined;
+}
+
+export function msOf(stampOrTime: string): number {
+  return parseHybridTime(timeOf(stampOrTime))?.ms ?? 0;
+}
+
+export class StoredLog {
+  private readonly rows: RowReader;
+
+  constructor(
+    private readonly deps: {
+      store: Pick<Store, 'get' | 'iterate'>;
+      log: () => Pick<AccountLog, 'vector' | 'view' | 'ownerOf'>;
+    },
+    options: { folder: string },
+  ) {
+    this.rows = new RowReader(options);
+  }
+
+  /** A page of accounts, in the order of their ids. */
+  async accounts(after: string, limit: number): Promise<string[]> {
+    const found: string[] = [];
+    for await (const [account] of this.deps.store.iterate(LOG_NAMESPACE.account, { gt: after, limit })) {
+      found.push(account);
+    }
+    return found;
+  }
+
+  /** The last entry of each segment. */
+  async ends(account: string): Promise<[segment: string, seq: number][]> {
+    return Object.entries(await this.deps.log().vector(account)).map(([segment, { seq }]) => [segment, seq]);
+  }
+
+  /** The same for a whole page of accounts, in one pass. Errors: `log/corrupt`. */
+  async endsOfPage(page: readonly string[]): Promise<[segment: string, seq: number][]> {
+    const ns = LOG_NAMESPACE.position;
+    const [first, last] = [page[0], page.at(-1)];
+    if (first === undefined || last === undefined) return [];
+    const ends: [string, number][] = [];
+    for await (const [segment, bytes] of this.deps.store.iterate(ns, { gte: first, lt: below(last).lt })) {
+      ends.push([segment, this.rows.json(positionRow, ns, segment, bytes).seq]);
+    }
+    return ends;
+  }
+
+  /** The processes of that node which have written to the account. */
+  async writersAt(node: string, account: string): Promise<Set<string>> {
+    const writers = new Set<string>();
+    for await (const [text, bytes] of this.deps.store.iterate(LOG_NAMESPACE.segment, below(account))) {
+      if (this.rows.json(segmentRow, LOG_NAMESPACE.segment, text, bytes).node === node) writers.add(text.slice(-16));
+    }
+    return writers;
+  }
+
+  /** Records that another version folded are folded anew when the account is loaded. */
+  async refold(account: string): Promise<void> {
+    const bytes = await this.deps.store.get(LOG_NAMESPACE.account, account);
+    const row = bytes && this.rows.json(accountRow, LOG_NAMESPACE.account, account, bytes);
+    if (row && row.reducer !== REDUCER_VERSION) await this.deps.log().view(account);
+  }
+
+  /** Errors: `log/corrupt`. */
+  async entries(segment: string, from: number, through: number): Promise<Entry[]> {
+    const ns = LOG_NAMESPACE.entry;
+    const key = parseSegmentKey(segment);
+    if (key === undefined) throw this.rows.corrupt(ns, segment, 'its key is not that of a segment');
+    const entries: Entry[] = [];
+    const range = { gte: entryKey(segment, from), lte: entryKey(segment, through) };
+    for await (const [name, row] of this.deps.store.iterate(ns, range)) {
+      entries.push(decodeEntry(key, this.rows.entry(name, row).bytes));
+    }
+    if (entries.length <= through - from) throw this.rows.corrupt(ns, segment, 'an entry is missing');
+    return entries;
+  }
+
+  /** Undefined until the entry that creates it has arrived. */
+  async record<K extends RecordKind>(account: string, kind: K, id: string): Promise<Found<K> | undefined> {
+    const key = recordKey(account, kind, id);
+    const bytes = await this.deps.store.get(LOG_NAMESPACE.record, key);
+    const stored = bytes && this.rows.record(key, bytes);
+    if (stored?.created === undefined) return undefined;
+    return {
+      record: toPlain(stored) as unknown as Records[K],
+      writtenAt: msOf(stored.created),
+      writer: stored.created.slice(16),
+      isRepeated: stored.last.createdAt?.[0] !== stored.created,
+      contentStamp: stored.best.content?.stamp,
+    };
+  }
+
+  ownerOf(id: string): Promise<string | undefined> {
+    return this.deps.log().ownerOf(id);
+  }
+}

@@ -1,0 +1,229 @@
+/**
+ * The usage tables of a running node or coordinator: when the logs are read, when batches are merged, and the named reports.
+ *
+ * The logs are read a few seconds after they change, before each answer, and at a stop. None of that needs DuckDB. Its process
+ * starts only for an answer or a merge, and a merge is due after minutes. A program that is put together inside another one
+ * (a test, the simulator) does nothing at all until somebody asks.
+ */
+import { join } from 'node:path';
+import type { AccountLog } from '../../log/account-log.js';
+import { type Cancel, sleep } from '../../runtime/clock.js';
+import { DataFolder } from '../../runtime/data-folder.js';
+import { describeError } from '../../runtime/errors.js';
+import { Background, type Part } from '../../runtime/lifecycle.js';
+import type { Store } from '../../runtime/store/store.js';
+import { pauseAfter } from '../../runtime/waiting/backoff.js';
+import { within } from '../../runtime/waiting/deadline.js';
+import { Limit } from '../../runtime/waiting/limit.js';
+import { Wakeup } from '../../runtime/waiting/wakeup.js';
+import { answerOf, LOADED_MAX } from './answers.js';
+import { Collector, type CollectorDeps } from './collector.js';
+import { Engine, inChildProcess, QUERY_LIMITS, type Runner } from './engine.js';
+import { usageErrors } from './errors.js';
+import { MERGED_MAX, UsageFiles } from './files.js';
+import { type Batch, type Horizon, horizonOf, USAGE_FOLDER } from './layout.js';
+import { reportList, reportQuery } from './named-reports.js';
+import type { ReportInfo, Reports, Table } from './report.js';
+import { StoredLog } from './stored-log.js';
+
+export const COLLECT_AFTER_MS = 5000;
+export const MERGE_AFTER_MS = 600_000;
+/** An answer waits so long for the logs to be read, and a stop so long. */
+const FRESH_WITHIN_MS = 5000;
+const STOP_WITHIN_MS = 2000;
+const EXPIRE_EVERY_MS = 3_600_000;
+const RETRY = { firstMs: 10_000, mostMs: 3_600_000 };
+/** While merges fail, the logs keep what does not fit into so many batches. */
+const BATCHES_MAX = 2000;
+const REPORTS_WAITING_MAX = 32;
+
+export interface UsageDeps extends Omit<CollectorDeps, 'files' | 'log' | 'store'> {
+  folder: DataFolder;
+  /** Without one, DuckDB runs in child processes. */
+  runner?: Runner;
+  /** It is asked for after the start. */
+  log(): Pick<AccountLog, 'vector' | 'view' | 'ownerOf' | 'onApplied'>;
+  store: Pick<Store, 'get' | 'iterate' | 'commit'>;
+}
+
+export interface UsageOptions {
+  keepDays: number | null;
+  /** It follows the logs from its start on. Otherwise it begins when it is first asked. */
+  isEager: boolean;
+}
+
+/** How long until the batches should be merged; undefined when there are none. Pure. */
+export function mergeInMs(batches: readonly Batch[], now: { ms: number; isFilling: boolean }): number | undefined {
+  const [oldest] = batches;
+  if (oldest === undefined) return undefined;
+  const bytes = batches.reduce((sum, batch) => sum + batch.bytes, 0);
+  // An old log changes all days at once. Each merge rewrites them, so it takes as much as it can.
+  if (now.isFilling) return bytes >= MERGED_MAX.bytes || batches.length >= MERGED_MAX.count ? 0 : MERGE_AFTER_MS;
+  if (bytes >= LOADED_MAX.bytes / 8 || batches.length >= LOADED_MAX.count / 4) return 0;
+  const ageMs = now.ms - oldest.writtenAt;
+  // A batch from the far future was written before the clock was set back.
+  return Math.abs(ageMs) >= MERGE_AFTER_MS ? 0 : MERGE_AFTER_MS - ageMs;
+}
+
+export class Usage implements Part, Reports {
+  private readonly engine: Engine;
+  private readonly files: UsageFiles;
+  private readonly collector: Collector;
+  private readonly background: Background;
+  private readonly changes: Wakeup;
+  private readonly merges: Wakeup;
+  private readonly steps = new Limit(1);
+  private readonly reports = new Limit(1, { max: REPORTS_WAITING_MAX, full: () => usageErrors('busy') });
+  private unsubscribe: Cancel | undefined;
+  private isFilling = false;
+  private stopping: Promise<void> | undefined;
+
+  constructor(
+    private readonly deps: UsageDeps,
+    private readonly options: UsageOptions,
+  ) {
+    const { folder, clock, logger } = deps;
+    this.engine = new Engine(deps.runner ?? inChildProcess(clock));
+    this.files = new UsageFiles({ engine: this.engine }, join(folder.path, USAGE_FOLDER));
+    const log = new StoredLog(deps, { folder: folder.file('store') });
+    this.collector = new Collector({ ...deps, log, files: this.files }, options);
+    this.background = new Background({ log: logger });
+    this.changes = new Wakeup(clock);
+    this.merges = new Wakeup(clock);
+  }
+
+  async start(): Promise<void> {
+    if (this.options.isEager) this.begin();
+  }
+
+  stop(): Promise<void> {
+    this.stopping ??= this.end();
+    return this.stopping;
+  }
+
+  list(): ReportInfo[] {
+    return reportList();
+  }
+
+  /** Errors: `usage/no-such-report`, `usage/bad-days`, `usage/busy`, and those of `Engine.query`. */
+  async run(name: string, days: number | null): Promise<Table> {
+    const { sql, from } = reportQuery(name, { days, keepDays: this.options.keepDays, nowMs: this.deps.clock.now() });
+    return this.reports.run(async () => {
+      await this.refresh();
+      const question = { folder: this.files.folder, sql, from, limits: QUERY_LIMITS };
+      return (await this.tracked((signal) => answerOf(this.engine, question, signal))).table;
+    });
+  }
+
+  /** Brings the files up to this moment. `lacking` says in a sentence why they are not. */
+  async refresh(): Promise<{ lacking: string | null }> {
+    this.begin();
+    try {
+      const isDone = await this.tracked((signal) =>
+        within(this.deps.clock, FRESH_WITHIN_MS, signal, (limit) => this.collect(limit)),
+      );
+      if (!isDone) return { lacking: 'The logs are still being read.' };
+      return {
+        lacking: this.collector.hasGaps ? 'The log of an account is damaged; the program’s log names it.' : null,
+      };
+    } catch (error) {
+      return { lacking: describeError(error) };
+    } finally {
+      if (!this.collector.isIdle) this.changes.wake();
+    }
+  }
+
+  /** Merges all batches into the days without waiting until that is due. */
+  merge(): Promise<void> {
+    return this.tracked(async (signal) => {
+      while (this.files.batches.length > 0) await this.files.merge(this.horizon, signal);
+    });
+  }
+
+  private get horizon(): Horizon {
+    return horizonOf(this.deps.clock.now(), this.options.keepDays);
+  }
+
+  private begin(): void {
+    if (this.unsubscribe !== undefined || this.stopping !== undefined) return;
+    this.unsubscribe = this.deps.log().onApplied(({ account }) => {
+      this.collector.touch(account);
+      this.changes.wake();
+    });
+    this.changes.wake();
+    this.keepDoing('the usage tables cannot be brought up to date', (signal) => this.collectWhenChanged(signal));
+    this.keepDoing('the usage records cannot be merged', (signal) => this.mergeWhenDue(signal));
+  }
+
+  private async collectWhenChanged(signal: AbortSignal): Promise<void> {
+    if (this.collector.isIdle) await this.changes.wait(signal);
+    await sleep(this.deps.clock, COLLECT_AFTER_MS, signal);
+    if (!this.collector.isIdle) await this.collect(signal);
+  }
+
+  private async mergeWhenDue(signal: AbortSignal): Promise<void> {
+    const { files, isFilling } = this;
+    const inMs = mergeInMs(files.batches, { ms: this.deps.clock.now(), isFilling });
+    if (inMs === 0) return files.merge(this.horizon, signal);
+    if (this.options.keepDays === null) return this.merges.wait(signal, inMs);
+    await files.expire(this.horizon.from);
+    await this.merges.wait(signal, inMs ?? EXPIRE_EVERY_MS);
+  }
+
+  /** False: the signal came first, or there is no room for another batch. */
+  private async collect(signal: AbortSignal): Promise<boolean> {
+    while (this.files.batches.length < BATCHES_MAX) {
+      try {
+        await this.steps.enter(signal);
+      } catch {
+        return false;
+      }
+      try {
+        this.isFilling = !(await this.collector.step(signal));
+        if (!this.isFilling) return true;
+      } finally {
+        this.steps.leave();
+        this.merges.wake();
+      }
+    }
+    return false;
+  }
+
+  private keepDoing(trouble: string, round: (signal: AbortSignal) => Promise<void>): void {
+    this.background.run(trouble, async (signal) => {
+      for (let failures = 0; !signal.aborted; ) {
+        try {
+          await round(signal);
+          failures = 0;
+        } catch (error) {
+          signal.throwIfAborted();
+          this.deps.logger.warn({ err: error }, trouble);
+          await sleep(this.deps.clock, pauseAfter(failures++, RETRY), signal);
+        }
+      }
+    });
+  }
+
+  /** A stop ends this work and waits for it. */
+  private tracked<T>(work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.background.signal.throwIfAborted();
+      this.background.run('usage', (signal) => work(signal).then(resolve, reject));
+    });
+  }
+
+  /** What is read here is there for a query beside the stopped program. The rest is read after the next start. */
+  private async end(): Promise<void> {
+    await this.background.stop();
+    if (this.unsubscribe === undefined) return;
+    this.unsubscribe();
+    const { clock, folder, logger } = this.deps;
+    try {
+      if (!(await within(clock, STOP_WITHIN_MS, undefined, (limit) => this.collect(limit)))) return;
+      const { boot } = DataFolder.open(folder.path, folder.info.kind).info;
+      if (!this.collector.hasGaps) await this.files.save({ wholeAtBoot: boot });
+    } catch (error) {
+      logger.debug({ err: error }, 'the last usage records are left to the next start');
+    }
+  }
+}

@@ -1,0 +1,39 @@
+/**
+ * Which jobs belong to a run of a workflow. A job does not name its run: its id follows from the run and the step, as
+ * node/workflows/invocations/progress.ts makes it. So the ids are worked out from the number of steps.
+ */
+import { promisify } from 'node:util';
+import { gunzip } from 'node:zlib';
+import type { WorkflowVersionRecord } from '../../account/records.js';
+import { derivedId } from '../../wire/ids.js';
+
+/** More steps than any workflow has, and more jobs than any step has. */
+export const MARKS_MAX = 100_000;
+const DEFINITION_BYTES_MAX = 16 * 1024 * 1024;
+
+interface Definition {
+  steps?: Record<string, { subworkflow?: Definition } | null> | null;
+}
+
+export function jobOfStep(run: string, step: number | string, number: number): string {
+  return derivedId(run, `step/${step}/job/${number}`);
+}
+
+/**
+ * The number of steps of the subworkflow that `path` leads to, from the outermost step inwards. It is undefined while parts of
+ * the definition are missing, and 0 for a definition that cannot be read.
+ */
+export async function stepsAt(version: WorkflowVersionRecord, path: readonly number[]): Promise<number | undefined> {
+  if (path.length === 0) return Math.min(version.steps, MARKS_MAX);
+  const parts = version.definition ?? [];
+  if (parts.length < version.parts) return undefined;
+  try {
+    const packed = Buffer.from(parts.join(''), 'base64');
+    const bytes = await promisify(gunzip)(packed, { maxOutputLength: DEFINITION_BYTES_MAX });
+    let inner = JSON.parse(bytes.toString()) as Definition | undefined;
+    for (const step of path) inner = inner?.steps?.[step]?.subworkflow;
+    return Math.min(Object.keys(inner?.steps ?? {}).length, MARKS_MAX);
+  } catch {
+    return 0;
+  }
+}

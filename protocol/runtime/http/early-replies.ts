@@ -1,0 +1,86 @@
+/**
+ * What a web door says before there is a request to answer: written straight to the socket, in Galaxy's error shape. What the
+ * client goes on sending is read and thrown away for a while, for the reason that rest-of-body.ts gives.
+ */
+import { maxHeaderSize, STATUS_CODES } from 'node:http';
+import type { Duplex } from 'node:stream';
+import type { Clock } from '../clock.js';
+import { type DomainError, defineErrors, describeError } from '../errors.js';
+import { REST_BYTES_MAX, REST_MS_MAX } from './rest-of-body.js';
+
+const doorErrors = defineErrors('door', {
+  'address-too-long': {
+    kind: 'too-large',
+    say: 'The URL of the request is longer than {kib} KiB.',
+    mend: 'Send fewer or shorter query parameters, in several requests if need be.',
+  },
+  'headers-too-large': {
+    kind: 'too-large',
+    say: 'The headers of the request, with its URL, are larger than {kib} KiB.',
+    mend: "Send shorter headers and fewer query parameters; in a browser, delete this site's cookies.",
+  },
+  'too-slow': {
+    kind: 'timeout',
+    say: 'The request did not arrive in time.',
+    mend: 'Check the connection, and send it again.',
+  },
+  'not-http': {
+    kind: 'bad-request',
+    say: 'The request could not be read as HTTP.',
+    mend: 'Send plain HTTP/1.1 to this port: an address that begins with http://, not https://.',
+  },
+  'no-room': {
+    kind: 'unavailable',
+    say: 'This server has no room for another connection from your address: too many requests are under way.',
+    mend: 'Try again in a few seconds, with fewer requests at a time.',
+  },
+});
+
+const RETRY_AFTER_SECONDS = 5;
+
+/** For the event `clientError` of an HTTP server. */
+export function refuseUnreadable(
+  error: Error & { code?: string; rawPacket?: unknown },
+  socket: Duplex,
+  clock: Clock,
+): void {
+  const size = { kib: Math.floor(maxHeaderSize / 1024) };
+  if (error.code === 'ECONNRESET' || !socket.writable) socket.destroy();
+  else if (error.code === 'ERR_HTTP_REQUEST_TIMEOUT') refuse(socket, clock, 408, 408001, doorErrors('too-slow'));
+  else if (error.code !== 'HPE_HEADER_OVERFLOW') refuse(socket, clock, 400, 400008, doorErrors('not-http'));
+  else if (isAllAddress(error.rawPacket)) refuse(socket, clock, 414, 400008, doorErrors('address-too-long', size));
+  else refuse(socket, clock, 431, 400008, doorErrors('headers-too-large', size));
+}
+
+/** For a connection that has just come. No request of it is served. */
+export function refuseConnection(socket: Duplex, clock: Clock): void {
+  refuse(socket, clock, 503, 503001, doorErrors('no-room'));
+}
+
+/** The parser hands over only the last piece that it read. A URL that came in several is told of as a part of the headers. */
+function isAllAddress(packet: unknown): boolean {
+  if (!Buffer.isBuffer(packet) || packet.length < maxHeaderSize) return false;
+  return /^[A-Z]+ \/[^\n]*$/.test(packet.toString('latin1', 0, maxHeaderSize));
+}
+
+function refuse(socket: Duplex, clock: Clock, status: number, code: number, error: DomainError): void {
+  const body = JSON.stringify({ err_msg: describeError(error), err_code: code });
+  const head = [
+    `HTTP/1.1 ${status} ${STATUS_CODES[status]}`,
+    'Content-Type: application/json',
+    `Content-Length: ${Buffer.byteLength(body)}`,
+    'Connection: close',
+    ...(status === 503 ? [`Retry-After: ${RETRY_AFTER_SECONDS}`] : []),
+  ];
+  // With its listener gone and another in its place, the server's parser gets no further byte.
+  socket.removeAllListeners('data');
+  let left = REST_BYTES_MAX;
+  socket.on('data', (chunk: Buffer) => {
+    left -= chunk.length;
+    if (left < 0) socket.destroy();
+  });
+  const cancel = clock.after(REST_MS_MAX, () => socket.destroy());
+  socket.once('close', cancel);
+  socket.resume();
+  socket.end(`${head.join('\r\n')}\r\n\r\n${body}`);
+}

@@ -1,0 +1,55 @@
+/** How a store fails, and what the database's own errors mean. */
+import { DomainError, defineErrors, reasonText } from '../errors.js';
+
+export const storeErrors = defineErrors('store', {
+  corrupt: {
+    kind: 'corrupt',
+    say: 'The store in {folder} is damaged and was not opened: {reason}.',
+    mend: 'Nothing was changed. Restore the folder from a backup, or start with an empty data folder and rejoin.',
+  },
+  damaged: {
+    kind: 'corrupt',
+    say: 'A part of the store in {folder} cannot be read: {reason}.',
+    mend: 'Stop the program and restore the folder from a backup; in a network, start with an empty data folder and rejoin.',
+  },
+  locked: {
+    kind: 'conflict',
+    say: 'The store in {folder} is open in another process.',
+    mend: 'Stop the other process, or choose another data folder.',
+  },
+  full: {
+    kind: 'no-space',
+    say: 'The disk that holds {folder} is full; the change was not saved.',
+    mend: 'Free some space; the node goes on by itself.',
+  },
+  failed: {
+    kind: 'unavailable',
+    say: 'The store in {folder} could not be written: {reason}.',
+    mend: 'Check the disk; the change was not saved and can be repeated.',
+  },
+  unknown: {
+    kind: 'doubtful',
+    say: 'The disk that holds {folder} failed while a change was being saved ({reason}); whether it was saved is not known.',
+    mend: 'Check the disk. Look whether the change is there before you repeat it.',
+  },
+});
+
+/** The code of the database's own error, which may be wrapped. */
+export function codeOf(error: unknown): unknown {
+  const { code, cause } = error as { code?: unknown; cause?: { code?: unknown } };
+  return cause?.code ?? code;
+}
+
+export function writeError(folder: string, cause: unknown) {
+  // The opening failed, and says why in the words of `openLevel`: its cause is the disk's own word.
+  if (cause instanceof DomainError && cause.cause !== undefined) return writeError(folder, innermost(cause));
+  const reason = reasonText(cause);
+  if (/no space left|ENOSPC|disk quota/i.test(reason)) return storeErrors('full', { folder }, { cause });
+  return storeErrors('failed', { folder, reason }, { cause });
+}
+
+export function innermost(error: unknown): unknown {
+  let inner: unknown = error;
+  while (inner instanceof Error && inner.cause instanceof Error) inner = inner.cause;
+  return inner;
+}
