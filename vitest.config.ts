@@ -1,53 +1,46 @@
-import { defineConfig } from 'vitest/config';
+import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { ForksFirst } from './test/support/forks-first.js';
+import { TIERS, type Tier } from './test/support/tiers.js';
 
-const INSTALL = 'test/e2e/install.test.ts';
-const E2E_DEADLINES = { testTimeout: 180_000, hookTimeout: 120_000 };
+const BUILD = './test/support/ensure-built.ts';
+
+/** Deadlines only catch hangs. Each is more than five times what the tier's slowest test takes on two cores. */
+const deadline = (minutes: number) => ({ testTimeout: minutes * 60_000, hookTimeout: minutes * 60_000 });
+
+const IN_PROCESS = {
+  setupFiles: ['./test/support/quick-folders.ts'],
+  // Files leave no state behind, so a worker loads each module once. That saves a third of the time.
+  isolate: false,
+  // Tests make much short-lived garbage, which a larger young generation collects less often.
+  execArgv: ['--min-semi-space-size=32'],
+};
+
+const SETTINGS: Record<Tier, TestProjectInlineConfiguration['test']> = {
+  unit: { ...IN_PROCESS, ...deadline(2) },
+  smoke: { globalSetup: [BUILD], ...deadline(4) },
+  integration: { ...IN_PROCESS, globalSetup: [BUILD], ...deadline(4) },
+  e2e: { globalSetup: [BUILD], ...deadline(10) },
+  package: { globalSetup: [BUILD], ...deadline(10) },
+};
 
 export default defineConfig({
   test: {
     setupFiles: ['./protocol/runtime/polyfill.ts'],
     reporters: ['default'],
     sequence: { sequencer: ForksFirst },
-    // The stages of `npm test` translate the same sources, which is done once.
+    // All tiers transform the same sources, so the results are cached on disk.
     experimental: { fsModuleCache: true },
-    projects: [
-      {
-        extends: true,
-        test: {
-          name: 'unit',
-          include: ['test/unit/**/*.test.ts'],
-          setupFiles: ['./test/support/quick-folders.ts'],
-          maxWorkers: 3,
-          // A file leaves nothing behind it: modules are loaded once for each worker, which saves a third of the time.
-          isolate: false,
-          // Tests make much short-lived garbage, which a larger young generation collects less often.
-          execArgv: ['--min-semi-space-size=32'],
-          testTimeout: 60_000,
-          hookTimeout: 60_000,
-        },
+    expect: { poll: { timeout: 60_000 } },
+    projects: TIERS.map((name, groupOrder) => ({
+      extends: true,
+      test: {
+        name,
+        include: [`test/${name}/**/*.test.ts`],
+        sequence: { groupOrder },
+        // While one file waits for a disk, a page or a node, the others use the two cores.
+        maxWorkers: 3,
+        ...SETTINGS[name],
       },
-      {
-        extends: true,
-        test: {
-          name: 'e2e',
-          include: ['test/e2e/**/*.test.ts'],
-          exclude: [INSTALL],
-          // While one waits for a page or a node, the others work.
-          maxWorkers: 3,
-          ...E2E_DEADLINES,
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'package',
-          include: [INSTALL],
-          // npm packs and installs on one core. Among two browsers and their nodes it gets a quarter of one, so it runs apart.
-          sequence: { groupOrder: 1 },
-          ...E2E_DEADLINES,
-        },
-      },
-    ],
+    })),
   },
 });

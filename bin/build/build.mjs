@@ -18,7 +18,7 @@ const inRoot = { cwd: root, stdio: 'inherit' };
 const { values: flags } = parseArgs({ options: { 'if-stale': { type: 'boolean' }, watch: { type: 'boolean' } } });
 
 const run = (...args) => spawnSync(process.execPath, args, inRoot).status === 0;
-const stampOf = (sources) => `${process.version} ${sources} ${fingerprintOutputs(root)}`;
+const stampOf = (sources) => `${sources} ${fingerprintOutputs(root)}`;
 
 function build(...compilerFlags) {
   // Taken first, so that a file saved during the build makes the result stale.

@@ -4,9 +4,9 @@ import { afterAll, describe, expect, it } from 'vitest';
 import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
 import type { Visitor } from '../../bin/demo/visitor.js';
 import { callControl } from '../../protocol/runtime/control.js';
+import { rowsIn } from '../fixtures/protocol/ops/usage/world.js';
 import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor } from '../support/stand-alone.js';
-import { rowsIn } from '../unit/usage/world.js';
 
 const scratch = scratchFolder('galaxy-usage-');
 const network = new DemoNetwork({

@@ -4,7 +4,7 @@
  */
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
-const FORKING = /\/test\/unit\/(jobs|user-tool|toolbox|invocations|operations|cheetah|upgrade|docs|bin|shed)\//;
+const FORKING = /\/test\/(unit|integration)\/(node\/(jobs|toolbox|workflows\/invocations)|upgrade|docs|bin)\//;
 
 export class ForksFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {

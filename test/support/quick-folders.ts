@@ -8,7 +8,7 @@ import { expect } from 'vitest';
 const IN_MEMORY = '/dev/shm';
 const ROOM_BYTES_MIN = 4 * 2 ** 30;
 const QUICK =
-  /\/test\/unit\/(accounts|api|api-auth|blobs|coordinator|drain|follow|histories|homes|invocations|log|log-exchange|replication)\//;
+  /\/(accounts|api|blobs|coordinator|drain|follow|histories|homes|invocations|log|model-store|replication)\//;
 const ON_DISK = /crash|power-cut|full-disk|small|direct-writes/;
 
 function hasRoom(): boolean {
@@ -22,6 +22,6 @@ function hasRoom(): boolean {
 
 // A worker runs one file after the other, and this module again before each.
 process.env.GALAXY_TEST_DISK_FOLDER ??= process.env.TMPDIR ?? '/tmp';
-const [, name] = /(\/test\/unit\/.*)$/.exec(expect.getState().testPath ?? '') ?? [];
+const [, name] = /(\/test\/(?:unit|integration)\/.*)$/.exec(expect.getState().testPath ?? '') ?? [];
 const isQuick = name !== undefined && QUICK.test(name) && !ON_DISK.test(name) && hasRoom();
 process.env.TMPDIR = isQuick ? IN_MEMORY : process.env.GALAXY_TEST_DISK_FOLDER;

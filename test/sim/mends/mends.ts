@@ -110,13 +110,16 @@ export const MENDS: readonly Mend[] = [
   },
   {
     name: 'clock-jump',
-    test: { file: 'test/unit/host/long-run.test.ts', title: 'is still asked when the clock was set back' },
+    test: {
+      file: 'test/unit/protocol/runtime/p2p/long-run.test.ts',
+      title: 'is still asked when the clock was set back',
+    },
     edits: [['protocol/runtime/p2p/libp2p-node.ts', 'time = systemClock.monotonic()', 'time']],
   },
   {
     name: 'failed-sync',
     test: {
-      file: 'test/unit/runtime/store.test.ts',
+      file: 'test/unit/protocol/runtime/store.test.ts',
       title: 'says that a batch is saved which is there when it was opened again',
     },
     edits: [
@@ -126,14 +129,14 @@ export const MENDS: readonly Mend[] = [
   {
     name: 'store-fsync',
     test: {
-      file: 'test/unit/log/crash.test.ts',
+      file: 'test/unit/protocol/log/crash.test.ts',
       title: 'has everything that it acknowledged, in its entries and in its views',
     },
     edits: [['protocol/runtime/store/store.ts', '(batch, { sync: true })', '(batch, { sync: false })']],
   },
   {
     name: 'stop-a-copy',
-    test: { file: 'test/unit/runtime/control.test.ts', title: 'is not reached through a copy of the folder' },
+    test: { file: 'test/unit/protocol/runtime/control.test.ts', title: 'is not reached through a copy of the folder' },
     edits: [['protocol/runtime/data-folder.ts', 'return number === folderNumber(folder);', 'return true;']],
   },
 ];

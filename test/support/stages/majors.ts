@@ -20,8 +20,8 @@ const UNIT = [
   'test/unit/blobs',
   'test/unit/accounts',
   'test/unit/host',
-  'test/unit/jobs/local.test.ts',
-  'test/unit/web/client-asset.test.ts',
+  'test/unit/node/jobs/local.test.ts',
+  'test/unit/node/remote/client-asset.test.ts',
 ];
 const E2E = ['test/e2e/members.test.ts', 'test/e2e/process.test.ts'];
 /** What runs of the last one: an upload, jobs, passwords and keys over a restart and a crash. */

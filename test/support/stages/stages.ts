@@ -81,7 +81,7 @@ export function phasesOf(scratch: string): Phase[] {
         { ...vitest(scratch, 'package', 4), keepsPriority: true },
       ],
     },
-    { stages: [vitest(scratch, 'unit', 16), vitest(scratch, 'e2e', 22)] },
+    { stages: [vitest(scratch, 'unit', 16), vitest(scratch, 'integration', 16), vitest(scratch, 'e2e', 22)] },
     {
       stages: [
         { name: 'the story', command: [node, 'dist/bin/demo.js', '--story'], deadlineMinutes: 5, ciOnly: true },

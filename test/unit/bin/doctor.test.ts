@@ -12,8 +12,8 @@ import {
 } from '../../../bin/doctor/findings.js';
 import { Patient, runChecks } from '../../../bin/doctor/machine.js';
 import { DataFolder, folderErrors } from '../../../protocol/runtime/data-folder.js';
+import { ManualClock } from '../../fixtures/coordinator/support.js';
 import { scratchFolder } from '../../support/processes.js';
-import { ManualClock } from '../coordinator/support.js';
 
 const DAY_MS = 86_400_000;
 const now = Date.UTC(2026, 0, 1);

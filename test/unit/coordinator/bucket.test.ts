@@ -7,9 +7,9 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { openBucket } from '../../../coordinator/repository/bucket.js';
 import type { Bucket } from '../../../protocol/blobs/offsite.js';
 import { systemClock as clock } from '../../../protocol/runtime/clock.js';
+import { testOptions } from '../../fixtures/coordinator/support.js';
 import { scratchFolder } from '../../support/processes.js';
 import { CREDENTIALS } from '../../support/s3-server.js';
-import { testOptions } from './support.js';
 
 const HEAD = '<?xml version="1.0" encoding="UTF-8"?>\n   ';
 const FAILURE = `${HEAD}<Error><Code>InternalError</Code><Message>Try again.</Message></Error>`;

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { Commands, commandProblem } from '../../../coordinator/peers/commands.js';
 import type { Command } from '../../../protocol/calls/register.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
-import { ManualClock } from './support.js';
+import { ManualClock } from '../../fixtures/coordinator/support.js';
 
 const seal = (account = '00000000000000a1'): Command => ({ what: 'seal', account, to: 'b', epoch: 2 });
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { MovesAsked } from '../../../coordinator/http/moves-asked.js';
+import { blob, DrainWorld, FREIBURG, LEAVER, MELBOURNE, rootOf } from '../../fixtures/coordinator/drain-world.js';
 import { ManualClock } from '../../support/manual-clock.js';
-import { blob, DrainWorld, FREIBURG, LEAVER, MELBOURNE, rootOf } from './drain-world.js';
 
 const ITEMS = [blob('b')];
 const ROOT = rootOf(ITEMS);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { ByteStream } from '../../../protocol/runtime/p2p/host.js';
 import { Places, toDuplex } from '../../../protocol/wire/http-tunnel.js';
-import { ManualClock } from './support.js';
+import { ManualClock } from '../../fixtures/coordinator/support.js';
 
 /** A stream whose remote end is the test. */
 class LooseStream implements ByteStream {

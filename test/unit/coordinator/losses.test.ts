@@ -4,7 +4,14 @@ import { damageText } from '../../../bin/coordinator-commands/repository-text.js
 import type { DamagedBlob } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
-import { eventually, joinPeer, ManualClock, serveAsNode, startCoordinator, temporaryFolder } from './support.js';
+import {
+  eventually,
+  joinPeer,
+  ManualClock,
+  serveAsNode,
+  startCoordinator,
+  temporaryFolder,
+} from '../../fixtures/coordinator/support.js';
 
 it('has them register again, to be told of another store, and shows the damage', async () => {
   const folder = await temporaryFolder();

@@ -6,7 +6,7 @@ import { Gateway, type GatewayDeps } from '../../../coordinator/http/gateway.js'
 import { buildHttp } from '../../../coordinator/http/server.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
-import { ManualClock } from './support.js';
+import { ManualClock } from '../../fixtures/coordinator/support.js';
 
 const id = (n: number) => n.toString(16).padStart(16, '0');
 const account = (of: string) => ({ account: of, home: 'gone' }) as Account;

@@ -4,7 +4,7 @@ import { Rebuild, type RebuildDeps, type Sources } from '../../../coordinator/re
 import type { DomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { wireErrors } from '../../../protocol/wire/errors.js';
-import { eventually, ManualClock, MemoryStore } from './support.js';
+import { eventually, ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js';
 
 const SIZE = 1000;
 

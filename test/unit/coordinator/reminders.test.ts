@@ -4,7 +4,7 @@ import { Counters } from '../../../coordinator/directory/counters.js';
 import { Directory } from '../../../coordinator/directory/directory.js';
 import { Reminders, type RemindersDeps } from '../../../coordinator/repository/reminders.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
-import { ManualClock, MemoryStore } from './support.js';
+import { ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js';
 
 const account = '1'.padStart(16, '0');
 const names = { email: 'anna@example.org', username: 'anna' };

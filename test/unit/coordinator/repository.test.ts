@@ -12,8 +12,8 @@ import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 import { openStore } from '../../../protocol/runtime/store/store.js';
 import { call } from '../../../protocol/wire/rpc.js';
-import { historyCreated } from '../log/fixture.js';
-import { joinPeer, startCoordinator, type TestCoordinator, type TestPeer } from './support.js';
+import { joinPeer, startCoordinator, type TestCoordinator, type TestPeer } from '../../fixtures/coordinator/support.js';
+import { historyCreated } from '../../fixtures/protocol/log/fixture.js';
 
 const ACCOUNT = '00000000000000b7';
 const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';

@@ -10,7 +10,7 @@ import { Lineage } from '../../../protocol/runtime/store/lineage.js';
 import { NodeKey } from '../../../protocol/trust/identity.js';
 import { MemberList } from '../../../protocol/trust/members.js';
 import { checkWitness } from '../../../protocol/trust/witness.js';
-import { ManualClock, MemoryStore } from './support.js';
+import { ManualClock, MemoryStore } from '../../fixtures/coordinator/support.js';
 
 let key: NodeKey;
 let clock: ManualClock;

@@ -1,9 +1,9 @@
 /** docs/API.md says of each endpoint of Galaxy whether a node has it, as the routes do. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { EMPTY_LISTS } from '../../../node/api/site/absent.js';
+import { cell, expectSection, section, table } from '../../fixtures/docs/markdown.js';
+import { closeTestApis, openTestApi } from '../../fixtures/node/api/data-api.js';
 import { type Endpoint, galaxyEndpoints, isBelow, routesFor } from '../../support/galaxy-endpoints.js';
-import { closeTestApis, openTestApi } from '../api/data-api.js';
-import { cell, expectSection, section, table } from './markdown.js';
 
 const FILE = 'docs/API.md';
 const HOW = 'run `UPDATE_DOCS=1 npx vitest run test/unit/docs/api.test.ts`';

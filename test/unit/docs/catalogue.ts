@@ -4,7 +4,7 @@
  */
 import ts from 'typescript';
 import type { ErrorSpec } from '../../../protocol/runtime/errors.js';
-import { filesBelow, textOf } from './markdown.js';
+import { filesBelow, textOf } from '../../fixtures/docs/markdown.js';
 
 export interface DeclaredError extends ErrorSpec {
   code: string;

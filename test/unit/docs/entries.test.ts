@@ -1,7 +1,7 @@
 /** The entry types in docs/protocol/log.md are those of the code, with what their definitions say. */
 import { describe, it } from 'vitest';
 import { ENTRIES, ENTRY_VERSION } from '../../../protocol/account/entries.js';
-import { expectSection, table } from './markdown.js';
+import { expectSection, table } from '../../fixtures/docs/markdown.js';
 
 describe('the entry types in docs/protocol/log.md', () => {
   it('are those that nodes read and write', () => {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
+import { cell, expectSection, HOW, section, table } from '../../fixtures/docs/markdown.js';
 import { catalogue, type DeclaredError, errorsIn } from './catalogue.js';
-import { cell, expectSection, HOW, section, table } from './markdown.js';
 
 const FILE = 'docs/ERRORS.md';
 

@@ -4,8 +4,8 @@ import { describe, expect, it } from 'vitest';
 import { type CommandInfo, commandTree } from '../../../bin/cli/help/command-tree.js';
 import { createCoordinatorProgram } from '../../../bin/coordinator-commands/program.js';
 import { createNodeProgram } from '../../../bin/node-commands/program.js';
+import { filesBelow, ROOT, textOf } from '../../fixtures/docs/markdown.js';
 import { catalogue } from './catalogue.js';
-import { filesBelow, ROOT, textOf } from './markdown.js';
 
 const documents = ['README.md', ...filesBelow('docs', '.md'), ...filesBelow('test/data', '.md')];
 

@@ -2,8 +2,8 @@
 import { describe, expect, it } from 'vitest';
 import type { z } from 'zod';
 import { PROTOCOLS } from '../../../protocol/wire/limits.js';
-import { definitions } from '../fuzz/calls.js';
-import { expectSection, filesBelow, textOf } from './markdown.js';
+import { expectSection, filesBelow, textOf } from '../../fixtures/docs/markdown.js';
+import { definitions } from '../../fixtures/fuzz/calls.js';
 import { shapesOf } from './shapes.js';
 
 const PAGE = 'docs/protocol/messages.md';

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { COORDINATOR_ENVIRONMENT_PREFIX, COORDINATOR_OPTIONS } from '../../../coordinator/options.js';
 import { NODE_ENVIRONMENT_PREFIX, NODE_OPTIONS } from '../../../node/options.js';
 import { environmentName, type OptionSpecs } from '../../../protocol/runtime/config/config.js';
-import { cell, expectSection, section, table } from './markdown.js';
+import { cell, expectSection, section, table } from '../../fixtures/docs/markdown.js';
 
 const FILE = 'docs/OPTIONS.md';
 

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ROOT, textOf } from './markdown.js';
+import { ROOT, textOf } from '../../fixtures/docs/markdown.js';
 
 const NAMED = /\[[\w-]+\]\(\.\.\/([^)]+)\)(?: "([^"]+)")?/g;
 

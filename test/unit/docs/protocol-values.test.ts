@@ -14,8 +14,8 @@ import { type BlobStream, getRequest, idOf, manifestOf, readBlob } from '../../c
 import { frame } from '../../conformance/second-client/frames.js';
 import { digestOf } from '../../conformance/second-client/members.js';
 import { readCredential, readInvitation } from '../../conformance/second-client/tokens.js';
+import { filesBelow, section, textOf } from '../../fixtures/docs/markdown.js';
 import { MemoryStore } from '../../support/memory-store.js';
-import { filesBelow, section, textOf } from './markdown.js';
 
 const PAGE = 'docs/PROTOCOL.md';
 const ISSUED_AT = 1_800_000_000_000;

@@ -19,7 +19,7 @@ import { COMPARES } from '../../../node/toolbox/wrapper/test-case.js';
 import { readTool } from '../../../node/toolbox/wrapper/wrapper.js';
 import { parseXml, type XmlElement } from '../../../node/toolbox/wrapper/wrapper-xml.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { cell, expectSection, table } from './markdown.js';
+import { cell, expectSection, table } from '../../fixtures/docs/markdown.js';
 
 const FILE = 'docs/TOOLS.md';
 

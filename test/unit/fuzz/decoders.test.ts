@@ -4,11 +4,11 @@
  * `GALAXY_TEST_SEED=2`. What these found stands, reduced, in found.test.ts.
  */
 import { describe, expect, it } from 'vitest';
-import { sources } from './calls.js';
-import { changedBytes } from './chance.js';
-import { DECODERS } from './decoders.js';
-import { eachRound, shown } from './rounds.js';
-import { verdictOf } from './verdict.js';
+import { sources } from '../../fixtures/fuzz/calls.js';
+import { changedBytes } from '../../fixtures/fuzz/chance.js';
+import { DECODERS } from '../../fixtures/fuzz/decoders.js';
+import { eachRound, shown } from '../../fixtures/fuzz/rounds.js';
+import { verdictOf } from '../../fixtures/fuzz/verdict.js';
 
 /** Exported functions that are called as if they read what others send, and read what this machine has. */
 const OWN: Record<string, string> = {
@@ -52,7 +52,7 @@ it('each function that reads foreign bytes is fuzzed', () => {
     const opens = /\bopenToken\(/.test(text) && !path.endsWith('signed.ts');
     if (opens && ![...covered].some((name) => name.startsWith(path))) missing.push(path);
   }
-  expect(missing, 'give each an entry in test/unit/fuzz/decoders.ts').toEqual([]);
+  expect(missing, 'give each an entry in test/fixtures/fuzz/decoders.ts').toEqual([]);
 });
 
 describe('whatever is sent, it is taken or refused by a typed error', () => {

@@ -8,7 +8,7 @@ import { check } from '../../../protocol/runtime/text/schema-words.js';
 import { encodeFrame, FrameReader } from '../../../protocol/wire/bulk.js';
 import { MESSAGE_FIELDS_MAX } from '../../../protocol/wire/limits.js';
 import { decode, parse } from '../../../protocol/wire/rpc.js';
-import { streamOf } from './decoders.js';
+import { streamOf } from '../../fixtures/fuzz/decoders.js';
 
 describe('a peer cannot', () => {
   it('end the stack of its reader with brackets', () => {

@@ -2,7 +2,7 @@
 import { afterAll, expect, it } from 'vitest';
 import type { StoredRecord } from '../../../protocol/account/patch.js';
 import { FoldedView } from '../../../protocol/log/view.js';
-import { closeTestApis, openTestApi } from '../api/data-api.js';
+import { closeTestApis, openTestApi } from '../../fixtures/node/api/data-api.js';
 
 afterAll(closeTestApis);
 

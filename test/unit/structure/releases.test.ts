@@ -4,6 +4,7 @@
  */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { packageRoot } from '../../../protocol/runtime/package.js';
+import { setup as ensureBuilt } from '../../support/ensure-built.js';
 import {
   type Aspect,
   DESCRIBERS,
@@ -12,6 +13,9 @@ import {
   RELEASES,
   readRecord,
 } from '../../support/releases/interface.js';
+
+// No other unit test reads dist/, so the tier as a whole needs no build.
+beforeAll(ensureBuilt);
 
 describe.each(Object.keys(DESCRIBERS) as Aspect[])('the built package has the %s', (aspect) => {
   let current: Listing;

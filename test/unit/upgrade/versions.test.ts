@@ -13,7 +13,7 @@ import {
   type TestCoordinator,
   type TestPeer,
   temporaryFolder,
-} from '../coordinator/support.js';
+} from '../../fixtures/coordinator/support.js';
 
 const FIRST = { version: '0.1.0' };
 const SECOND = { version: '0.2.0', oldest: '0.1.0' };

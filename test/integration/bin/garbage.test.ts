@@ -1,0 +1,26 @@
+import { execFileSync } from 'node:child_process';
+import { expect, it, onTestFinished } from 'vitest';
+import { compileEntry } from '../../fixtures/compile.js';
+
+const SPREADS = new URL('../../../bin/build/spreads.mjs', import.meta.url).href;
+
+it('a server that has kept many objects still leaves its garbage in the young generation', () => {
+  const { entry, remove } = compileEntry('test/integration/bin/young-garbage.ts');
+  onTestFinished(remove);
+  const { grown } = JSON.parse(execFileSync(process.execPath, [entry], { encoding: 'utf8', timeout: 50_000 }));
+  // The garbage has 120 MB.
+  expect(grown).toBeLessThan(10);
+});
+
+it.each([
+  [
+    "const é = '𝒳', a = { ...b, c: { ...d, ...e } };",
+    "const é = '𝒳', a = { ...null, ...b, c: { ...null, ...d, ...e } };",
+  ],
+  ['const a = { ...b }, c = { d, ...e }, f = [...g, h];'],
+  ['const { a, ...b } = c; ({ ...d } = e);'],
+  ["const a = '{ ...b, c }', d = /{...e,f}/, g = 1n; // { ...h, i }"],
+])('in a bundle no object with further properties begins with a copy: %s', async (code, wanted = code) => {
+  const { withoutLeadingSpreads } = await import(SPREADS);
+  expect(withoutLeadingSpreads(code)).toBe(wanted);
+});

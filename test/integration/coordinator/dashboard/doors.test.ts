@@ -1,0 +1,110 @@
+/** Who gets into the operator's page, over real HTTP. */
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { OPERATOR_COOKIE } from '../../../../coordinator/dashboard/guard.js';
+import { cookiesForNode } from '../../../../protocol/wire/http-proxy.js';
+import { SimulatedNetwork } from '../../../support/simulated-network.js';
+
+describe("the operator's page at the network's address", () => {
+  let network: SimulatedNetwork;
+  let node = '';
+  beforeAll(async () => {
+    network = await SimulatedNetwork.start({ options: { publicUrl: 'https://galaxy.example.org' } });
+    [node = ''] = await network.add([{ name: 'Uppsala', lat: 60, lon: 18 }]);
+  });
+  afterAll(() => network.stop());
+
+  function send(call: string, headers: Record<string, string>, body?: unknown): Promise<Response> {
+    const [method, path] = call.split(' ');
+    const sent = body === undefined ? {} : { body: typeof body === 'string' ? body : JSON.stringify(body) };
+    const type: Record<string, string> = body === undefined ? {} : { 'content-type': 'application/json' };
+    return fetch(`${network.doors.http.address}/operator/api/${path}`, {
+      method,
+      headers: { ...type, ...headers },
+      ...sent,
+    });
+  }
+
+  async function signIn(cookie = '') {
+    const secret = network.doors.page.link().url.split('#sign-in=')[1];
+    const answer = await send('POST session', { 'x-operator-key': 'none', cookie }, { secret });
+    const setCookie = answer.headers.get('set-cookie') ?? '';
+    const { key } = (await answer.json()) as { key: string };
+    return { secret, setCookie, headers: { cookie: setCookie.split(';')[0] ?? '', 'x-operator-key': key } };
+  }
+
+  it('gives a narrow cookie that no node sees, once for each link', async () => {
+    const { secret, setCookie, headers } = await signIn();
+    expect(setCookie).toMatch(/; Path=\/operator\/api; HttpOnly; SameSite=Strict; Max-Age=604800; Secure$/);
+    expect(cookiesForNode(`a=b; ${headers.cookie}`)).toBe('a=b');
+    expect((await send('POST session', headers, { secret })).status).toBe(401);
+    expect(
+      (await send('GET events', { ...headers, cookie: `${OPERATOR_COOKIE}=other; ${headers.cookie}` })).status,
+    ).toBe(200);
+  });
+
+  it.each([
+    ...['feed', 'events', 'nodes/a', 'invitations', 'receipts', 'receipts/1', 'reports', 'reports/a', 'game-day'].map(
+      (path) => `GET ${path}`,
+    ),
+    ...['routing', 'invitations', 'nodes/a/revoke', 'receipts/verify', 'game-day'].map((path) => `POST ${path}`),
+    ...['session', 'invitations/a', 'game-day'].map((path) => `DELETE ${path}`),
+  ])('refuses %s without both secrets, and from another site', async (call) => {
+    const { headers } = await signIn();
+    const tries = [{}, { cookie: headers.cookie }, { ...headers, cookie: '' }, { ...headers, 'x-operator-key': 'x' }];
+    for (const tried of tries) expect((await send(call, tried as Record<string, string>)).status).toBe(401);
+    expect((await send(call, { ...headers, 'sec-fetch-site': 'same-site' })).status).toBe(403);
+  });
+
+  it.each([
+    ['POST invitations', '{"name', 400, 'it is not JSON'],
+    ['POST invitations', { name: 'a\u0007' }, 400, 'control characters'],
+    ['POST invitations', { name: 'a', at: '91,0' }, 400, 'latitude'],
+    ['POST nodes/Uppsala/revoke', { name: 'Upsala', reason: 'x' }, 400, 'Type "Uppsala"'],
+    ['POST game-day', { node: 'Uppsala', fault: { kind: 'kill' } }, 403, 'dashboard.gameDay'],
+    ['POST game-day', { node: 'Uppsala', fault: { kind: 'cut', seconds: 1e6 } }, 400, 'seconds'],
+    ['GET events?limit=0', undefined, 400, 'limit'],
+    ['GET reports/tools', undefined, 404, 'no report "tools"'],
+    ['GET receipts/7', undefined, 404, 'no receipt 7'],
+    ['GET ../assets/..%2F..%2Fbin%2Fdemo.js', undefined, 404, 'nothing at this address'],
+    ['POST other', {}, 404, 'nothing at this address'],
+  ])('answers %s with %j in one line', async (call, body, status, words) => {
+    const answer = await send(call, (await signIn()).headers, body);
+    expect([answer.status, await answer.json()]).toMatchObject([status, { message: expect.stringContaining(words) }]);
+  });
+
+  it('keeps the first tab signed in when a second one signs in, takes no planted cookie, and signs both out', async () => {
+    const first = (await signIn(`${OPERATOR_COOKIE}=planted`)).headers;
+    const second = (await signIn(first.cookie)).headers;
+    expect([second.cookie, first.cookie.includes('planted')]).toEqual([first.cookie, false]);
+    expect((await send('DELETE session', first)).status).toBe(200);
+    expect((await send('GET events', second)).status).toBe(401);
+  });
+
+  it('ends the feed of a session that is signed out', async () => {
+    const { headers } = await signIn();
+    const feed = await send('GET feed', headers);
+    expect(feed.headers.get('x-accel-buffering')).toBe('no');
+    await network.doors.page.signOutAll();
+    network.doors.page.feed.update();
+    expect(await feed.text()).toContain(node);
+    expect((await send('GET events', headers)).status).toBe(401);
+  });
+
+  it('lets no service worker in at the root', async () => {
+    const answer = await fetch(`${network.doors.http.address}/worker.js?a/b`, {
+      headers: { 'service-worker': 'script' },
+    });
+    expect(answer.status).toBe(403);
+  });
+});
+
+it.each([
+  [{ 'dashboard.listen': '127.0.0.1:0' }, 'an address of its own'],
+  [{ 'dashboard.enabled': false }, 'switched off'],
+])("with %j the network's address has only the public list", async (options, words) => {
+  const network = await SimulatedNetwork.start({ options });
+  onTestFinished(network.stop);
+  const { address } = network.doors.http;
+  expect(await (await fetch(`${address}/operator/api/session`, { method: 'POST' })).text()).toContain(words);
+  expect((await fetch(`${address}/peers`)).status).toBe(200);
+});

@@ -1,0 +1,187 @@
+/** A coordinator, and a node, put back from a backup. */
+import { cp, rm } from 'node:fs/promises';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { peerTable } from '../../../bin/coordinator-commands/peer-table.js';
+import { isForgotten } from '../../../coordinator/directory/terms.js';
+import { mayDeleteCall } from '../../../protocol/calls/deletion.js';
+import { directoryCalls } from '../../../protocol/calls/directory.js';
+import { standingCall } from '../../../protocol/calls/join.js';
+import { MEMBERS_PAGE_CHARS, membersCall } from '../../../protocol/calls/members.js';
+import { systemClock } from '../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { createLibp2pHost } from '../../../protocol/runtime/p2p/libp2p-host.js';
+import { openGate } from '../../../protocol/trust/gater.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
+import { checkLease } from '../../../protocol/trust/lease.js';
+import { answer, call, serveCalls } from '../../../protocol/wire/rpc.js';
+import {
+  eventually,
+  joinPeer,
+  openRegistration,
+  presentInvitation,
+  serveAsNode,
+  startCoordinator,
+  type TestCoordinator,
+  type TestPeer,
+  temporaryFolder,
+} from '../../fixtures/coordinator/support.js';
+
+const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';
+const claimOf = (n: number) => ({
+  account: n.toString(16).padStart(16, '0'),
+  email: `user${n}@example.org`,
+  username: `user${n}`,
+  passwordHash: HASH,
+});
+
+let folder: Awaited<ReturnType<typeof temporaryFolder>>;
+let coordinator: TestCoordinator;
+const stops: (() => Promise<unknown>)[] = [];
+
+beforeEach(async () => {
+  folder = await temporaryFolder();
+  coordinator = await startCoordinator(folder.path);
+});
+
+afterEach(async () => {
+  for (const stop of stops.splice(0).reverse()) await stop();
+  await coordinator.stop();
+  await folder.remove();
+  await rm(`${folder.path}.backup`, { recursive: true, force: true });
+});
+
+const join = async (name: string): Promise<TestPeer> => {
+  const peer = await joinPeer(coordinator, { name });
+  stops.push(() => peer.host.stop());
+  return peer;
+};
+const row = ({ key }: TestPeer) => coordinator.peers().peers.find(({ peerId }) => peerId === key.peerId);
+const at = (peer: TestPeer) => [peer.host, coordinator.key.peerId] as const;
+
+/** As a node does: it keeps the member list that it was told, and hands it out. */
+async function keepMembers(peer: TestPeer): Promise<void> {
+  const version = { digest: '0'.repeat(64), members: 0, revocation: 0 };
+  const { tokens } = await call(...at(peer), membersCall, { version });
+  await serveCalls({ host: peer.host, clock: systemClock, log: silentLogger }, 'members', [
+    answer(membersCall, async () => ({ version, tokens: tokens.slice(0, MEMBERS_PAGE_CHARS) })),
+  ]);
+}
+
+/** Back to the backup; members find it at its new addresses. */
+async function restore(...peers: TestPeer[]): Promise<void> {
+  await coordinator.stop();
+  await rm(folder.path, { recursive: true });
+  await cp(`${folder.path}.backup`, folder.path, { recursive: true });
+  coordinator = await startCoordinator(folder.path);
+  const { network } = coordinator.addresses();
+  for (const { host } of peers) await host.connect(coordinator.key.peerId, network, AbortSignal.timeout(5000));
+}
+
+it('a restored coordinator learns from one member what it has forgotten, and repeats no number', async () => {
+  const [uppsala, freiburg] = [await join('Uppsala'), await join('Freiburg')];
+  const before = await call(...at(uppsala), directoryCalls.claim, claimOf(1));
+  await coordinator.stop();
+  await cp(folder.path, `${folder.path}.backup`, { recursive: true });
+  coordinator = await startCoordinator(folder.path);
+  const { network } = coordinator.addresses();
+  for (const { host } of [uppsala, freiburg]) {
+    await host.connect(coordinator.key.peerId, network, AbortSignal.timeout(5000));
+  }
+
+  // What the backup does not know.
+  const late = await join('Melbourne');
+  const since = await call(...at(uppsala), directoryCalls.claim, claimOf(2));
+  await coordinator.revoke('Freiburg', 'stolen');
+  await keepMembers(uppsala);
+  const first = await serveAsNode(uppsala, { mark: 0, starts: [] });
+  const { witness, repositoryStore } = first.welcome;
+  await first.stop();
+
+  await restore(uppsala, freiburg);
+  const open = (await coordinator.invite({ name: 'Oslo' })).line;
+  expect(coordinator.peers().notice).toBeNull();
+  const hello = { boot: 2, bootNonce: 'ef'.repeat(8), witness, mark: 0, starts: [{ nonce: 'ab'.repeat(8), mark: 0 }] };
+  const node = await serveAsNode(uppsala, hello);
+  stops.push(() => node.stop());
+
+  expect(node.welcome.term).toBe(2);
+  expect(node.welcome.repositoryStore).not.toBe(repositoryStore);
+  expect(row(freiburg)?.state).toBe('revoked');
+  expect(row(late)?.name).toBe('Melbourne');
+  await eventually(() => !freiburg.host.isConnected(coordinator.key.peerId));
+  // Melbourne is known from the member list alone, and may be the home of what looks unneeded.
+  const question = { graceMs: 0, blobs: [{ blob: 'old', keptAt: 0 }] };
+  expect((await call(...at(uppsala), mayDeleteCall, question)).late).toEqual(['Melbourne', 'Uppsala']);
+  const { notice } = coordinator.peers();
+  expect(notice).toMatch(/restored from a backup, as Uppsala could show.* 1 open invitation was withdrawn/);
+  expect(peerTable(coordinator.peers()).join('\n')).toContain(notice);
+  expect(coordinator.status()).toMatchObject({ notice });
+  await expect(presentInvitation(await NodeKey.generate(), open)).rejects.toMatchObject({
+    code: 'join/unknown-invitation',
+  });
+
+  // The account that it does not know comes back under the lease that it gave, and a new one under a higher epoch.
+  const { account } = await call(...at(uppsala), directoryCalls.restore, { ...claimOf(2), lease: since.lease });
+  expect(account).toMatchObject({ home: uppsala.key.peerId, epoch: since.account.epoch });
+  const next = await call(...at(uppsala), directoryCalls.claim, claimOf(3));
+  expect(next.account.epoch).toBeGreaterThan(2 ** 33);
+  const newcomer = await join('Oslo');
+  expect(newcomer.joined.nodeNumber).toBeGreaterThan(1000);
+  // Where an account went that is still listed at its former home.
+  const moved = { account: before.account.account, epoch: since.account.epoch + 1, home: late.key.peerId };
+  await call(...at(uppsala), directoryCalls.wentOn, moved);
+  expect((await call(...at(uppsala), directoryCalls.byId, { account: moved.account })).account).toMatchObject(moved);
+});
+
+it('a member that joined after the backup is let in again when it shows its credential in the lobby', async () => {
+  await coordinator.stop();
+  await cp(folder.path, `${folder.path}.backup`, { recursive: true });
+  coordinator = await startCoordinator(folder.path);
+  const late = await join('Melbourne');
+  await restore();
+  const { network, lobby } = coordinator.addresses();
+  const { peerId } = coordinator.key;
+  await expect(late.host.connect(peerId, network, AbortSignal.timeout(5000))).rejects.toThrow();
+  const deps = { key: late.key, gate: openGate, log: silentLogger, clock: systemClock };
+  const asking = await createLibp2pHost(deps, { listen: [], announce: [], gossip: false, dht: false });
+  await asking.start();
+  stops.push(() => asking.stop());
+  await asking.connect(peerId, lobby, AbortSignal.timeout(5000));
+  const { credential } = late.joined;
+  expect(await call(asking, peerId, standingCall, { network: 'testnet', credential })).toEqual({ revocation: null });
+  await late.host.connect(peerId, network, AbortSignal.timeout(5000));
+  expect(row(late)?.name).toBe('Melbourne');
+});
+
+it('a start after a start is no restore, and what is of a former term was settled', () => {
+  const heard = { network: 'n', term: 2, nonce: 'b', mark: 5, nodeNumber: 7 };
+  const starts = [
+    { nonce: 'a', mark: 9 },
+    { nonce: 'b', mark: 6 },
+    { nonce: 'c', mark: 0 },
+  ];
+  expect(isForgotten(heard, { term: 2, starts })).toBe(false);
+  expect(isForgotten({ ...heard, mark: 7 }, { term: 2, starts })).toBe(true);
+  expect(isForgotten({ ...heard, nonce: 'd' }, { term: 2, starts })).toBe(true);
+  expect(isForgotten({ ...heard, nonce: 'd' }, { term: 3, starts })).toBe(false);
+  expect(isForgotten(heard, { term: 1, starts })).toBe(true);
+});
+
+it('a node from a backup is refused at every start, until it begins anew and takes its accounts over again', async () => {
+  const peer = await join('Uppsala');
+  const { account, lease } = await call(...at(peer), directoryCalls.claim, claimOf(1));
+  const lives = await serveAsNode(peer, { boot: 7, mark: 3, starts: [] });
+  await lives.stop();
+  const old = { mark: 0, starts: [{ nonce: 'ab'.repeat(8), mark: 2 }] };
+  for (const boot of [8, 9, 10]) {
+    const { first } = await openRegistration(peer, { ...old, boot, bootNonce: `${boot}`.padStart(16, '0') });
+    expect(first).toMatchObject({ kind: 'refused', code: 'register/restored' });
+  }
+  const anew = { ...old, boot: 50_000_000, bootNonce: 'ef'.repeat(8), storeId: '11'.repeat(16) };
+  const node = await serveAsNode(peer, anew);
+  stops.push(() => node.stop());
+  const { leases } = await call(...at(peer), directoryCalls.leases, {});
+  expect(leases.map((one) => one.account)).toEqual([account.account]);
+  const given = checkLease(leases[0]?.lease ?? '', { coordinator: coordinator.key.peerId });
+  expect(given.epoch).toBeGreaterThan(checkLease(lease, { coordinator: coordinator.key.peerId }).epoch);
+});

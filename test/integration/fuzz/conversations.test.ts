@@ -1,0 +1,248 @@
+/** Each protocol as it is served and as it is called, with a peer that says anything: see decoders.test.ts. */
+import http from 'node:http';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import type { z } from 'zod';
+import { encodeRequest } from '../../../protocol/blobs/frames.js';
+import { encodeManifest, manifestId } from '../../../protocol/blobs/manifest.js';
+import { blake3 } from '../../../protocol/runtime/blake3.js';
+import { DomainError } from '../../../protocol/runtime/errors.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { encodeFrame, FrameReader } from '../../../protocol/wire/bulk.js';
+import { MessageChannel } from '../../../protocol/wire/channel.js';
+import { acceptTunnel, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
+import { LIMITS, PROTOCOLS, type ProtocolName } from '../../../protocol/wire/limits.js';
+import { BlobPiece } from '../../../protocol/wire/messages/blob.pb.js';
+import { answer, type CallDef, call, serveCalls } from '../../../protocol/wire/rpc.js';
+import { definitions } from '../../fixtures/fuzz/calls.js';
+import { type Chance, changedBytes, changedJson, type Json, jsonText } from '../../fixtures/fuzz/chance.js';
+import { known, streamOf } from '../../fixtures/fuzz/decoders.js';
+import { eachRound } from '../../fixtures/fuzz/rounds.js';
+import { sampleOf } from '../../fixtures/fuzz/samples.js';
+import { inTurns, verdictOf } from '../../fixtures/fuzz/verdict.js';
+import { TransferFixture, type TransferNode } from '../../fixtures/protocol/blobs/transfer-fixture.js';
+import { HandClock } from '../../fixtures/protocol/wire/fixture.js';
+import { MemoryNetwork } from '../../support/memory-streams.js';
+
+const { calls, channels } = await definitions();
+
+const PEER = 'peer';
+const SERVER = 'server';
+const NEVER = new AbortController().signal;
+
+/** A message as text: mostly another value at some place, sometimes other bytes. */
+function changed(message: Json, chance: Chance): Uint8Array {
+  if (chance.below(4) === 0) return changedBytes(Buffer.from(jsonText(message)), chance);
+  return Buffer.from(jsonText(changedJson(message, chance)));
+}
+
+async function readAll(source: AsyncIterable<Uint8Array>): Promise<Buffer> {
+  const parts: Uint8Array[] = [];
+  for await (const part of source) parts.push(part);
+  return Buffer.concat(parts);
+}
+
+/** The call as it is served, with a handler that answers well. Nothing may go wrong in a way that only the log knows. */
+async function ask(def: CallDef, chance: Chance): Promise<void> {
+  const { protocol, name } = def;
+  const network = new MemoryNetwork();
+  const faults: unknown[] = [];
+  const log = { ...silentLogger, error: (fault: unknown) => void faults.push(fault) } as unknown as Logger;
+  const response = sampleOf(def.response, chance, known);
+  const serving = { host: network.host(SERVER), clock: new HandClock(), log };
+  await serveCalls(serving, protocol, [answer(def, async () => response as z.input<typeof def.response>)]);
+  const send = async (message: Uint8Array) => {
+    const stream = await network.host(PEER).openStream(SERVER, PROTOCOLS[protocol], NEVER);
+    await stream.write(encodeFrame(message));
+    await stream.closeWrite();
+    const reply = await new FrameReader(stream).readFrame(LIMITS[protocol].messageBytesMax);
+    return JSON.parse(Buffer.from(reply ?? []).toString()) as { ok?: unknown; error?: { code: string } };
+  };
+  const request: Json = { call: name, body: sampleOf(def.request, chance, known) };
+  expect(await inTurns(send(Buffer.from(jsonText(request)))), jsonText(request)).toHaveProperty('ok');
+  const reply = await inTurns(send(changed(request, chance)));
+  expect(reply.error?.code ?? 'ok').toMatch(/^(ok|wire\/(malformed|unknown-method|too-large))$/);
+  expect(faults).toEqual([]);
+}
+
+/** The call as it is made, of a peer that answers anything. */
+async function beAnswered(def: CallDef, chance: Chance): Promise<void> {
+  const network = new MemoryNetwork();
+  let reply: Uint8Array = new Uint8Array();
+  await network.host(SERVER).handle(PROTOCOLS[def.protocol], LIMITS[def.protocol], async (stream) => {
+    await new FrameReader(stream).readFrame(LIMITS[def.protocol].messageBytesMax);
+    await stream.write(reply);
+  });
+  const made = () =>
+    call(
+      network.host(PEER),
+      SERVER,
+      def,
+      sampleOf(def.request, chance, known) as z.input<typeof def.request>,
+      undefined,
+      new HandClock(),
+    );
+  const ok: Json = { ok: sampleOf(def.response, chance, known) };
+  const error: Json = { error: { code: 'wire/internal', message: 'it {failed}', data: { method: 'x', limit: 3 } } };
+  reply = encodeFrame(Buffer.from(jsonText(ok)));
+  expect(await verdictOf(reply.length, made), jsonText(ok)).toBe('taken');
+  const message = changed(chance.below(4) === 0 ? error : ok, chance);
+  reply = chance.below(8) === 0 ? changedBytes(encodeFrame(message), chance) : encodeFrame(message);
+  await verdictOf(reply.length, made);
+}
+
+const REQUEST = 'POST /api/tools HTTP/1.1\r\nhost: x\r\ncontent-length: 5\r\ncookie: galaxysession=a\r\n\r\n{"a"}';
+const RESPONSE = 'HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\nset-cookie: a=b\r\n\r\n5\r\n{"a"}\r\n0\r\n\r\n';
+
+const tunnel = {
+  /** Node's own server behind the tunnel: each stream comes to its end, and no error is left to nobody. */
+  async serve(chance: Chance): Promise<void> {
+    const server = http.createServer((request, response) => {
+      request.on('error', () => {});
+      request.resume();
+      response.end('served');
+    });
+    const network = new MemoryNetwork();
+    await network
+      .host(SERVER)
+      .handle(PROTOCOLS.http, LIMITS.http, (stream) => acceptTunnel(server, stream, { clock: new HandClock() }));
+    const stream = await network.host(PEER).openStream(SERVER, PROTOCOLS.http, NEVER);
+    await stream.write(changedBytes(Buffer.from(REQUEST), chance));
+    await stream.closeWrite();
+    await inTurns(readAll(stream.source()).catch(() => {}));
+    await inTurns(network.quiet());
+  },
+  async call(chance: Chance): Promise<void> {
+    const network = new MemoryNetwork();
+    await network.host(SERVER).handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
+      await stream.write(changedBytes(Buffer.from(RESPONSE), chance));
+    });
+    const agent = new TunnelAgent({ host: network.host(PEER), clock: new HandClock() }, { streamsPerPeerMax: 1 });
+    const request = http.request({ agent, host: SERVER, path: '/' });
+    const over = new Promise<void>((resolve) => {
+      request.on('error', () => resolve());
+      request.on('upgrade', (_response, socket) => {
+        socket.destroy();
+        resolve();
+      });
+      request.on('response', (response) => {
+        response.on('error', () => {});
+        response.on('close', () => resolve());
+        response.resume();
+      });
+    });
+    request.end();
+    await inTurns(over);
+    agent.destroy();
+  },
+};
+
+describe('a peer that says anything', () => {
+  const fixture = new TransferFixture(new HandClock());
+  let holder: TransferNode;
+
+  beforeAll(async () => {
+    holder = await fixture.node('holder');
+  });
+  afterAll(() => fixture.remove());
+
+  /** An offer with its chunk, a question and a request, one of them changed, to a holder with a real store. */
+  const blobs = async (chance: Chance) => {
+    const bytes = chance.bytes(20);
+    const manifest = encodeManifest(bytes.length, blake3(bytes));
+    const id = manifestId(manifest);
+    const isInside = chance.below(2) === 0;
+    const messages = [
+      encodeRequest({ kind: 'offer', items: [{ id, size: bytes.length, manifest: isInside ? manifest : undefined }] }),
+      BlobPiece.encode({ item: 0, chunk: 0 }),
+      encodeRequest({ kind: 'have', ids: [id] }),
+      encodeRequest({ kind: 'get', id, manifest: true, start: 0, count: 3 }),
+    ];
+    const at = chance.below(messages.length);
+    const frames = messages.map((message, index) =>
+      encodeFrame(index === at ? changedBytes(message, chance) : message),
+    );
+    const raw = [isInside ? new Uint8Array() : manifest, chance.below(4) === 0 ? changedBytes(bytes, chance) : bytes];
+    const sent = frames.flatMap((frame, index) => [frame, raw[index] ?? new Uint8Array()]);
+    const stream = await fixture.network.host(PEER).openStream('holder', PROTOCOLS.blob, NEVER);
+    await stream.write(Buffer.concat(sent));
+    await stream.closeWrite();
+    await readAll(stream.source()).catch(() => {});
+    await fixture.network.quiet();
+    expect(fixture.network.errors.splice(0).filter((error) => !(error instanceof DomainError))).toEqual([]);
+    expect(holder.fixture.lines.filter(({ level }) => level === 'error')).toEqual([]);
+  };
+
+  const byChannel = (name: ProtocolName) => async (chance: Chance) => {
+    for (const { protocol, up, down } of channels.filter((one) => one.protocol === name)) {
+      for (const receives of [up, down]) {
+        const message = sampleOf(receives, chance, known);
+        const read = (bytes: Uint8Array) =>
+          new MessageChannel(streamOf(encodeFrame(bytes)), {
+            protocol,
+            sends: up,
+            receives,
+            clock: new HandClock(),
+          }).receive();
+        const valid = Buffer.from(jsonText(message));
+        expect(await verdictOf(valid.length, () => read(valid)), jsonText(message)).toBe('taken');
+        const other = changed(message, chance);
+        await verdictOf(other.length, () => read(other));
+      }
+    }
+  };
+
+  const byCalls = (protocol: ProtocolName) => async (chance: Chance) => {
+    for (const def of calls.filter((one) => one.protocol === protocol)) {
+      await ask(def, chance);
+      await beAnswered(def, chance);
+    }
+  };
+
+  /** A protocol without an entry here does not compile. */
+  const CONVERSATIONS: Record<ProtocolName, (chance: Chance) => Promise<void>> = {
+    join: byCalls('join'),
+    members: byCalls('members'),
+    register: byChannel('register'),
+    directory: byCalls('directory'),
+    log: byCalls('log'),
+    blob: blobs,
+    lane: byChannel('lane'),
+    http: async (chance) => {
+      await tunnel.serve(chance);
+      await tunnel.call(chance);
+    },
+    handover: byCalls('handover'),
+    account: byCalls('account'),
+    deletion: byCalls('deletion'),
+    detour: byCalls('detour'),
+    lending: byCalls('lending'),
+  };
+
+  it.each(Object.entries(CONVERSATIONS))('gets answers or typed refusals on %s', async (protocol, converse) => {
+    await eachRound(protocol, 1 / 3, converse);
+  });
+
+  it('cannot keep a holder from taking what the next one offers', async () => {
+    const bytes = Buffer.from('after all that');
+    const giver = await fixture.node('giver');
+    const { blob } = await giver.blobs.put([bytes] as never);
+    expect(await giver.push('holder', [blob])).toMatchObject([{ held: true }]);
+  });
+
+  it('is heard on every call that there is', () => {
+    const served = Object.keys(PROTOCOLS).filter((protocol) => calls.some((one) => one.protocol === protocol));
+    expect(served).toEqual([
+      'join',
+      'members',
+      'directory',
+      'log',
+      'handover',
+      'account',
+      'deletion',
+      'detour',
+      'lending',
+    ]);
+    expect(channels.map(({ protocol }) => protocol)).toEqual(['lane', 'register']);
+  });
+});

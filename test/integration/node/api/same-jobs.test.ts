@@ -1,0 +1,120 @@
+/** Jobs that were run before: found again by their inputs, and run again in their own place. */
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { ranAs } from '../../../../node/data/datasets/same-inputs.js';
+import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import type { Toolbox } from '../../../../node/toolbox/tool.js';
+import { collectionTools, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
+import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+
+let toolbox: Toolbox;
+
+beforeAll(async () => {
+  toolbox = await collectionTools();
+});
+afterEach(closeTestApis);
+afterAll(removeCollectionTools);
+
+async function world() {
+  const api = await openTestApi({}, createDatatypes(), toolbox);
+  const ana = await api.user('ana');
+  const history = (await ana.post('/api/histories', { name: 'jobs' })).body.id as string;
+  const paste = async (text: string) =>
+    (await ana.paste(history, text, { file_type: 'txt' })).body.outputs[0].id as string;
+  const list = async (name: string, elements: [string, string][], type = 'list') => {
+    const element_identifiers = elements.map(([identifier, id]) => ({ name: identifier, src: 'hda', id }));
+    const body = { name, collection_type: type, history_id: history, element_identifiers };
+    return { src: 'hdca', id: (await ana.post('/api/dataset_collections', body)).body.id as string };
+  };
+  const run = (tool_id: string, inputs: object) => ana.post('/api/tools', { history_id: history, tool_id, inputs });
+  const found = async (tool_id: string, inputs: object) =>
+    (await ana.post('/api/jobs/search', { tool_id, inputs })).body.map((job: { id: string }) => job.id).sort();
+  const jobsOf = (made: Awaited<ReturnType<typeof run>>): string[] =>
+    made.body.jobs.map(({ id }: { id: string }) => id).sort();
+  return { ...api, ana, history, paste, list, run, found, jobsOf };
+}
+
+const hda = (id: string) => ({ src: 'hda', id });
+
+it('a job is found by the collection that it was given, whole, as its datasets, or run over', async () => {
+  const { ana, paste, list, run, found, jobsOf } = await world();
+  const [a, b] = [await paste('a\n'), await paste('b\n')];
+  const [ab, ba] = [
+    await list('ab', [
+      ['x', a],
+      ['y', b],
+    ]),
+    await list('ba', [
+      ['x', b],
+      ['y', a],
+    ]),
+  ];
+  const many = jobsOf(await run('all_of', { many: ab }));
+  expect(await found('all_of', { many: ab })).toEqual(many);
+  expect(await found('all_of', { many: { values: [ab] } })).toEqual(many);
+  expect(await found('all_of', { many: [hda(a), hda(b)] })).toEqual(many);
+  expect(await found('all_of', { many: ba })).toEqual([]);
+  expect(await found('all_of', { many: hda(a) })).toEqual([]);
+
+  const whole = jobsOf(await run('gather', { parts: ab }));
+  expect(await found('gather', { parts: ab })).toEqual(whole);
+  expect(await found('gather', { parts: ba })).toEqual([]);
+  const copy = await ana.post(`/api/histories/${(await ana.get('/api/histories')).body[0].id}/contents`, {
+    type: 'dataset_collection',
+    source: 'hdca',
+    content: ab.id,
+    copy_elements: true,
+  });
+  expect(copy.status).toBe(200);
+  expect(await found('gather', { parts: { src: 'hdca', id: copy.body.id } })).toEqual(whole);
+
+  const batch = { batch: true, values: [ab] };
+  const each = jobsOf(await run('double', { one: batch }));
+  expect(each).toHaveLength(2);
+  expect(await found('double', { one: batch })).toEqual(each);
+  expect(await found('double', { one: hda(a) })).toHaveLength(1);
+});
+
+it('a job is not found when something that it made was deleted', async () => {
+  const { ana, jobs, paste, run, found, jobsOf } = await world();
+  const inputs = { one: hda(await paste('a\n')) };
+  const made = await run('double', inputs);
+  const [job = ''] = jobsOf(made);
+  await jobs.finish(ana.account, job, { out: 'aa\n' });
+  expect(await found('double', inputs)).toEqual([job]);
+  await ana.delete(`/api/datasets/${made.body.outputs[0].id}`);
+  expect(await found('double', inputs)).toEqual([]);
+});
+
+it('what a job made is taken again when that is wanted, and only for the very same inputs', async () => {
+  const { ana, history, jobs, paste, run, jobsOf } = await world();
+  const inputs = { one: hda(await paste('a\n')) };
+  const [first = ''] = jobsOf(await run('double', inputs));
+  await jobs.finish(ana.account, first, { out: 'aa\n' });
+  const submit = vi.spyOn(jobs, 'submit');
+  const takenFrom = async (given: object, wish: object) => {
+    const made = await ana.post('/api/tools', { history_id: history, tool_id: 'double', inputs: given, ...wish });
+    const { body } = await ana.get(`/api/jobs/${made.body.jobs[0].id}`);
+    return (body as { copied_from_job_id?: string | null }).copied_from_job_id;
+  };
+  expect(await takenFrom(inputs, { use_cached_job: true })).toBe(first);
+  expect(submit.mock.lastCall?.[1]).toMatchObject([{ known: { state: 'ok', outputs: { out: { state: 'ok' } } } }]);
+  expect(await takenFrom(inputs, {})).toBeNull();
+  expect(await takenFrom({ one: hda(await paste('b\n')) }, { use_cached_job: true })).toBeNull();
+  const nothing = { get: () => undefined } as never;
+  const [none, some] = [{ more: [] }, { more: [{ text: 'x' }] }];
+  expect([ranAs(nothing, { params: some }, none), ranAs(nothing, { params: none }, some)]).toEqual([false, false]);
+  expect(ranAs(nothing, { params: some }, some)).toBe(true);
+});
+
+it('a form for a failed job says whether it can be replaced, and the run that is to replace it names it', async () => {
+  const { ana, jobs, paste, run, jobsOf } = await world();
+  const made = await run('double', { one: hda(await paste('a\n')) });
+  const [job = ''] = jobsOf(made);
+  const form = async () => (await ana.get(`/api/jobs/${job}/build_for_rerun`)).body;
+  await jobs.finish(ana.account, job, { out: '' }, { message: 'It failed.' });
+  expect(await form()).toMatchObject({ job_remap: false });
+  const { state_inputs: again } = await form();
+  await run('double', { ...again, rerun_remap_job_id: job });
+  expect(jobs.replaced).toEqual([undefined, job]);
+  expect((await run('double', { ...again, rerun_remap_job_id: 'this one' })).status).toBe(400);
+});

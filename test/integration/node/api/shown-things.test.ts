@@ -1,0 +1,135 @@
+/** Pages and saved visualisations are shown to others as histories are: by link, to everybody, to users by name. */
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { FoldedView } from '../../../../protocol/log/view.js';
+import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+
+afterEach(closeTestApis);
+
+const KINDS = [
+  {
+    path: '/api/pages',
+    letter: 'p',
+    page: 'page',
+    made: { title: 'What we found', content: '# Phages', content_format: 'markdown' },
+    shown: { content: '# Phages' },
+  },
+  {
+    path: '/api/visualizations',
+    letter: 'v',
+    page: 'visualization',
+    made: { title: 'What we found', type: 'texts', config: { dataset_id: 'x' } },
+    shown: { latest_revision: { config: { dataset_id: 'x' } } },
+  },
+] as const;
+
+describe.each(KINDS)('$path', ({ path, letter, page, made, shown }) => {
+  async function withThing() {
+    const api = await openTestApi();
+    const [ana, bob, eve] = [await api.user('ana'), await api.user('bob'), await api.user('eve')];
+    const { id } = (await ana.post(path, made)).body;
+    const ids = async (who: typeof ana, query = '') => (await who.get(`${path}${query}`)).body.map((one) => one.id);
+    return { ...api, ana, bob, eve, id, url: `${path}/${id}`, ids };
+  }
+
+  it('is open to who has its link, as long as its owner wants', async () => {
+    const { ana, bob, anonymous, id, url } = await withThing();
+    const link = `/u/ana/${letter}/what-we-found`;
+    expect(await bob.get(url)).toMatchObject({ status: 403 });
+    expect(await bob.get(link)).toMatchObject({ status: 404 });
+    expect((await ana.get(`${url}/sharing`)).body).toMatchObject({ title: 'What we found', importable: false });
+    expect((await ana.put(`${url}/enable_link_access`)).body).toMatchObject({
+      importable: true,
+      published: false,
+      username_and_slug: link.slice(1),
+    });
+    for (const somebody of [bob, anonymous]) {
+      expect(await somebody.get(link)).toMatchObject({
+        status: 302,
+        headers: { location: `/published/${page}?id=${id}` },
+      });
+      expect((await somebody.get(url)).body).toMatchObject({ id, username: 'ana', ...shown });
+    }
+    await ana.put(`${url}/disable_link_access`);
+    expect(await bob.get(url)).toMatchObject({ status: 403 });
+  });
+
+  it('stands in the lists of everybody when it is published', async () => {
+    const { ana, bob, anonymous, id, url, ids } = await withThing();
+    expect(await ids(bob)).toEqual([]);
+    expect((await ana.put(`${url}/publish`)).body).toMatchObject({ importable: true, published: true });
+    expect(await ids(bob)).toEqual([id]);
+    expect(await ids(anonymous, '?show_own=false')).toEqual([id]);
+    expect(await ids(ana, '?show_own=false&show_published=true')).toEqual([id]);
+    expect(await ids(bob, '?show_published=false')).toEqual([]);
+    expect(await ids(bob, '?search=found user:ana')).toEqual([id]);
+    expect(await ids(bob, '?search=user:bob')).toEqual([]);
+    expect((await ana.put(`${url}/unpublish`)).body).toMatchObject({ importable: true, published: false });
+    expect(await ids(bob)).toEqual([]);
+  });
+
+  it('is shared with users by name, and not with others', async () => {
+    const { ana, bob, eve, id, url, ids } = await withThing();
+    const refused = await ana.put(`${url}/share_with_users`, { user_ids: ['nobody@example.org'] });
+    expect(refused.body).toMatchObject({ errors: ['nobody@example.org is not a valid Galaxy user.'] });
+    const given = await ana.put(`${url}/share_with_users`, { user_ids: ['bob@example.org'] });
+    expect(given.body).toMatchObject({
+      errors: [],
+      users_shared_with: [{ id: bob.account, email: 'bob@example.org' }],
+    });
+    expect((await bob.get(url)).body).toMatchObject({ id });
+    expect(await ids(bob, '?show_own=false&show_published=false&show_shared=true')).toEqual([id]);
+    expect(await eve.get(url)).toMatchObject({ status: 403 });
+    expect(await ids(eve, '?show_shared=true')).toEqual([]);
+    await ana.put(`${url}/share_with_users`, { user_ids: [] });
+    expect(await bob.get(url)).toMatchObject({ status: 403 });
+  });
+
+  it('has an address of its own, and only its owner changes it or who reads it', async () => {
+    const { ana, bob, url } = await withThing();
+    const other = (await ana.post(path, { ...made, title: 'Other' })).body.id;
+    await ana.put(`${url}/publish`);
+    expect((await ana.put(`${url}/slug`, { new_slug: 'mine' })).status).toBe(204);
+    expect((await ana.put(`${path}/${other}/slug`, { new_slug: 'mine' })).status).toBeGreaterThanOrEqual(400);
+    expect((await ana.put(`${url}/slug`, { new_slug: 'Not So' })).status).toBe(400);
+    expect((await ana.get(`${url}/sharing`)).body).toMatchObject({ username_and_slug: `u/ana/${letter}/mine` });
+    for (const answer of [
+      await bob.put(url, { title: 'Taken' }),
+      await bob.get(`${url}/sharing`),
+      await bob.put(`${url}/unpublish`),
+      await bob.put(`${url}/share_with_users`, { user_ids: [] }),
+      await bob.put(`${url}/slug`, { new_slug: 'taken' }),
+    ]) {
+      expect(answer).toMatchObject({ status: 403, body: { err_code: 403003 } });
+    }
+    expect((await ana.get(url)).body).toMatchObject({ title: 'What we found', slug: 'mine' });
+  });
+});
+
+it.each(KINDS)('a page of the list of $path costs less than the whole', async ({ path, made }) => {
+  const ana = await (await openTestApi()).user('ana');
+  for (const title of ['one', 'two', 'three', 'four']) await ana.post(path, { ...made, title });
+  const get = vi.spyOn(FoldedView.prototype, 'get');
+  const looks = async (limit: number) => {
+    get.mockClear();
+    const found = (await ana.get(`${path}?sort_by=create_time&limit=${limit}`)).body as unknown as { title: string }[];
+    return { titles: found.map(({ title }) => title), looked: get.mock.calls.length };
+  };
+  const [first, whole] = [await looks(1), await looks(4)];
+  get.mockRestore();
+  expect([first.titles, whole.titles]).toEqual([['four'], ['four', 'three', 'two', 'one']]);
+  expect(first.looked).toBeLessThan(whole.looked);
+});
+
+it('copies a visualisation that somebody shows', async () => {
+  const api = await openTestApi();
+  const [ana, bob] = [await api.user('ana'), await api.user('bob')];
+  const { id } = (await ana.post('/api/visualizations', { title: 'Genes', type: 'texts', config: { one: 1 } })).body;
+  expect((await bob.post(`/api/visualizations?import_id=${id}`)).status).toBe(403);
+  await ana.put(`/api/visualizations/${id}/publish`);
+  const copy = (await bob.post(`/api/visualizations?import_id=${id}`)).body;
+  expect((await bob.get(`/api/visualizations/${copy.id}`)).body).toMatchObject({
+    title: "Copy of 'Genes'",
+    username: 'bob',
+    latest_revision: { config: { one: 1 } },
+  });
+});

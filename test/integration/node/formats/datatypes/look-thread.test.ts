@@ -1,0 +1,64 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
+import { lookInThread } from '../../../../../node/formats/datatypes/look-thread.js';
+import { systemClock } from '../../../../../protocol/runtime/clock.js';
+import { type Compiled, compileEntry } from '../../../../fixtures/compile.js';
+import { temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
+
+describe('looking at files while requests wait', () => {
+  let compiled: Compiled;
+  let folder: Awaited<ReturnType<typeof temporaryFolder>>;
+  beforeAll(async () => {
+    compiled = compileEntry('node/formats/datatypes/look-main.ts');
+    folder = await temporaryFolder();
+  });
+  afterAll(async () => {
+    compiled.remove();
+    await folder.remove();
+  });
+  const file = (name: string, content: string | Buffer) => {
+    const path = join(folder.path, name);
+    writeFileSync(path, content);
+    return path;
+  };
+  /** Says which files were looked at in the node's own thread. */
+  const looking = (options: { wallMs?: number } = {}) => {
+    const here: string[] = [];
+    const own = createDatatypes();
+    const datatypes: typeof own = {
+      ...own,
+      sniff: (path) => {
+        here.push(path);
+        return own.sniff(path);
+      },
+      inspect: (path, ...more) => {
+        here.push(path);
+        return own.inspect(path, ...more);
+      },
+    };
+    return { here, ...lookInThread({ datatypes, clock: systemClock }, { entry: compiled.entry, ...options }) };
+  };
+
+  it('leaves what takes long to a thread, packed or not, and sees the same', async () => {
+    const rows = 'chr1\t100\t200\tgene\t0\t+\n'.repeat(20_000);
+    const { here, sniff, inspect } = looking();
+    for (const path of [file('list', '- a\n'.repeat(100_000)), file('table', rows), file('table.gz', gzipSync(rows))]) {
+      const own = createDatatypes();
+      expect(await sniff(path)).toBe(await own.sniff(path));
+      expect(await inspect(path, 'auto')).toEqual(await own.inspect(path, 'auto'));
+    }
+    expect(here).toEqual([]);
+    const small = file('small', 'a\tb\n1\t2\n');
+    expect(await sniff(small)).toBe('tabular');
+    expect(here).toEqual([small]);
+  });
+
+  it('says why it saw nothing, and sees the next file', async () => {
+    const path = file('long', '- a\n'.repeat(100_000));
+    await expect(looking({ wallMs: 0 }).sniff(path)).rejects.toMatchObject({ code: 'datasets/not-seen' });
+    expect(await looking().sniff(path)).toBe('yaml');
+  });
+});

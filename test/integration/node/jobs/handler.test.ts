@@ -1,0 +1,303 @@
+/** A handler in the test's own process: what it makes of a run, told over a channel that the test holds. */
+import { execFileSync } from 'node:child_process';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import { Handler } from '../../../../node/jobs/handler/handler.js';
+import {
+  type FromHandler,
+  type RunResult,
+  type RunSpec,
+  type RunWork,
+  runPaths,
+  type ToHandler,
+} from '../../../../node/jobs/run-spec.js';
+import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
+import { systemClock } from '../../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+
+let root: string;
+let folder: string;
+let tell: (message: ToHandler) => void;
+let close: () => void;
+let finished: Promise<RunResult>;
+let waiting: Promise<void>;
+let freeBytes: number;
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'galaxy-handler-'));
+  folder = join(root, 'job-1');
+  mkdirSync(join(root, 'bin'));
+  freeBytes = 1e12;
+  let waits = () => {};
+  waiting = new Promise((resolve) => {
+    waits = resolve;
+  });
+  finished = new Promise((resolve) => {
+    const channel = {
+      send: (message: FromHandler) => {
+        if (message.type === 'finished') resolve(message.result);
+        if (message.type === 'waiting') waits();
+      },
+      onMessage: (listener: typeof tell) => {
+        tell = listener;
+      },
+      onClose: (listener: () => void) => {
+        close = listener;
+      },
+    };
+    new Handler(
+      {
+        channel,
+        clock: systemClock,
+        datatypes: createDatatypes(),
+        log: silentLogger,
+        freeBytes: async () => freeBytes,
+      },
+      { heartbeatMs: 60_000, path: `${join(root, 'bin')}:/usr/bin:/bin` },
+    ).start();
+  });
+});
+
+afterEach(() => {
+  close();
+  rmSync(root, { recursive: true, force: true });
+});
+
+const output = (id: string, more: object = {}) => ({
+  name: `out${id}`,
+  file: join(runPaths(folder).outputs, `dataset_0${id}.dat`),
+  extension: 'txt',
+  ...more,
+});
+
+function specOf(work: RunWork): RunSpec {
+  const limits = { walltimeMs: null, logBytesMax: 2 ** 20, killGraceMs: 5000, fetchBytesMax: 2 ** 20 };
+  return { job: 'j', attempt: 1, folder, work, limits, cores: 1, memoryMb: 100 };
+}
+
+function give(work: RunWork): void {
+  tell({ type: 'run', spec: specOf(work) });
+}
+
+const command = (script: string, more: Partial<Extract<RunWork, { kind: 'command' }>> = {}): RunWork => ({
+  kind: 'command',
+  command: { script, configFiles: [], environment: {}, failureRules: [] },
+  outputs: [],
+  ...more,
+});
+
+const rule = (pattern: string, more: Partial<DiscoverRule> = {}): DiscoverRule => ({
+  pattern,
+  directory: '',
+  recurse: false,
+  matchRelativePath: false,
+  format: 'txt',
+  visible: true,
+  assignPrimary: false,
+  sortBy: 'filename',
+  sortReverse: false,
+  sortNumeric: false,
+  fromProvidedMetadata: false,
+  ...more,
+});
+
+describe('a run that is prepared while its start is synced', () => {
+  it('has its folder, which is not made twice, and no process before it is given', async () => {
+    const spec = specOf(command('ls'));
+    tell({ type: 'prepare', spec });
+    expect(readdirSync(`${folder}.run`)).toEqual([]);
+    writeFileSync(join(runPaths(folder).working, 'kept'), '');
+    tell({ type: 'run', spec, isPrepared: true });
+    expect(await finished).toMatchObject({ state: 'ok', stdout: { head: 'kept\n' } });
+  });
+
+  it('leaves a folder alone that another handler has made', () => {
+    mkdirSync(join(folder, 'theirs'), { recursive: true });
+    tell({ type: 'prepare', spec: specOf(command('true')) });
+    expect(readdirSync(folder)).toEqual(['theirs']);
+  });
+
+  it('is not taken for a later one of the same name', async () => {
+    tell({ type: 'prepare', spec: specOf(command('echo first')) });
+    give(command('echo second'));
+    expect((await finished).stdout.head).toBe('second\n');
+  });
+});
+
+describe('on a full disk', () => {
+  const copied = () =>
+    give(
+      command('echo made > made.txt; ln made.txt other; echo a > a.found; ln a.found a', {
+        outputs: [output('1', { fromWorkDir: 'made.txt' }), output('2', { discover: [rule('(?P<name>.+)\\.found')] })],
+      }),
+    );
+
+  const withoutRoom = () => {
+    const script = 'echo "cat: write error: No space left on device" >&2; exit 1';
+    const failureRules = [{ when: 'exit-code' as const, from: 1, to: 255, level: 'fatal' as const, description: '' }];
+    give(command('', { command: { script, configFiles: [], environment: {}, failureRules } }));
+  };
+
+  it('what a tool made waits for room and is taken then: the tool does not run again', async () => {
+    freeBytes = 0;
+    copied();
+    await waiting;
+    freeBytes = 1e12;
+    const { state, noRoom, outputs, found } = await finished;
+    expect({ state, noRoom }).toEqual({ state: 'ok' });
+    expect(readFileSync(outputs[0]?.file ?? '', 'utf8')).toBe('made\n');
+    expect(readFileSync(found?.[0]?.file ?? '', 'utf8')).toBe('a\n');
+  });
+
+  it('a tool that found no room is to run again, and not to fail', async () => {
+    freeBytes = 1000;
+    withoutRoom();
+    expect(await finished).toMatchObject({ state: 'error', noRoom: true, outputs: [] });
+  });
+
+  it('a tool that says so where there is room has failed', async () => {
+    withoutRoom();
+    const { state, noRoom } = await finished;
+    expect({ state, noRoom }).toEqual({ state: 'error' });
+  });
+
+  it('it can be cancelled meanwhile', async () => {
+    freeBytes = 0;
+    copied();
+    await waiting;
+    tell({ type: 'cancel', job: 'j', attempt: 1 });
+    expect(await finished).toMatchObject({ state: 'stopped', outputs: [] });
+  });
+});
+
+describe('cancelling while indexes are made', () => {
+  const calls = () => readFileSync(join(root, 'calls'), 'utf8').trim().split('\n');
+
+  /** An index of the first `quick` files; the next one says that it has begun and goes on for ever. */
+  function samtools(quick: number): { begun(): Promise<string> } {
+    const fifo = join(root, 'fifo');
+    execFileSync('mkfifo', [fifo]);
+    const text = [
+      '#!/bin/sh',
+      `echo "$INDEX_FROM" >> '${join(root, 'calls')}'`,
+      'echo index > "$INDEX_TO"',
+      `[ "$(wc -l < '${join(root, 'calls')}')" -le ${quick} ] || { echo begun > '${fifo}'; exec sleep 1000; }`,
+      '',
+    ];
+    writeFileSync(join(root, 'bin', 'samtools'), text.join('\n'));
+    chmodSync(join(root, 'bin', 'samtools'), 0o755);
+    return { begun: () => readFile(fifo, 'utf8') };
+  }
+
+  const cancel = () => tell({ type: 'cancel', job: 'j', attempt: 1 });
+
+  it('ends an upload: the index that is being made, and the items that would come after it', async () => {
+    const { begun } = samtools(1);
+    const items = ['1', '2', '3'].map((id) => {
+      writeFileSync(join(root, id), `bytes of ${id}\n`);
+      const flags = { toPosixLines: false, spaceToTab: false, autoDecompress: false };
+      return { name: id, source: join(root, id), ...flags, output: output(id, { extension: 'bam' }) };
+    });
+    give({ kind: 'fetch', items });
+    await begun();
+    cancel();
+    expect(await finished).toMatchObject({ state: 'stopped', message: 'The upload was cancelled.', outputs: [] });
+    expect(calls()).toEqual([items[0]?.output.file, items[1]?.output.file]);
+    expect(existsSync(items[2]?.output.file ?? '')).toBe(false);
+  });
+
+  it('ends a job whose tool is done, and makes none of the other indexes', async () => {
+    const { begun } = samtools(1);
+    const discover = [rule('(?P<name>.+)\\.bam', { format: 'bam' })];
+    give(command('echo a > a.bam; echo b > b.bam; echo c > c.bam', { outputs: [output('1', { discover })] }));
+    await begun();
+    cancel();
+    const result = await finished;
+    expect(result).toMatchObject({ state: 'stopped', message: 'The job was cancelled.', outputs: [] });
+    expect(result.found).toBeUndefined();
+    expect(calls()).toHaveLength(2);
+  });
+});
+
+describe('an output whose file was found', () => {
+  it('is of the genome of its rule, and has the extra files that the tool names for it', async () => {
+    const discover = [rule('(?P<name>page)\\.html', { format: 'html', assignPrimary: true, genomeBuild: 'hg38' })];
+    const said = { out1: { datasets: [{ filename: 'page.html', extra_files: 'pictures' }] } };
+    const script = `echo '<html>' > page.html; mkdir -p pictures/in; echo x > pictures/in/x.png
+      echo '${JSON.stringify(said)}' > galaxy.json`;
+    give(command(script, { outputs: [output('1', { discover })] }));
+    const { state, outputs } = await finished;
+    expect([state, outputs.length]).toEqual(['ok', 1]);
+    expect(outputs[0]).toMatchObject({ label: 'page', genomeBuild: 'hg38', extension: 'html' });
+    const [extra, ...others] = outputs[0]?.extra ?? [];
+    expect([extra?.path, others]).toEqual(['in/x.png', []]);
+    expect(readFileSync(extra?.file ?? '', 'utf8')).toBe('x\n');
+    expect(extra?.file.startsWith(`${runPaths(folder).outputs}/`)).toBe(true);
+  });
+
+  it('is never written through a link that the tool left among the outputs', async () => {
+    const outside = join(root, 'outside');
+    mkdirSync(outside);
+    const said = { out1: { datasets: [{ filename: 'a', extra_files: 'd' }] } };
+    const { outputs } = runPaths(folder);
+    const script = `echo a > a; mkdir d; echo theirs > d/file; echo '${JSON.stringify(said)}' > galaxy.json
+      mkdir -p ${outputs}/found; ln -s ${outside} ${outputs}/found/0_files; ln -s ${outside} ${outputs}/found/1_files`;
+    give(command(script, { outputs: [output('1', { discover: [rule('a')] })] }));
+    const { state, found } = await finished;
+    expect(state).toBe('ok');
+    expect(found?.[0]?.extra).toMatchObject([{ path: 'file' }]);
+    expect(existsSync(join(outside, 'file'))).toBe(false);
+  });
+
+  it('has nothing taken from a folder of outputs that the tool replaced by a link', async () => {
+    const outside = join(root, 'outside');
+    mkdirSync(outside);
+    const { outputs } = runPaths(folder);
+    give(
+      command(`echo a > a; rm -r ${outputs}; ln -s ${outside} ${outputs}`, {
+        outputs: [output('1', { discover: [rule('a')] })],
+      }),
+    );
+    const result = await finished;
+    expect(result).toMatchObject({
+      state: 'error',
+      message: expect.stringContaining('replaced its folder of outputs'),
+    });
+    expect(existsSync(join(outside, 'found'))).toBe(false);
+  });
+});
+
+describe('programs that could not be set up', () => {
+  it('are told with the last words of what was written, however much came before', async () => {
+    const setUp = 'yes progress | head -c 27000 >&2; echo "no module samtools" >&2; false';
+    give(command('true', { setUp }));
+    const { state, message, stderr } = await finished;
+    expect(state).toBe('error');
+    expect(message).toBe('The programs of this tool could not be set up on this node: no module samtools.');
+    expect(stderr.file).toBe(runPaths(folder).stderr);
+  });
+});
+
+describe('rules on what a tool wrote', () => {
+  it('are tried on all of it, not only on what travels with the outcome', async () => {
+    const failureRules = [
+      { when: 'output', source: 'both', pattern: 'late trouble', level: 'fatal', description: 'Trouble' },
+    ] as const;
+    const script = 'yes fine | head -c 30000; echo "late trouble"';
+    give(command(script, { command: { script, configFiles: [], environment: {}, failureRules: [...failureRules] } }));
+    expect(await finished).toMatchObject({ state: 'error', message: 'Fatal error: Trouble' });
+  });
+});

@@ -1,0 +1,184 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
+import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
+import { whyNotDestination, whyNotTool } from '../../../../../node/jobs/lending/lendable.js';
+import { Routing } from '../../../../../node/jobs/routing/routing.js';
+import { toolContext } from '../../../../../node/jobs/submit/tool-context.js';
+import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
+import type { DataTable } from '../../../../../node/toolbox/data-tables/data-tables.js';
+import type { Tool, Toolbox } from '../../../../../node/toolbox/tool.js';
+import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
+import type { JsonObject } from '../../../../../protocol/account/entry.js';
+import { loanRecords } from '../../../../../protocol/calls/lending.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { ANNA, HISTORY, nextId } from '../../../../fixtures/node/jobs/world.js';
+import { Pair } from './pair.js';
+
+const DATA = '<param name="i" type="data" format="txt"/>';
+const WRAPPERS = {
+  one: [
+    "echo '$i.element_identifier' $n $__user_name__ | cat - '$i' > '$o'",
+    `${DATA}<param name="n" type="integer" value="1"/>`,
+  ],
+  all: [
+    "cat #for $one in $i# '$one' #end for# > '$o'",
+    '<param name="i" type="data_collection" collection_type="list"/>',
+  ],
+  either: [
+    "echo #if $c.kind == 'none' then 0 else $c.n# > '$o'",
+    `<conditional name="c"><param name="kind" type="select"><option value="none"/><option value="some"/></param>
+      <when value="none"/><when value="some"><param name="n" type="integer" value="1"/></when></conditional>`,
+  ],
+  reads: ["cat '$i' > '$o'", '<param name="i" type="data" format="fastqsanger"/>'],
+  index: ["cat '$g.fields.path' > '$o'", '<param name="g" type="select"><options from_data_table="genomes"/></param>'],
+};
+const columns = new Map(['value', 'name', 'path'].map((name, index) => [name, index]));
+const genomes = { name: 'genomes', columns, rows: [['phix', 'PhiX', '/srv/phix.fa']] } as unknown as DataTable;
+const tables = { table: (name: string) => (name === 'genomes' ? genomes : undefined) };
+
+let folder: string;
+let toolbox: Toolbox;
+
+beforeAll(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'galaxy-lendable-'));
+  for (const [id, [command, inputs]] of Object.entries(WRAPPERS)) {
+    const parts = `<command><![CDATA[${command}]]></command><inputs>${inputs}</inputs><outputs><data name="o" format="txt"/></outputs>`;
+    writeFileSync(
+      join(folder, `${id}.xml`),
+      `<tool id="${id}" name="${id}" version="1" profile="24.2">${parts}</tool>`,
+    );
+  }
+  toolbox = await createToolbox({ datatypes: createDatatypes(), log: silentLogger }, { folders: [folder] });
+});
+afterAll(() => rmSync(folder, { recursive: true, force: true }));
+afterEach(() => Pair.removeAll());
+
+/** Both have the wrappers, and the home has no free slot. */
+async function busy(): Promise<Pair> {
+  const pair = await Pair.create(({ home, peer }) => {
+    home.deps = { toolbox, tables };
+    peer.deps = { toolbox };
+  });
+  const account = { id: ANNA, email: 'anna@example.org', username: 'anna', passwordHash: 'secret', createdAt: 1 };
+  await pair.home.log.append(ANNA, () => [{ type: 'account.created', payload: account }]);
+  await run(pair, 'index', { g: 'phix' });
+  return pair;
+}
+
+async function run({ home }: Pair, id: string, inputs: JsonObject): Promise<string> {
+  const context = toolContext(await home.view(), HISTORY, { blobs: home.blobs, tables });
+  const plan = planToolRun(toolbox, toolbox.tool(id) as Tool, inputs, context);
+  if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
+  return (await home.jobs.submit(ANNA, plan.submissions, plan.implicit))[0]?.job ?? '';
+}
+
+async function list(pair: Pair): Promise<JsonObject> {
+  const elements = [{ identifier: 'sample7', kind: 'dataset', id: await pair.dataset('abc') }];
+  const payload = { id: nextId(), history: HISTORY, hid: 2, name: 'l', collectionType: 'list', elements, createdAt: 1 };
+  await pair.home.log.append(ANNA, () => [{ type: 'collection.created', payload }]);
+  return { src: 'hdca', id: payload.id };
+}
+
+async function commandThere(pair: Pair, job: string): Promise<string> {
+  const stays = () => pair.home.jobs.lendingOf(job).find((line) => /^Not |^It stays: it(s| reads)/.test(line));
+  await pair.until(() => pair.runs(pair.peer, job) || stays());
+  return pair.peer.fake.given[0]?.facts?.commandLine ?? stays() ?? '';
+}
+
+describe('with real wrappers', () => {
+  it('one of many jobs over a collection is rendered at the lender, which learns no password', async () => {
+    const pair = await busy();
+    const job = await run(pair, 'one', { i: { batch: true, values: [await list(pair)] } });
+    expect(await commandThere(pair, job)).toContain(`echo 'sample7' 1 anna | cat - '${pair.peer.folder}`);
+    expect(JSON.stringify(pair.offers)).not.toContain('secret');
+  });
+
+  it('so is a job that reads a whole collection', async () => {
+    const pair = await busy();
+    expect(await commandThere(pair, await run(pair, 'all', { i: await list(pair) }))).toContain(pair.peer.folder);
+  });
+
+  it('a job whose input was converted at its home reads what was made there', async () => {
+    const pair = await busy();
+    const { home } = pair;
+    await pair.until(() => home.fake.runs.length === 1);
+    // The converter gets a slot that is gone when it has ended.
+    home.fake.grow(2);
+    const packed = { extension: 'fastqsanger.gz' };
+    const job = await run(pair, 'reads', { i: { src: 'hda', id: await pair.dataset('packed', packed, packed) } });
+    await pair.until(() => home.fake.runs.length === 2);
+    home.fake.slotCount = 1;
+    pair.finish(home, home.fake.runs[1]?.spec.job ?? '', 'plain reads');
+    const path = /^cat '([^']+)'/.exec(await commandThere(pair, job))?.[1] ?? '';
+    expect([path.startsWith(pair.peer.folder), readFileSync(path, 'utf8')]).toEqual([true, 'plain reads']);
+  });
+
+  it("a job that reads its home's data table stays", async () => {
+    const pair = await busy();
+    expect(await commandThere(pair, await run(pair, 'index', { g: 'phix' }))).toContain(
+      "reads this node's data tables",
+    );
+  });
+
+  it('a job whose input is a link stays', async () => {
+    const pair = await busy();
+    const linked = { node: 'node-a', nodeName: 'Uppsala', uri: 'gxfiles://lab/a', size: 3, changedAt: 1 };
+    const job = await run(pair, 'one', { i: { src: 'hda', id: await pair.dataset('abc', {}, { files: [], linked }) } });
+    await pair.until(() =>
+      pair.home.jobs.lendingOf(job).includes('It stays: an input is a link to a file of this node.'),
+    );
+  });
+
+  it('the lender refuses parameters that its tool does not take, and records that lack an input', async () => {
+    const pair = await busy();
+    pair.beforeOffer = () => Promise.reject(new Error('not sent'));
+    await run(pair, 'one', { i: { src: 'hda', id: await pair.dataset('abc') } });
+    await pair.until(() => pair.offers.length > 0);
+    const [offer] = pair.offers;
+    if (offer === undefined) throw new Error('nothing was offered');
+    const { records } = offer;
+    const job = { ...records.job, params: { ...records.job.params, n: 'seven' } };
+    const refusal = (changed: object) => pair.lender.offer('node-a', { ...offer, records: { ...records, ...changed } });
+    expect((await refusal({ job }))?.reason).toMatch(/^its parameter n does not hold/);
+    expect((await refusal({ datasets: [] }))?.reason).toMatch(/^its inputs are not ready/);
+    expect([await refusal({}), await refusal({})]).toEqual([undefined, undefined]);
+    await pair.until(() => pair.runs(pair.peer, job.id));
+  });
+});
+
+it('the lender takes no case of a conditional but the one that it has checked, and no datatype that is shell text', async () => {
+  const pair = await busy();
+  pair.beforeOffer = () => Promise.reject(new Error('not sent'));
+  await run(pair, 'either', { 'c|kind': 'none' });
+  await pair.until(() => pair.offers.length > 0);
+  const offer = pair.offers[0] as (typeof pair.offers)[number];
+  const { records } = offer;
+  const job = { ...records.job, params: { c: { kind: 'none', __current_case__: 1, n: 'no number' } } };
+  const refusal = await pair.lender.offer('node-a', { ...offer, records: { ...records, job } });
+  expect(refusal?.reason).toBe('its parameters are not those that its tool makes of them');
+  const datasets = records.datasets.map((one) => ({ ...one, extension: "txt' x" }));
+  expect([records, { ...records, datasets }].map((one) => loanRecords.safeParse(one).success)).toEqual([true, false]);
+});
+
+describe('what is never lent', () => {
+  it.each<[string, string, object]>([
+    ['an upload', '__DATA_FETCH__', {}],
+    ['an operation', '__FLATTEN__', {}],
+    ["a user's own tool", 't', { confine: 'sandbox' }],
+    ['an interactive tool', 't', { entryPoints: [] }],
+    ['its tool is a part', 't', { action: 'source' }],
+  ])('%s', (words, id, fields) => {
+    const tool = () => ({ version: '1', action: 'command', ...fields }) as Tool;
+    expect(whyNotTool({ toolbox: { ...toolbox, tool } }, id, '1')).toContain(words);
+  });
+
+  it('a job of a batch system, or one that the administrator sets up', () => {
+    const plain = Routing.none({ cores: 1, memoryMb: null, walltimeMs: null }).withoutRules;
+    expect(whyNotDestination(plain)).toBeUndefined();
+    for (const more of [{ runner: 'slurm' as const }, { env: { KEY: 'x' } }, { setUp: '. env.sh' }, { gpus: 1 }]) {
+      expect(whyNotDestination({ ...plain, ...more })).toBeDefined();
+    }
+  });
+});

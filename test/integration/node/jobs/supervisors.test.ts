@@ -1,0 +1,165 @@
+/** Both supervisors of this machine keep the same promises, and the standing one keeps one run from the next. */
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { ActiveRun } from '../../../../node/jobs/handler/active-run.js';
+import { followRun } from '../../../../node/jobs/handler/follow-run.js';
+import { environmentOf, makeToolFolder } from '../../../../node/jobs/handler/run-environment.js';
+import { keepRun, readMarks, stateFile } from '../../../../node/jobs/handler/run-state.js';
+import { type RunLimits, type RunSpec, runPaths } from '../../../../node/jobs/run-spec.js';
+import { bashOfThisMachine } from '../../../../node/jobs/runners/shells.js';
+import type { CommandWork } from '../../../../node/jobs/runners/start.js';
+import { ThisMachine } from '../../../../node/jobs/runners/this-machine.js';
+import { systemClock as clock } from '../../../../protocol/runtime/clock.js';
+import { gone, isGone } from '../../../fixtures/node/jobs/processes.js';
+import { looked } from './running.js';
+
+const PATH = '/usr/bin:/bin';
+
+let root: string;
+let runner: ThisMachine;
+let runs = 0;
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), "galaxy it's $here-"));
+});
+
+afterEach(() => {
+  runner.close();
+  rmSync(root, { recursive: true, force: true });
+});
+
+interface More {
+  environment?: Record<string, string>;
+  limits?: Partial<RunLimits>;
+}
+
+async function start(script: string, { environment = {}, limits }: More = {}) {
+  const folder = join(root, `job-${++runs}`);
+  const command = { script, configFiles: [], environment, failureRules: [] };
+  const work: CommandWork = { kind: 'command', command, outputs: [] };
+  const spec: RunSpec = {
+    ...{ job: 'job', attempt: runs, folder, work, cores: 1, memoryMb: 100 },
+    limits: { walltimeMs: null, logBytesMax: 2 ** 20, killGraceMs: 20, fetchBytesMax: 1, ...limits },
+  };
+  makeToolFolder(spec, work);
+  keepRun({ spec, machineBoot: '', givenAt: 0 });
+  const argv = ['/bin/sh', runPaths(folder).script];
+  const id = await runner.start(spec, { argv, environment: environmentOf(spec, PATH, environment) });
+  return { spec, id, folder, supervisor: Number(id.split(':')[0]) };
+}
+
+async function run(script: string, more?: More) {
+  const { spec, id, folder, supervisor } = await start(script, more);
+  const events = { started: () => {}, queued: () => {} };
+  await followRun({ runner, clock, freeBytes: async () => 1e12 }, { spec, id, active: new ActiveRun(folder) }, events);
+  const [stdout, stderr] = ['stdout', 'stderr'].map((log) => readFileSync(join(folder, log), 'latin1'));
+  const isSignalled = (readMarks(folder).exitCode ?? 0) > 128 && statSync(stateFile(folder, 'said')).size > 0;
+  return { ...readMarks(folder), supervisor, stdout, stderr, isSignalled, folder };
+}
+
+describe.each([
+  ['a standing supervisor', undefined],
+  ['the supervisor of a machine without bash', null],
+  ['the supervisor of a machine whose bash does not work', '/bin/false'],
+])('%s', (_, bash) => {
+  beforeEach(() => {
+    runner = new ThisMachine({ clock }, { path: PATH, bash });
+  });
+
+  it('keeps each byte of a log, whichever comes first', async () => {
+    for (const byte of [0, 1, 10, 92, 127, 255]) {
+      const text = `\\${byte.toString(8)}x\\0`;
+      const bytes = `${String.fromCharCode(byte)}x\0`;
+      expect(await run(`printf '${text}'; printf '${text}' >&2`)).toMatchObject({ stdout: bytes, stderr: bytes });
+    }
+  });
+
+  it('tells a signal from an exit code', async () => {
+    expect(await run('sleep 0.1; kill -TERM $$')).toMatchObject({ exitCode: 143, isSignalled: true });
+    expect(await run('exit 143')).toMatchObject({ exitCode: 143, isSignalled: false });
+  });
+
+  it('waits for a tool that is stopped and goes on', async () => {
+    const script = '(sleep 0.1; while kill -CONT $$; do sleep 0.02; done) & kill -STOP $$; echo on';
+    expect(await run(script)).toMatchObject({ exitCode: 0, stdout: 'on\n' });
+  });
+
+  it('ends a tool at its walltime and at the bound of a log, and serves the next', async () => {
+    const deaf = 'trap "" TERM; sleep 1000';
+    expect(await run(deaf, { limits: { walltimeMs: 40 } })).toMatchObject({ stopped: 'walltime', isDone: true });
+    const flood = await run('yes; sleep 1000', { limits: { logBytesMax: 5000 } });
+    expect([flood.stopped, Math.floor((flood.stdout?.length ?? 0) / 1000)]).toEqual(['stdout', 5]);
+    expect(await run('echo next')).toMatchObject({ stopped: undefined, exitCode: 0, stdout: 'next\n' });
+  });
+
+  it('takes its tool with it when it is killed, though no handler is there', async () => {
+    const { folder, supervisor } = await start('sleep 1000');
+    const tool = await looked(() => readMarks(folder).group);
+    runner.close();
+    if (bash !== undefined) await looked(() => childrenOf(supervisor) === 4);
+    process.kill(supervisor, 'SIGKILL');
+    await gone(tool);
+  });
+});
+
+const childrenOf = (pid: number) => readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim().split(' ').length;
+
+describe.runIf(bashOfThisMachine())('one run after the other', () => {
+  beforeEach(() => {
+    runner = new ThisMachine({ clock }, { path: PATH });
+  });
+
+  it('have the same supervisor, which ends with its handler', async () => {
+    const [first, second] = [await run('exit 3'), await run('true')];
+    expect([first.exitCode, second.exitCode, second.supervisor]).toEqual([3, 0, first.supervisor]);
+    runner.close();
+    await gone(first.supervisor);
+  });
+
+  it('share no variable, and get none of the supervisor and none of its descriptors', async () => {
+    const first = await run('echo $SECRET $UID $RANDOM', { environment: { SECRET: 'a', UID: 'b', RANDOM: 'c' } });
+    expect(first).toMatchObject({ stdout: 'a b c\n', stderr: '' });
+    const second = await run('env; ls /proc/self/fd >&2');
+    expect(second.stdout).not.toMatch(/^(SECRET|SCRIPT|OLDPWD|folder)=/m);
+    // Whatever started the tests may have left high ones open.
+    expect(second.stderr?.match(/^\d\d?$/gm)).toEqual(['0', '1', '2', '3']);
+  });
+
+  it('have variables whose values bash does not act on', async () => {
+    const kept = join(root, 'kept');
+    writeFileSync(kept, 'a\nb\n');
+    const environment = { OPTIND: 'a[$(: >evaluated)]', HISTFILE: kept, HISTFILESIZE: '0' };
+    const { folder } = await run('true', { environment });
+    expect(existsSync(join(runPaths(folder).working, 'evaluated'))).toBe(false);
+    expect(readFileSync(kept, 'utf8')).toBe('a\nb\n');
+  });
+
+  it('leave no process, also none that has left the group', async () => {
+    const { stdout } = await run(
+      "setsid sh -c 'echo $$ >pid; exec sleep 1000' >&- 2>&- & until [ -s pid ]; do :; done; cat pid",
+    );
+    await gone(Number(stdout));
+  });
+
+  it('leave no tool, though it was forked before its short run, when the supervisor is killed with its helpers', async () => {
+    runner.close();
+    runner = new ThisMachine({ clock: { ...clock, monotonic: () => 0 } }, { path: PATH });
+    const first = await run('true');
+    await looked(() => childrenOf(first.supervisor) >= 4);
+    const { spec, id, folder, supervisor } = await start('echo $$ >pid; exec sleep 100');
+    const pid = join(runPaths(folder).working, 'pid');
+    const tool = await looked(() => (existsSync(pid) && Number(readFileSync(pid, 'utf8'))) || undefined);
+    process.kill(-supervisor, 'SIGKILL');
+    await runner.release(spec, id);
+    await looked(() => isGone(tool));
+  });
+
+  it('have another supervisor when something has kept a log of the first open', async () => {
+    const first = await run("setsid sh -c ': >apart; exec sleep 1000' & until [ -e apart ]; do :; done");
+    expect(first).toMatchObject({ exitCode: 0, isDone: true });
+    await gone(first.supervisor);
+    expect(await run('echo next')).toMatchObject({ stdout: 'next\n' });
+  });
+});

@@ -1,0 +1,278 @@
+import { existsSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { isFromShed } from '../../../../../bin/node-commands/shed-commands.js';
+import { installEach } from '../../../../../node/commands/tool-admin/shed-offline.js';
+import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
+import { ToolPattern } from '../../../../../node/jobs/routing/id-pattern.js';
+import { unpackRepository } from '../../../../../node/toolbox/shed/archive.js';
+import { shedErrors } from '../../../../../node/toolbox/shed/errors.js';
+import { idOf } from '../../../../../node/toolbox/shed/installed.js';
+import { Installer, type Wish } from '../../../../../node/toolbox/shed/installer.js';
+import { installHint, MAIN_SHED, originOf } from '../../../../../node/toolbox/shed/names.js';
+import { ShedService } from '../../../../../node/toolbox/shed/shed-service.js';
+import { readToolList, toolListText } from '../../../../../node/toolbox/shed/tool-list-file.js';
+import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
+import { systemClock } from '../../../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { scratchFolder } from '../../../../support/processes.js';
+import { itWith } from '../../../../support/programs.js';
+import { type TarEntry, tar } from '../../../../support/tar.js';
+import { revisionOf, ToolShed, wrapperOf } from '../../../../support/tool-shed.js';
+
+const scratch = scratchFolder('shed-');
+const datatypes = createDatatypes();
+const quiet = { signal: new AbortController().signal, say: () => {} };
+let shed: ToolShed;
+let made = 0;
+let folder: string;
+
+beforeAll(async () => {
+  shed = await ToolShed.start();
+});
+beforeEach(() => {
+  folder = join(scratch.path, String(made++));
+  mkdirSync(folder);
+  shed.beforeArchive = async () => {};
+});
+afterAll(async () => {
+  await shed.stop();
+  scratch.remove();
+});
+
+const deps = (path = process.env.PATH ?? '') => ({ clock: systemClock, datatypes, path });
+const options = () => ({
+  tools: join(folder, 'tools'),
+  tables: { folder: join(folder, 'tool-data') },
+  sheds: [shed.url],
+});
+const installer = (path?: string) => new Installer(deps(path), options());
+const wish = (repository: string, more: Partial<Wish> = {}): Wish => {
+  const [owner = '', name = ''] = repository.split('/');
+  return { shed: shed.url, owner, name, withDependencies: true, ...more };
+};
+const install = (repository: string, more?: Partial<Wish>) => installer().install(wish(repository, more), quiet);
+const toolbox = () =>
+  createToolbox({ datatypes, log: silentLogger }, { folders: [], bundled: false, installed: join(folder, 'tools') });
+const one = (id: string, version = '1') => ({ [`${id}.xml`]: wrapperOf(id, version) });
+const left = () => readdirSync(join(folder, 'tools/.shed'));
+
+describe('a repository', () => {
+  it('has Galaxy’s ids, stands beside other revisions and owners, and is found by rules for jobs', async () => {
+    const first = shed.publish('ada/sort', { files: one('sort', '1.9') });
+    shed.publish('ada/sort', { files: one('sort', '1.10') });
+    shed.publish('bob/sort', { files: one('sort', '3') });
+    await install('ada/sort', { revision: first, section: { label: 'Order' } });
+    await install('ada/sort');
+    await install('bob/sort');
+    writeFileSync(join(folder, 'tools/sort.xml'), wrapperOf('sort', '0.1'));
+    const tools = await toolbox();
+    const lineage = `${shed.host}/repos/ada/sort/sort`;
+    const found = (id: string, version?: string) => tools.tool(id, version)?.id;
+    expect(found(`${lineage}/1.9`)).toBe(`${lineage}/1.9`);
+    expect([found(lineage), found(`${lineage}/1.9`, '1.10')]).toEqual([`${lineage}/1.10`, `${lineage}/1.10`]);
+    expect(found('mirror.example/repos/ada/sort/sort/1.9')).toBe(`${lineage}/1.9`);
+    expect([found('sort'), found('sort', '1.9'), found(lineage, '3')]).toEqual(['sort', `${lineage}/1.9`, undefined]);
+    expect(tools.sections()).toContainEqual({ id: 'order', name: 'Order', tools: [lineage] });
+    const rule = new ToolPattern(`${shed.host}/repos/ada/sort/.*`);
+    const matched = tools.tools().filter((tool) => tool.repository && rule.matches(tool));
+    expect(matched.map(({ version }) => version)).toEqual(['1.10', '1.9']);
+  });
+
+  it('brings what it needs, through a circle, and is not asked about a second time', async () => {
+    const revision = shed.publish('ada/suite', { files: { README: 'all' }, needs: ['ada/hen', 'ada/egg', 'ada/odd'] });
+    shed.publish('ada/hen', { files: one('hen'), needs: ['ada/egg'] });
+    shed.publish('ada/egg', { files: one('egg'), needs: ['ada/hen'] });
+    shed.publish('ada/odd', { files: { 'odd.xml': wrapperOf('odd', '1', '<action/>') } });
+    expect((await install('ada/suite', { withDependencies: false })).added).toHaveLength(1);
+    const { added } = await install('ada/suite');
+    expect(added.map(({ name }) => name)).toEqual(['egg', 'hen', 'odd']);
+    expect(added[2]?.notes).toEqual([expect.stringMatching(/^Left out: .*odd\.xml.*<action>/)]);
+    const asked = shed.asked.length;
+    expect((await install('ada/suite', { revision })).added).toEqual([]);
+    expect(shed.asked).toHaveLength(asked);
+  });
+
+  it('whose revision was replaced comes in the later one, once, also when two install it at a time', async () => {
+    const revision = shed.publish('ada/mended', { files: one('mended') });
+    const later = shed.publish('ada/mended', { files: one('mended'), replaces: true });
+    const both = await Promise.all([install('ada/mended', { revision }), install('ada/mended', { revision })]);
+    expect(both.flatMap(({ added }) => added)).toMatchObject([{ revision: later }]);
+    expect((await install('ada/mended', { revision })).added).toEqual([]);
+  });
+
+  it('whose record is damaged is told, and mended by installing it again', async () => {
+    shed.publish('ada/damaged', { files: one('damaged') });
+    const [added] = (await install('ada/damaged')).added;
+    writeFileSync(join(added?.files ?? '', '../repository.json'), '{');
+    expect((await toolbox()).problems()).toMatchObject([{ message: expect.stringContaining('Install the revision') }]);
+    await install('ada/damaged');
+    expect((await toolbox()).tool('damaged')).toBeDefined();
+  });
+
+  it('is refused whole, with the reason, and leaves nothing', async () => {
+    shed.publish('ada/fine', { files: one('fine') });
+    shed.publish('ada/cut', { files: {}, archive: gzipSync(tar([{ path: 'a/b', text: 'x' }])).subarray(0, 30) });
+    shed.publish('ada/needy', { files: one('needy'), needs: ['ada/fine', 'ada/cut'] });
+    shed.publish('ada/far', { files: one('far'), needs: [['http://127.0.0.1:1', 'ada/fine']] });
+    shed.publish('ada/marked', { files: one('marked'), malicious: true });
+    shed.publish('ada/unusable', { files: { 'a.xml': wrapperOf('a', '1', '<action/>') } });
+    const codes = { needy: 'bad-archive', far: 'not-listed', marked: 'malicious', unusable: 'no-tool-loads' };
+    for (const [name, code] of Object.entries({ ...codes, gone: 'no-repository' })) {
+      await expect(install(`ada/${name}`)).rejects.toMatchObject({ code: `shed/${code}` });
+    }
+    await expect(install('ada/fine', { revision: '0'.repeat(12) })).rejects.toMatchObject({ code: 'shed/no-revision' });
+    const tool = { id: 'fine', version: '9' };
+    await expect(install('ada/fine', { tool })).rejects.toMatchObject({ code: 'shed/no-version' });
+    const stop = new AbortController();
+    shed.beforeArchive = async () => stop.abort(new Error('enough'));
+    await expect(installer().install(wish('ada/fine'), { ...quiet, signal: stop.signal })).rejects.toThrow('enough');
+    expect(left()).toEqual([]);
+  });
+
+  it('brings its tables and samples, and overwrites nothing', async () => {
+    const table = (name: string, columns: string, file: string) =>
+      `<table name="${name}"><columns>${columns}</columns><file path="tool-data/${file}"/></table>`;
+    const tables = [
+      table('mine', 'value, path', 'mine.loc'),
+      table('bwa_mem_indexes', 'value, dbkey, name, path', 'bwa_mem_index.loc'),
+      table('twobit', 'value, other, path', 'twobit.loc'),
+    ];
+    const samples = ['mine', 'bwa_mem_index', 'twobit'].map((name) => [`tool-data/${name}.loc.sample`, '# sample\n']);
+    const files = { 'tool_data_table_conf.xml.sample': `<tables>${tables.join('')}</tables>` };
+    shed.publish('ada/tables', { files: { ...files, ...Object.fromEntries(samples) } });
+    mkdirSync(join(folder, 'tool-data'));
+    writeFileSync(join(folder, 'tool-data/mine.loc'), 'a\t/b\n');
+    const { added } = await install('ada/tables');
+    expect(added).toMatchObject([
+      { tables: ['mine'], notes: [expect.stringContaining('value, other, path in twobit')] },
+    ]);
+    const text = (name: string) => readFileSync(join(folder, 'tool-data', name), 'utf8');
+    expect([text('mine.loc'), text('bwa_mem_indexes.loc')]).toEqual(['a\t/b\n', '# sample\n']);
+    expect(existsSync(join(folder, 'tool-data/twobit.loc'))).toBe(false);
+  });
+
+  itWith('hg')('without an archive is cloned, where hg is installed', async () => {
+    const files = { ...one('cloned'), 'bin/run.sh': 'true\n' };
+    const revision = await shed.publishByMercurial('ada/cloned', files, join(scratch.path, 'mercurial'));
+    await expect(installer(folder).install(wish('ada/cloned'), quiet)).rejects.toThrow(/404.*hg is not installed/);
+    const [added] = (await install('ada/cloned')).added;
+    expect(added).toMatchObject({ revision, fetchedBy: 'hg', tools: [`${shed.host}/repos/ada/cloned/cloned/1`] });
+    expect(statSync(join(added?.files ?? '', 'bin/run.sh')).mode & 0o100).toBe(0o100);
+  });
+
+  it('is listed as under way while a node installs it, and a failed one is known only by its id', async () => {
+    const service = new ShedService({ ...deps(), toolbox: { reload: async () => {} }, log: silentLogger }, options());
+    const revision = shed.publish('ada/slow', { files: one('slow') });
+    let meanwhile: unknown;
+    shed.beforeArchive = async () => {
+      meanwhile = await service.list();
+    };
+    await service.install({ ...wish('ada/slow'), revision });
+    const gone = { ...wish('ada/gone'), revision };
+    await expect(service.install(gone)).rejects.toThrow();
+    expect([meanwhile, await service.list()]).toMatchObject([[{ status: 'Cloning' }], [{ status: 'Installed' }]]);
+    expect(await service.get(idOf(gone))).toMatchObject({ status: 'Error' });
+  });
+});
+
+describe('an archive', () => {
+  const unpacked = (entries: TarEntry[]) => {
+    writeFileSync(join(folder, 'a.tar.gz'), gzipSync(tar(entries)));
+    const of = { ...wish('ada/a'), revision: revisionOf('ada/a') };
+    const bounds = { filesMax: 4, bytesMax: 1000 };
+    return unpackRepository(join(folder, 'a.tar.gz'), join(folder, 'files'), { of, signal: quiet.signal, bounds });
+  };
+
+  it.each<[string, TarEntry[]]>([
+    ['leads out', [{ path: 'r/../x' }]],
+    ['leads out', [{ path: `${scratch.path}/x` }]],
+    ['link a leads out', [{ path: 'r/a', type: '2', link: '..' }, { path: 'r/a/x' }]],
+    ['link a leads out', [{ path: 'r/a', type: '2', link: scratch.path }]],
+    ['leads out', [{ path: 'r/a', type: '1', link: '../x' }]],
+    ['neither a file', [{ path: 'r/a', type: '6' }]],
+    ['one folder', [{ path: 'r/a' }, { path: 's/a' }]],
+    ['twice', [{ path: 'r/a' }, { path: 'r/a' }]],
+    ['may not be named', [{ path: 'r/.hg/hgrc' }]],
+    ['more than 4 files', [1, 2, 3, 4, 5].map((n) => ({ path: `r/${n}` }))],
+    ['larger than', [{ path: 'r/a', text: 'x'.repeat(1001) }]],
+    [
+      'larger than',
+      [
+        { path: 'r/a', text: 'x'.repeat(600) },
+        { path: 'r/b', type: '2', link: 'a' },
+      ],
+    ],
+    ['larger than', Array.from({ length: 50 }, () => ({ path: 'r/d/', type: '5' }))],
+    ['holds revision 111111111111', [{ path: 'r/.hg_archival.txt', text: `node: ${'1'.repeat(40)}\n` }]],
+  ])('is refused: %s', async (reason, entries) => {
+    await expect(unpacked(entries)).rejects.toThrow(reason);
+    expect(readdirSync(folder).sort()).toEqual(['a.tar.gz', 'files']);
+  });
+
+  it('has its inner links made copies', async () => {
+    const links = Object.entries({ b: 'd/a', e: 'd', loop: 'loop' });
+    const entries = links.map(([name, link]) => ({ path: `r/${name}`, type: '2', link }));
+    expect(await unpacked([...entries, { path: 'r/d/a', text: 'x' }])).toEqual(['d/a', 'b', 'e/a']);
+    expect(readFileSync(join(folder, 'files/e/a'), 'utf8')).toBe('x');
+  });
+});
+
+describe('a list of tools', () => {
+  const defaults = { shed: 'https://shed.example', withDependencies: true };
+
+  it('has defaults, keys for each tool and revisions that look like numbers; a wrong entry fails alone', () => {
+    const text = `install_repository_dependencies: False
+tool_panel_section_label: All
+api_key: secret
+tools:
+- {name: a, owner: ada, revisions: [012345678901, 123456789e12], tool_panel_section_id: own}
+- {name: no owner}
+- name: b
+  owner: ada
+  revisions:
+  tool_shed_url: other.example/
+  install_repository_dependencies: yes
+  tool_panel_section_lable: Typo
+`;
+    const { entries, notes } = readToolList(text, 'list.yaml', defaults);
+    expect(entries).toMatchObject([
+      { wish: { shed: defaults.shed, revision: '012345678901', section: { id: 'own' }, withDependencies: false } },
+      { wish: { revision: '123456789e12' } },
+      { label: 'entry 2', error: { code: 'shed/bad-list' } },
+      {
+        wish: { shed: 'https://other.example', revision: undefined, section: { label: 'All' }, withDependencies: true },
+      },
+    ]);
+    expect(notes).toEqual([expect.stringContaining('Did you mean tool_panel_section_label?')]);
+    for (const bad of ['', 'tools: 3', 'tools: ['])
+      expect(() => readToolList(bad, 'f', defaults)).toThrow('cannot be used');
+  });
+
+  it('is written of what is installed, and read back', async () => {
+    const revision = shed.publish('ada/listed', { files: one('listed') }, '000000000123');
+    await install('ada/listed', { section: { label: 'Mine' } });
+    const { entries } = readToolList(toolListText(await installer().folder.all()), 'f', defaults);
+    expect(entries).toMatchObject([{ wish: { shed: shed.url, revision, section: { label: 'Mine' } } }]);
+  });
+
+  it('stops asking a Tool Shed that was silent three times', async () => {
+    let asked = 0;
+    const silent = { install: () => Promise.reject(shedErrors('unreachable', { reason: String(++asked) })) };
+    const outcomes = await installEach(silent, new Array(6).fill({ wish: wish('ada/a') }), quiet);
+    expect([asked, outcomes.filter(({ state }) => state === 'failed').length]).toEqual([3, 6]);
+  });
+});
+
+it('names are told from paths, and a command is only made of an id that is safe in a shell', () => {
+  expect(MAIN_SHED).toBe('https://toolshed.g2.bx.psu.edu');
+  expect(['a.example/x', 'ftp://a.example', 'u:p@a.example', '..'].map(originOf)).toEqual(new Array(4).fill(undefined));
+  const words = ['ada/sort', 'test/mistyped', 'test/data', './ada/sort', 'ada/sort.xml', 'test/a@0123456789ab'];
+  expect(words.filter((word) => isFromShed(word, { dependencies: true }))).toEqual([words[0], words[5]]);
+  expect(installHint(['cat1', 'a.example/repos/o/r/$(x)/1'])).toBe('');
+  const many = Array.from({ length: 9 }, (_, n) => `a.example/repos/owner/repository/a tool/${n}`);
+  expect(installHint(many)).toMatch(
+    /^ The administrator runs `galaxy-node tool install 'a.*`, and the same for 6 more\.$/,
+  );
+});

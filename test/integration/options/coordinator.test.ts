@@ -1,0 +1,128 @@
+/** Live options of one real coordinator. Those about nodes that come and go are in network.test.ts. */
+
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { Visitor } from '../../../bin/demo/visitor.js';
+import { type CoordinatorDoors, createDoors } from '../../../coordinator/app/adapters.js';
+import { type CoordinatorCore, createCore } from '../../../coordinator/app/core.js';
+import { invite } from '../../../coordinator/app/operator.js';
+import { HttpDoor } from '../../../coordinator/http/server.js';
+import { COORDINATOR_OPTIONS, type CoordinatorOptions } from '../../../coordinator/options.js';
+import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
+import { systemClock as clock } from '../../../protocol/runtime/clock.js';
+import { LiveOptions } from '../../../protocol/runtime/config/live-options.js';
+import { DataFolder } from '../../../protocol/runtime/data-folder.js';
+import { Lifecycle } from '../../../protocol/runtime/lifecycle.js';
+import { createLogger } from '../../../protocol/runtime/logging/logger.js';
+import { hostOnLibp2p } from '../../../protocol/runtime/p2p/create-host.js';
+import { systemRandom } from '../../../protocol/runtime/random.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
+import { testOptions } from '../../fixtures/coordinator/support.js';
+import { MemoryStore, Rows } from '../../support/memory-store.js';
+import { scratchFolder } from '../../support/processes.js';
+
+const DAY_MS = 86_400_000;
+const scratch = scratchFolder();
+const lines: string[] = [];
+const log = createLogger({ level: 'warn', name: 'test', output: { write: (line) => lines.push(line) } });
+const lifecycle = new Lifecycle({ log });
+const options = testOptions(scratch.path, { logLevel: 'warn' });
+const live = new LiveOptions({ log, clock }, COORDINATOR_OPTIONS, options);
+const set = (name: keyof CoordinatorOptions, value: unknown) => live.set(name, value);
+let core: CoordinatorCore;
+let doors: CoordinatorDoors;
+let gateway: unknown;
+
+beforeAll(async () => {
+  const key = await NodeKey.generate();
+  const info = {
+    kind: 'coordinator',
+    peerId: key.peerId,
+    storeId: 'a'.repeat(32),
+    createdAt: '2025-01-01T00:00:00Z',
+  } as const;
+  const folder = DataFolder.create(scratch.path, info);
+  core = await createCore(options, {
+    ...{ live, folder, key, log, clock, random: systemRandom, createHost: hostOnLibp2p, openBlobs: openBlobStore },
+    ...{ opened: new MemoryStore(new Rows()), storeFolder: scratch.path, lifecycle, onRenewed: () => {} },
+    fetch: () => Promise.reject(new Error('it was tried')),
+  });
+  doors = createDoors({
+    core,
+    lifecycle,
+    createDoor: (deps, settings) => {
+      gateway = deps.gateway;
+      return new HttpDoor(deps, settings);
+    },
+  });
+  await lifecycle.start();
+});
+
+afterAll(async () => {
+  await lifecycle.stop();
+  scratch.remove();
+});
+
+it('the log level holds from the next line on, and an error page names the request that the log names', async () => {
+  const page = () => new Visitor(doors.networkUrl()).open('/');
+  await page();
+  expect(lines).toEqual([]);
+  await set('logLevel', 'info');
+  const { status, headers, body } = await page();
+  expect(status).toBe(503);
+  expect(body.toString()).toContain(`Request id: ${headers['x-request-id']}`);
+  expect(JSON.parse(lines.at(-1) ?? '')).toMatchObject({ request: headers['x-request-id'], code: 'gateway/no-node' });
+});
+
+it('where visitors are', async () => {
+  await expect(set('locations', { '192.0.2.0/24': 'north' })).rejects.toThrow(/north/);
+  await expect(set('geo.database', `${scratch.path}/none.mmdb`)).rejects.toThrow(/none\.mmdb/);
+  await set('locations', { '192.0.2.0/24': '59.86,17.64' });
+  expect(core.locationOf('192.0.2.7')).toEqual({ lat: 59.86, lon: 17.64 });
+
+  const asked: string[] = [];
+  const nearest = core.homes.nearest.bind(core.homes);
+  core.homes.nearest = (place) => {
+    asked.push(String(place?.lat));
+    return nearest(place);
+  };
+  const ask = () =>
+    new Visitor(doors.networkUrl()).fetch('/api/network/home', { headers: { 'x-forwarded-for': '192.0.2.7' } });
+  await ask();
+  await set('trustedProxies', ['127.0.0.1/32']);
+  await ask();
+  expect(asked).toEqual(['undefined', '59.86']);
+});
+
+it('invitations, plain HTTP and the room on the disk', async () => {
+  await set('invitationDays', 1);
+  expect(Math.round(((await invite(core, { name: 'Uppsala' })).expiresAt - clock.now()) / DAY_MS)).toBe(1);
+  const check = async () => (await core.reachability.url('http://galaxy.example.org', core.key.peerId)).reason;
+  expect(await check()).not.toContain('it was tried');
+  await set('allowPlainHttp', true);
+  expect(await check()).toContain('it was tried');
+  await set('repository.minFreeBytes', 2 ** 52);
+  expect(core.repository.blobs.room()).toBe(0);
+});
+
+it('figures that the parts read for each decision reach them', async () => {
+  await set('sessionDays', 3);
+  await set('requireReachableUrl', true);
+  await set('repository.rebuildBytesPerSecond', 5000);
+  await set('repository.graceDays', 10);
+  await set('repository.scrubDays', 2);
+  await set('liveness.redialMs', 900);
+  await set('liveness.massWindowMs', 11);
+  await set('liveness.massHoldMs', 12);
+  await set('liveness.loopLateMs', 13);
+  await set('gateway.streamsPerClientMax', 5);
+  expect(core.sessions).toHaveProperty('options.sessionDays', 3);
+  expect(doors.registrations).toMatchObject({ options: { requireReachableUrl: true, redialMs: 900 } });
+  expect(core.rebuild).toHaveProperty('options.bytesPerSecond', 5000);
+  expect(core.judges).toHaveProperty('options.graceMs', 10 * DAY_MS);
+  expect(core.scrub).toHaveProperty('options.withinMs', 2 * DAY_MS);
+  expect(core.homes).toMatchObject({ options: { thresholds: { massWindowMs: 11, massHoldMs: 12, loopLateMs: 13 } } });
+  expect(gateway).toHaveProperty('options.streamsPerClientMax', 5);
+  await set('copies', 3);
+  await set('liveness.graceMinutes', 1);
+  expect(doors.page.gameDay).toMatchObject({ options: { copies: 3, limits: { repairMs: 6 * 60_000 } } });
+});

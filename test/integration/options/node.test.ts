@@ -1,0 +1,293 @@
+/** Live options of one real node, seen from outside: at its API, at a mail server, and in what its runs are given. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { Visitor } from '../../../bin/demo/visitor.js';
+import { createDoors, type DoorsDeps } from '../../../node/app/http.js';
+import type { RunEvents, RunSpec } from '../../../node/jobs/run-spec.js';
+import { createNode, type GalaxyNode } from '../../../node/node.js';
+import { NODE_OPTIONS, type NodeOptions } from '../../../node/options.js';
+import { nextTurn, systemClock } from '../../../protocol/runtime/clock.js';
+import { loadConfig } from '../../../protocol/runtime/config/config.js';
+import { DataFolder } from '../../../protocol/runtime/data-folder.js';
+import { openEventLoop } from '../../../protocol/runtime/event-loop.js';
+import { Background } from '../../../protocol/runtime/lifecycle.js';
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { systemRandom } from '../../../protocol/runtime/random.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { initFolder } from '../../../protocol/trust/init-folder.js';
+import { makeClientFolder } from '../../fixtures/node/web/client-folder.js';
+import { openIdProvider } from '../../support/openid-provider.js';
+import { scratchFolder } from '../../support/processes.js';
+import { openSmtpServer } from '../../support/smtp-server.js';
+import { eventually } from '../../support/stand-alone.js';
+import { ToolShed } from '../../support/tool-shed.js';
+
+const scratch = scratchFolder();
+const runs: { spec: RunSpec; events: RunEvents }[] = [];
+const changes = new Listeners();
+let node: GalaxyNode;
+let doors: DoorsDeps;
+let ada: Visitor;
+let account: string;
+let history: string;
+
+const set = (name: keyof NodeOptions, value: unknown) => doors.setOption(name, value);
+const stranger = () => new Visitor(node.describe().url);
+const statusOf = async (...request: Parameters<Visitor['fetch']>) => (await ada.fetch(...request)).status;
+
+function write(name: string, text: string): string {
+  writeFileSync(join(scratch.path, name), text);
+  return join(scratch.path, name);
+}
+
+const wrapper = (id: string) =>
+  write(
+    `${id}.xml`,
+    `<tool id="${id}" name="${id}" version="1"><command>true</command><inputs/><outputs><data name="out" format="txt"/></outputs></tool>`,
+  );
+
+beforeAll(async () => {
+  const dataFolder = join(scratch.path, 'node');
+  const given = {
+    ...{ dataFolder, listen: '127.0.0.1:0', requireLogin: true, 'storage.minFreeBytes': 0, 'jobs.slots': 1 },
+    ...{ 'tools.folders': [wrapper('idle')], 'client.folder': await makeClientFolder(join(scratch.path, 'client')) },
+    'metrics.token': 'the-first-token-of-metrics',
+    passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
+  };
+  await initFolder('node', dataFolder, { name: 'node.yml', text: JSON.stringify(given) }, new Date(0));
+  const sources = { file: join(dataFolder, 'node.yml'), environment: {}, environmentPrefix: '-', flags: {} };
+  node = await createNode(
+    loadConfig(NODE_OPTIONS, sources),
+    DataFolder.open(dataFolder, 'node'),
+    {
+      ...{ clock: systemClock, random: systemRandom, logger: silentLogger, sources, eventLoop: openEventLoop },
+      ...{ bundledTools: false, visualizations: false },
+      // Its runs never end.
+      createExecutor: (_deps, options) => ({
+        slots: () => options.slots,
+        free: () => options.slots - runs.reduce((sum, { spec }) => sum + (spec.slots ?? 1), 0),
+        isReady: () => true,
+        run: (spec, events) => {
+          runs.push({ spec, events });
+          changes.tell();
+          return true;
+        },
+        cancel: () => {},
+        onFree: () => () => {},
+      }),
+    },
+    {
+      createControl: () => ({}),
+      createDoors: async (deps) => {
+        doors = deps;
+        const server = await createDoors(deps);
+        server.app.get('/client-address', async (request) => ({ address: request.clientAddress }));
+        return server;
+      },
+    },
+  );
+  await node.start();
+  ada = stranger();
+  await ada.signUp('ada@example.org', 'ada', 'the password of ada');
+  account = (await ada.whoAmI()).id;
+  history = (await ada.currentHistory()).id;
+});
+
+afterAll(async () => {
+  await node.stop();
+  scratch.remove();
+});
+
+async function run(number: number): Promise<RunSpec> {
+  while (runs.length < number) await changes.next(AbortSignal.timeout(20_000));
+  return runs[number - 1]?.spec as RunSpec;
+}
+
+const submit = async () => (await ada.runTool(history, 'idle', {})).jobs[0]?.id as string;
+
+it('slots, limits and routing files hold for jobs that wait already', async () => {
+  await submit();
+  await run(1);
+  await set('jobs.slots', 8);
+  await set('jobs.cores', 8);
+  await submit();
+  await set('jobs.queueMax', 2);
+  await expect(submit()).rejects.toThrow(/2/);
+  await set('jobs.queueMax', 100);
+  expect(runs).toHaveLength(1);
+  await set('jobs.memoryMb', 300);
+  await set('jobs.walltimeMinutes', 2);
+  await set('jobs.processesMax', 77);
+  await set('uploads.privateHosts', ['data.institute.example']);
+  await set('jobs.cores', 3);
+  const limits = { walltimeMs: 120_000, processesMax: 77, privateHosts: ['data.institute.example'] };
+  expect(await run(2)).toMatchObject({ cores: 3, memoryMb: 300, limits });
+
+  await set('jobs.slots', 4);
+  await submit();
+  await expect(set('jobs.tpv', [join(scratch.path, 'none.yml')])).rejects.toThrow(/no such file/);
+  const rules = (cores: number) => `tools: {idle: {cores: ${cores}}}\ndestinations: {here: {runner: local}}`;
+  await set('jobs.tpv', [write('tpv.yml', rules(1))]);
+  write('tpv.yml', rules(2));
+  await node.reload();
+  await set('jobs.slots', 6);
+  expect(await run(3)).toMatchObject({ cores: 2 });
+
+  await set('jobs.tpv', []);
+  await set('jobs.batchSlots', 1);
+  const slurm = 'runners: {slurm: {load: "galaxy.jobs.runners.slurm:SlurmJobRunner"}}';
+  await set(
+    'jobs.conf',
+    write('job_conf.yml', `${slurm}\nexecution: {default: far, environments: {far: {runner: slurm}}}`),
+  );
+  await submit();
+  const waiting = await submit();
+  expect(await run(4)).toMatchObject({ batch: { system: 'slurm' } });
+  expect(node.parts.jobs.local(waiting)?.reason).toMatch(/jobs.batchSlots/);
+  await set('jobs.batchSlots', 2);
+  expect(await run(5)).toMatchObject({ job: waiting });
+});
+
+it('who may come in, and for how long', async () => {
+  await set('allowRegistration', false);
+  await expect(stranger().signUp('bob@example.org', 'bob', 'the password of bob')).rejects.toThrow(/403/);
+  const master = { headers: { 'x-api-key': 'a master key of enough length' } };
+  expect(await statusOf('/api/users', master)).toBe(401);
+  await set('masterApiKey', master.headers['x-api-key']);
+  expect(await statusOf('/api/users', master)).toBe(200);
+  await set('allowUserImpersonation', true);
+  expect(await ada.api('/api/configuration')).toMatchObject({ allow_user_impersonation: true });
+  expect((await stranger().open('/')).url).toContain('/login/start');
+  await set('requireLogin', false);
+  expect((await stranger().open('/')).url).not.toContain('/login/start');
+  await set('requireLogin', true);
+
+  const forwarded = { headers: { 'x-forwarded-for': '192.0.2.7' } };
+  expect(await ada.api('/client-address', forwarded)).toEqual({ address: '127.0.0.1' });
+  await set('trustedProxies', ['127.0.0.1/32']);
+  expect(await ada.api('/client-address', forwarded)).toEqual({ address: '192.0.2.7' });
+
+  await ada.api(`/api/histories/${history}/publish`, { method: 'PUT', headers: { origin: ada.base } });
+  expect((await stranger().fetch(`/api/histories/${history}`)).status).toBe(200);
+  await set('sharing.visitors', false);
+  expect((await stranger().fetch(`/api/histories/${history}`)).status).toBe(403);
+
+  const provider = await openIdProvider();
+  onTestFinished(() => provider.close());
+  await set('openid.providers', [{ id: 'institute', issuer: provider.issuer, clientId: 'galaxy' }]);
+  const begun = await ada.api('/authnz/institute/login', { method: 'POST', headers: { origin: ada.base } });
+  expect(begun.redirect_uri).toContain(provider.issuer);
+});
+
+it('a shorter session length holds for new sign-ins, and revives none that was signed out', async () => {
+  const { accounts, log } = node.parts;
+  const long = accounts.sessions.issue(account).session;
+  await set('sessionHours', 1);
+  const { issuedAt, expiresAt } = accounts.sessions.issue(account).session;
+  expect(expiresAt - issuedAt).toBe(3_600_000);
+  const revoked: unknown[] = [];
+  onTestFinished(log.onApplied(({ entries }) => revoked.push(...entries.map(({ payload }) => payload.expiresAt))));
+  await accounts.signOut(long);
+  expect(revoked[0]).toBeGreaterThanOrEqual(long.expiresAt);
+});
+
+it('what users are offered', async () => {
+  await set('brand', 'Institute');
+  expect((await ada.open('/')).body.toString()).toContain('Galaxy | Institute');
+  await set('workflows.registries', []);
+  expect(await ada.api('/api/trs_consume/servers')).toEqual([]);
+  const folder = join(scratch.path, 'shared');
+  mkdirSync(folder);
+  await expect(set('uploads.fileSources', [{ id: 'all', label: 'All', folder: scratch.path }])).rejects.toThrow();
+  await set('uploads.fileSources', [{ id: 'runs', label: 'Runs', folder }]);
+  expect(await ada.api('/api/remote_files/plugins')).toMatchObject([{ id: 'runs' }]);
+  write('shared/ours.yaml', 'name: Ours\nsteps: [{title: Hello}]');
+  await set('tours.folder', folder);
+  expect(await statusOf('/api/tours/ours')).toBe(200);
+  await set('tools.folders', [wrapper('idle'), wrapper('other')]);
+  expect(await statusOf('/api/tools/other')).toBe(200);
+  const mayAdd = () => doors.domain.userTools.mayUse({ admin: false });
+  expect(mayAdd()).toBe(false);
+  await set('tools.userTools', 'everyone');
+  expect(mayAdd()).toBe(true);
+});
+
+it('Tool Sheds, the tables of another Galaxy, and the token of the metrics', async () => {
+  const { sheds, tables } = doors.domain;
+  const shed = await ToolShed.start();
+  onTestFinished(() => shed.stop());
+  const newest = async () => sheds.newest({ shed: shed.url, owner: 'ada', name: 'none', revision: '0123456789ab' });
+  await expect(newest()).rejects.toMatchObject({ code: 'shed/not-listed' });
+  await set('tools.sheds', [shed.url]);
+  await expect(newest()).rejects.toMatchObject({ code: 'shed/no-repository' });
+
+  const theirs = write('tables.xml', '<tables><table name="theirs"><columns>value</columns></table></tables>');
+  expect(tables.names()).not.toContain('theirs');
+  await set('tools.dataTables', [theirs]);
+  expect(tables.names()).toContain('theirs');
+
+  const scrape = (token: string) => statusOf('/metrics', { headers: { authorization: `Bearer ${token}` } });
+  await set('metrics.token', 'the-second-token-of-metrics');
+  expect([await scrape('the-first-token-of-metrics'), await scrape('the-second-token-of-metrics')]).toEqual([401, 200]);
+});
+
+it('what counts as holding the event loop', async () => {
+  const isCounted = async () => {
+    const loop = openEventLoop(() => {});
+    await nextTurn();
+    new Background({ log: silentLogger }).run('computing', async () => {
+      for (const until = loop.cpuMs() + 70; loop.cpuMs() < until; );
+    });
+    await nextTurn();
+    loop.close();
+    return (await node.parts.monitor.metrics?.scrape())?.text.includes('work="computing"');
+  };
+  await set('eventLoop.heldMs', 0);
+  expect(await isCounted()).toBe(false);
+  await set('eventLoop.heldMs', 20);
+  expect(await isCounted()).toBe(true);
+});
+
+it('how much is taken', async () => {
+  const headers = { origin: ada.base, 'tus-resumable': '1.0.0', 'upload-length': String(60 * 2 ** 30) };
+  const begin = (more = {}) =>
+    statusOf('/api/upload/resumable_upload', { method: 'POST', headers: { ...headers, ...more } });
+  expect(await begin()).toBe(413);
+  await set('uploads.sizeMaxBytes', 10);
+  expect([await begin({ 'upload-length': '11' }), await begin({ 'upload-length': '10' })]).toEqual([413, 201]);
+  await set('storage.minFreeBytes', 2 ** 52);
+  expect([await begin({ 'upload-length': '10' }), node.parts.blobs.room()]).toEqual([507, 0]);
+});
+
+it('mail is switched on, and a letter that waits goes to the next server at once', async () => {
+  const [first, second] = [await openSmtpServer(), await openSmtpServer()];
+  onTestFinished(async () => void (await Promise.all([first.close(), second.close()])));
+  await expect(set('mail.server', first.address)).rejects.toThrow(/mail.from is not/);
+  await set('mail.from', 'galaxy@example.org');
+  await set('mail.security', 'none');
+  await set('mail.password', 'one');
+  await set('mail.user', 'galaxy');
+  await set('mail.reportsTo', 'help@example.org');
+  await set('mail.server', first.address);
+  first.refuse = '451 later';
+  await ada.api(`/api/jobs/${runs[0]?.spec.job}/error`, { method: 'POST', json: {}, headers: { origin: ada.base } });
+  await eventually('the first server is asked', () => first.said.includes('MAIL FROM:<galaxy@example.org>'));
+  expect(first.said).toContain(`AUTH PLAIN ${btoa('\0galaxy\0one')}`);
+  await set('mail.server', null);
+  await set('mail.passwordFile', write('password', 'two\n'));
+  await set('mail.server', second.address);
+  await second.received(1);
+  expect(second.said).toContain(`AUTH PLAIN ${btoa('\0galaxy\0two')}`);
+  expect(second.letters[0]?.to).toEqual(['help@example.org']);
+});
+
+it('periods of days, and the time of interactive tools, reach the parts that keep to them', async () => {
+  const { deletion, scrub, jobs } = doors.domain;
+  await set('storage.graceDays', 10);
+  await set('storage.scrubDays', 2);
+  await set('interactive.walltimeMinutes', 3);
+  expect(deletion).toHaveProperty('options.graceMs', 10 * 86_400_000);
+  expect(scrub).toHaveProperty('options.withinMs', 2 * 86_400_000);
+  expect(jobs.jobSide.keeper.dispatcher).toHaveProperty('deps.interactiveWalltimeMs', 180_000);
+});

@@ -1,0 +1,182 @@
+import { randomBytes } from 'node:crypto';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { encodeRequest, readConfirm, readOfferReply } from '../../../../protocol/blobs/frames.js';
+import { laneChannel } from '../../../../protocol/blobs/lane-messages.js';
+import type { ByteStream } from '../../../../protocol/runtime/p2p/host.js';
+import { FrameReader, writeFrame } from '../../../../protocol/wire/bulk.js';
+import { openChannel } from '../../../../protocol/wire/channel.js';
+import { LANE_BYTES_MIN, LANE_DIAL_MS, LANE_REST_MS, PROTOCOLS } from '../../../../protocol/wire/limits.js';
+import { BlobPiece } from '../../../../protocol/wire/messages/blob.pb.js';
+import { content, MiB, manifestOf, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import { connect, soon } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { LaneFixture, type LaneNode } from './lane-fixture.js';
+
+const BYTES = someBytes(LANE_BYTES_MIN + 6 * MiB + 5);
+
+let net: LaneFixture;
+
+beforeEach(() => {
+  net = new LaneFixture();
+});
+afterEach(() => net.remove());
+
+const until = (look: () => void) => vi.waitFor(look, { timeout: 20_000, interval: 5 });
+
+async function pair(options: { hasLane?: boolean } = {}): Promise<{ home: LaneNode; holder: LaneNode }> {
+  const [home, holder] = [await net.node(), await net.node(options)];
+  await connect(home.host, holder.host);
+  return { home, holder };
+}
+
+async function pairWithBlob(options: { hasLane?: boolean } = {}) {
+  const { home, holder } = await pair(options);
+  return { home, holder, id: (await put(home.blobs, BYTES, MiB)).blob };
+}
+
+async function expectWhole(node: LaneNode, id: string): Promise<void> {
+  expect(Buffer.compare(await content(node.blobs.read(id)), BYTES)).toBe(0);
+}
+
+/** The fetch goes on without the lane meanwhile, and could be over before a slow handshake is. */
+function holdWritesUntilLane(node: LaneNode): void {
+  let writes = 0;
+  node.fixture.beforeWrite = async (bytes) => {
+    if (bytes === MiB && ++writes === 5) await until(() => expect(node.lanes()?.opened.dialled).toBe(1));
+  };
+}
+
+describe('a large blob takes the fast lane', () => {
+  it('in a push: the receiver dials, the cap holds, and nothing stays open', async () => {
+    const { home, holder, id } = await pairWithBlob();
+    let paced = 0;
+    const pace = async (bytes: number) => {
+      paced += bytes;
+    };
+    expect(await home.push(holder.peer, id, pace)).toMatchObject({ held: true, sent: true });
+    await expectWhole(holder, id);
+    expect(holder.lanes()?.opened).toEqual({ dialled: 1, accepted: 0 });
+    expect(holder.lanes()?.bytes.received).toBeGreaterThan(BYTES.length);
+    expect(paced).toBeGreaterThan(BYTES.length);
+    for (const { host } of [home, holder]) {
+      await until(() => expect(host.figures?.()).toMatchObject({ streams: 0, lanes: { open: 0, missed: 0 } }));
+    }
+  });
+
+  it('in a fetch', async () => {
+    const { home, holder, id } = await pairWithBlob();
+    holdWritesUntilLane(holder);
+    await holder.fetcher.fetch({ id, sources: [home] });
+    await expectWhole(holder, id);
+    expect(holder.lanes()?.bytes.received).toBeGreaterThan(4 * MiB);
+    await until(() => expect(home.host.figures?.()).toMatchObject({ streams: 0, lanes: { open: 0 } }));
+    expect(holder.lanes()?.missed).toBe(0);
+  });
+
+  it('and a small one does not', async () => {
+    const { home, holder } = await pair();
+    expect(await home.push(holder.peer, (await put(home.blobs, someBytes(MiB))).blob)).toMatchObject({ held: true });
+    expect(home.firewall.tries + holder.firewall.tries).toBe(0);
+  });
+
+  it('dialled by the sender when the receiver gets no answer, who then does not try for a while', async () => {
+    const { home, holder, id } = await pairWithBlob();
+    home.firewall.tls = 'is swallowed';
+    const pushed = home.push(holder.peer, id);
+    await until(() => expect(home.firewall.tries).toBe(1));
+    net.clock.advance(LANE_DIAL_MS);
+    expect(await pushed).toMatchObject({ held: true, sent: true });
+    await expectWhole(holder, id);
+    await home.push(holder.peer, id);
+    expect(holder.lanes()?.opened).toEqual({ dialled: 0, accepted: 2 });
+    expect(home.firewall.tries).toBe(1);
+  });
+});
+
+describe('a large blob stays on libp2p', () => {
+  it('when neither side gets through, and they try again only after a while', async () => {
+    const { home, holder, id } = await pairWithBlob();
+    home.firewall.tls = holder.firewall.tls = 'is refused';
+    expect(await home.push(holder.peer, id)).toMatchObject({ held: true, sent: true });
+    await expectWhole(holder, id);
+    await home.push(holder.peer, id);
+    expect([home.firewall.tries, holder.firewall.tries, home.lanes()?.missed]).toEqual([1, 1, 1]);
+    home.firewall.tls = 'passes';
+    net.clock.advance(LANE_REST_MS);
+    await home.push(holder.peer, id);
+    expect(holder.lanes()?.opened.dialled).toBe(1);
+  });
+
+  it('with a peer that has no lane, in both directions', async () => {
+    const { home, holder, id } = await pairWithBlob({ hasLane: false });
+    expect(await home.push(holder.peer, id)).toMatchObject({ held: true, sent: true });
+    expect(home.fastLane.mayOpen(holder.peer)).toBe(false);
+    const third = await net.node();
+    await third.fetcher.fetch({ id, sources: [{ peer: holder.peer, addresses: holder.host.addresses() }] });
+    await expectWhole(third, id);
+    expect([home, holder, third].map(({ firewall }) => firewall.tries)).toEqual([0, 0, 0]);
+  });
+});
+
+describe('a lane that breaks midway', () => {
+  it('fails a push, which goes on through libp2p next time', async () => {
+    const { home, holder, id } = await pairWithBlob();
+    home.firewall.onTls = (_bytes, passed) => passed < 5 * MiB;
+    await expect(home.push(holder.peer, id)).rejects.toThrow();
+    expect(holder.blobs.has(id)).toBe(false);
+    await until(() => expect(home.lanes()?.missed).toBe(1));
+    await until(async () => expect(await home.push(holder.peer, id)).toMatchObject({ held: true }));
+    await expectWhole(holder, id);
+    expect(home.firewall.tries).toBe(1);
+  });
+
+  it('by a bit that flips on the line does not fail a fetch', async () => {
+    const { home, holder, id } = await pairWithBlob();
+    holdWritesUntilLane(holder);
+    home.firewall.onTls = (bytes, passed) => {
+      if (passed > 2 * MiB) bytes[0] = (bytes[0] as number) ^ 1;
+      return true;
+    };
+    await holder.fetcher.fetch({ id, sources: [home] });
+    await expectWhole(holder, id);
+    expect([holder.lanes()?.missed, holder.wrong]).toEqual([1, []]);
+  });
+});
+
+describe('a lane', () => {
+  it('carries no wrong chunk onto the disk', async () => {
+    const { home, holder } = await pair();
+    const { blob: id, size } = await put(home.blobs, someBytes(2 * MiB));
+    const lane = (await home.fastLane.open(holder.peer, 'sender')) as ByteStream;
+    const reader = new FrameReader(lane);
+    const items = [{ id, size, manifest: await manifestOf(home.blobs, id) }];
+    await writeFrame(lane, encodeRequest({ kind: 'offer', items }));
+    await readOfferReply(reader, [size]);
+    await writeFrame(lane, BlobPiece.encode({ item: 0, chunk: 1 }));
+    await lane.write(someBytes(MiB, 2));
+    expect(await readConfirm(reader)).toMatchObject([{ failure: { code: 'blobs/wrong-bytes' } }]);
+    expect(holder.wrong).toEqual([{ peer: home.peer, id, chunk: 1 }]);
+  });
+
+  it.each(['home', 'holder'] as const)('ends when the %s hangs up on libp2p', async (who) => {
+    const nodes = await pair();
+    const { home, holder } = nodes;
+    const lane = (await home.fastLane.open(holder.peer, 'sender')) as ByteStream;
+    await nodes[who].host.disconnect((who === 'home' ? holder : home).peer);
+    await until(() => expect([lane.closed, home.lanes()?.open, holder.lanes()?.open]).toEqual([true, 0, 0]));
+  });
+
+  it('ends when the peer closes only the stream that it was agreed on', async () => {
+    const { home, holder } = await pair();
+    const control = await openChannel(home.host, holder.peer, laneChannel);
+    const [name, key] = [randomBytes(16).toString('hex'), randomBytes(32).toString('hex')];
+    await control.send({ type: 'ask', receives: true, name, key, addresses: [] });
+    const theirs = await control.receive();
+    if (theirs?.type !== 'agree') throw new Error('the holder does not agree');
+    const pass = { ...theirs, key: Buffer.from(theirs.key, 'hex') };
+    await home.host.lanes?.dial(holder.peer, PROTOCOLS.blob, pass, soon());
+    await control.send({ type: 'dialled', ok: true });
+    await until(() => expect(holder.lanes()?.open).toBe(1));
+    await control.close();
+    await until(() => expect(holder.lanes()?.open).toBe(0));
+  });
+});

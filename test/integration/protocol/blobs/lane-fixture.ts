@@ -1,0 +1,110 @@
+/** Real hosts on loopback with a blob store each, and each behind a gate of the test that can be unkind to TLS. */
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import type { WrongBytes } from '../../../../protocol/blobs/access.js';
+import { FastLane } from '../../../../protocol/blobs/fast-lane.js';
+import { BlobFetcher } from '../../../../protocol/blobs/fetch.js';
+import { type PushDeps, type PushOutcome, pushBlobs } from '../../../../protocol/blobs/push.js';
+import { serveBlobs } from '../../../../protocol/blobs/serve.js';
+import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
+import { createLibp2pHost } from '../../../../protocol/runtime/p2p/libp2p-host.js';
+import { systemRandom as random } from '../../../../protocol/runtime/random.js';
+import { openGate } from '../../../../protocol/trust/gater.js';
+import { NodeKey } from '../../../../protocol/trust/identity.js';
+import { BlobFixture } from '../../../fixtures/protocol/blobs/fixture.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+/** What stands in front of a host's port. libp2p always passes. */
+export class Firewall {
+  tls: 'passes' | 'is refused' | 'is swallowed' = 'passes';
+  /** TLS connections that have come. */
+  tries = 0;
+  /** Sees the bytes of TLS either way, with how many have passed; may change them. False cuts the connection. */
+  onTls: (bytes: Buffer, passed: number) => boolean = () => true;
+  target = 0;
+  private readonly sockets = new Set<Socket>();
+  private readonly server = createServer({ allowHalfOpen: true }, (outer) => {
+    this.keep(outer).once('data', (first: Buffer) => this.pass(outer, first));
+  });
+
+  async listen(): Promise<number> {
+    await new Promise<void>((resolve) => this.server.listen(0, '127.0.0.1', resolve));
+    return (this.server.address() as AddressInfo).port;
+  }
+
+  close(): void {
+    this.server.close();
+    for (const socket of this.sockets) socket.destroy();
+  }
+
+  private pass(outer: Socket, first: Buffer): void {
+    const isTls = first[0] === 0x16;
+    if (isTls) this.tries += 1;
+    if (isTls && this.tls === 'is refused') outer.destroy();
+    if (isTls && this.tls !== 'passes') return;
+    const inner = this.keep(connect({ port: this.target, host: '127.0.0.1', allowHalfOpen: true }));
+    const cut = () => [inner, outer].map((socket) => socket.destroy());
+    let passed = 0;
+    inner.write(first);
+    for (const [from, to] of [[outer, inner] as const, [inner, outer] as const]) {
+      from.on('data', (bytes: Buffer) => {
+        passed += bytes.length;
+        if (isTls && !this.onTls(bytes, passed)) cut();
+      });
+      from.setNoDelay(true).on('error', cut).pipe(to);
+    }
+  }
+
+  private keep(socket: Socket): Socket {
+    this.sockets.add(socket);
+    return socket.on('error', () => {});
+  }
+}
+
+export type LaneNode = Awaited<ReturnType<LaneFixture['node']>>;
+
+export class LaneFixture {
+  readonly clock = new ManualClock();
+  private readonly ends: (() => Promise<void>)[] = [];
+
+  /** Without `hasLane` it is like a peer of version 0.1.0: it does not know the protocol. */
+  async node({ hasLane = true } = {}) {
+    const { clock } = this;
+    const firewall = new Firewall();
+    const port = await firewall.listen();
+    // A port that is free, so that the firewall knows it: a host that announces another address does not say its own.
+    const probe = new Firewall();
+    firewall.target = await probe.listen();
+    const listen = [`/ip4/127.0.0.1/tcp/${firewall.target}`];
+    const host = await createLibp2pHost(
+      { key: await NodeKey.generate(), gate: openGate, log, clock },
+      { listen, announce: [`/ip4/127.0.0.1/tcp/${port}`], gossip: false, dht: false, fastLane: hasLane },
+    );
+    probe.close();
+    await host.start();
+    const fixture = await BlobFixture.create();
+    const blobs = await fixture.open();
+    const fastLane = new FastLane({ host, clock, random, log });
+    const wrong: WrongBytes[] = [];
+    const deps = { host, fastLane, blobs, clock, log, onWrongBytes: (report: WrongBytes) => void wrong.push(report) };
+    const allowed = () => ({ allowed: true }) as const;
+    await serveBlobs({ ...deps, access: { mayServe: allowed, mayHold: allowed } }, { storeId: 'store' });
+    const fetcher = new BlobFetcher(deps);
+    this.ends.push(async () => {
+      await fetcher.stop();
+      await host.stop();
+      firewall.close();
+      await fixture.remove();
+    });
+    const push = async (peer: string, id: string, pace?: PushDeps['pace']) => {
+      const outcomes: PushOutcome[] = [];
+      await pushBlobs({ ...deps, pace }, { peer, ids: [id], onOutcome: (outcome) => void outcomes.push(outcome) });
+      return outcomes[0];
+    };
+    const lanes = () => host.figures?.()?.lanes;
+    return { peer: host.peerId, host, firewall, fixture, blobs, fastLane, fetcher, wrong, push, lanes };
+  }
+
+  async remove(): Promise<void> {
+    await Promise.all(this.ends.map((end) => end()));
+  }
+}

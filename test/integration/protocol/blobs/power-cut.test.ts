@@ -1,0 +1,78 @@
+/** What the blob store has acknowledged is there when the power was cut, with nothing but what was synced. */
+import { writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { encodeManifest, manifestId } from '../../../../protocol/blobs/manifest.js';
+import { blake3 } from '../../../../protocol/runtime/blake3.js';
+import { BlobFixture, content, MiB, manifestOf, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import { ForgetfulDb } from '../../../support/forgetful-db.js';
+import { ForgetfulDisk } from '../../../support/forgetful-disk.js';
+
+let fixture: BlobFixture;
+let disk: ForgetfulDisk;
+const db = new ForgetfulDb();
+
+beforeEach(async () => {
+  fixture = await BlobFixture.create();
+  fixture.openDb = db.openDb;
+  disk = await ForgetfulDisk.watch(fixture.root, ['store']);
+  await fixture.open();
+});
+
+afterEach(async () => {
+  disk.release();
+  await fixture.remove();
+});
+
+async function cutPower(): Promise<void> {
+  await db.cut();
+  await fixture.crash();
+  disk.cut();
+  await fixture.open();
+}
+
+describe('a blob that was acknowledged before the power was cut', () => {
+  it.each([0, 10, MiB, 2.5 * MiB])('is there when it was put, with %d bytes', async (size) => {
+    const bytes = someBytes(size);
+    const { blob } = await put(fixture.blobs, bytes);
+    await cutPower();
+    expect(Buffer.compare(await content(fixture.blobs.read(blob)), bytes)).toBe(0);
+    expect(fixture.blobs.damaged()).toEqual([]);
+  });
+
+  it('is there when a file was taken over, and when it came in chunks', async () => {
+    const [taken, fetched] = [someBytes(3000, 2), someBytes(1.5 * MiB, 3)];
+    const { blob: other } = await put(fixture.blobs, fetched);
+    const manifest = await manifestOf(fixture.blobs, other);
+    await fixture.blobs.quarantine(other, 'to be fetched again');
+    const partial = await fixture.blobs.partial(other, manifest);
+    await partial.write(0, fetched.subarray(0, MiB));
+    await partial.write(1, fetched.subarray(MiB));
+    await partial.finish();
+    await writeFile(join(fixture.root, 'output'), taken);
+    const { blob } = await fixture.blobs.adopt(join(fixture.root, 'output'));
+    await cutPower();
+    expect(Buffer.compare(await content(fixture.blobs.read(blob)), taken)).toBe(0);
+    expect(Buffer.compare(await content(fixture.blobs.read(other)), fetched)).toBe(0);
+  });
+
+  it('is there when it was written past the page cache, across a cut in the middle', async () => {
+    const bytes = someBytes(20.5 * MiB, 4);
+    const chunks = Array.from({ length: 21 }, (_, chunk) => bytes.subarray(chunk * MiB, (chunk + 1) * MiB));
+    const manifest = encodeManifest(bytes.length, Buffer.concat(chunks.map(blake3)));
+    const blob = manifestId(manifest);
+    const receive = async (chunksMax: number) => {
+      const partial = await fixture.blobs.partial(blob, manifest, { isCold: true });
+      const missing = partial.missing();
+      for (const chunk of missing.slice(0, chunksMax)) await partial.write(chunk, chunks[chunk] as Uint8Array);
+      return { partial, missing };
+    };
+    await (await receive(18)).partial.release();
+    await cutPower();
+    const { partial, missing } = await receive(3);
+    expect(missing).toEqual([18, 19, 20]);
+    await partial.finish();
+    await cutPower();
+    expect(Buffer.compare(await content(fixture.blobs.read(blob)), bytes)).toBe(0);
+  });
+});

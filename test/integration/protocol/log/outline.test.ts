@@ -1,0 +1,219 @@
+/** A view that reads its records when they are asked for: the same as one that has them all, whatever was written in between. */
+import fc from 'fast-check';
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
+import type { Draft } from '../../../../protocol/account/entry.js';
+import type { StoredRecord } from '../../../../protocol/account/patch.js';
+import type { AccountView } from '../../../../protocol/account/records.js';
+import type { SegmentRun } from '../../../../protocol/log/account-log.js';
+import { LOG_NAMESPACE, numberKey } from '../../../../protocol/log/namespaces.js';
+import { readOutlines } from '../../../../protocol/log/outline-rows.js';
+import { RowReader } from '../../../../protocol/log/rows.js';
+import { canonicalView, FoldedView } from '../../../../protocol/log/view.js';
+import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { type Logger, silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import {
+  ACCOUNT,
+  collect,
+  datasetCreated,
+  HISTORY,
+  hex,
+  historyCreated,
+  holding,
+  jobEnded,
+  jobSubmitted,
+  openTestLog,
+  removeTestLogs,
+  type TestLog,
+} from '../../../fixtures/protocol/log/fixture.js';
+
+afterEach(removeTestLogs);
+
+const BLOBS = ['a', 'b', 'c'].map((letter) => `bafkr4i${letter.repeat(52)}`);
+const id = fc.nat(4).map((number) => hex(0xc0 + number));
+const history = fc.constantFrom(HISTORY, hex(0xb2));
+const hid = fc.integer({ min: 1, max: 5 });
+const content = fc.tuple(fc.constantFrom(...BLOBS), fc.constantFrom(5, 9)).map(([blob, size]) => holding(blob, size));
+const job = fc.constantFrom(hex(0xe1), hex(0xe2));
+
+const draft: fc.Arbitrary<Draft> = fc.oneof(
+  history.map((one) => historyCreated(one)),
+  fc
+    .tuple(id, hid, history, content)
+    .map(([one, at, into, held]) => datasetCreated(one, at, { history: into, content: held })),
+  fc.tuple(id, hid, job).map(([one, at, by]) => datasetCreated(one, at, { job: by, output: 'out' })),
+  fc.tuple(job, id).map(([one, output]) => jobSubmitted(one, output)),
+  fc.tuple(job, content).map(([one, held]) => jobEnded(one, { outputs: { out: held } })),
+  fc.tuple(id, hid).map(([one, at]) => ({ type: 'item.hid', payload: { kind: 'dataset', id: one, hid: at } })),
+  fc.tuple(id, fc.constantFrom<string[]>(['x'], ['x', 'y'], [])).map(([one, tags]) => ({
+    type: 'dataset.updated',
+    payload: { id: one, tags },
+  })),
+  id.map((one) => ({ type: 'dataset.purged', payload: { id: one } })),
+  fc.array(id, { maxLength: 3 }).map((ids) => ({
+    type: 'collection.created',
+    payload: {
+      ...{ id: hex(0xcc), history: HISTORY, hid: 1, name: 'list', collectionType: 'list', createdAt: 1 },
+      elements: ids.map((one, index) => ({ identifier: `${index}`, kind: 'dataset', id: one })),
+    },
+  })),
+);
+
+/** Everything that a view answers without reading the records it is about, and the records. */
+function answers(view: AccountView) {
+  const items = [HISTORY, hex(0xb2)].map((one) => {
+    const { datasets, collections } = view.items(one);
+    const ids = [...datasets, ...collections].map((item) => item.id).sort();
+    return [ids, view.nextHid(one)];
+  });
+  const jobs = view.openJobs().map((one) => one.id);
+  const made = [hex(0xe1), hex(0xe2)].map((one) => view.madeBy(one).sort());
+  const colliding = [...view.historiesWithCollisions()].sort();
+  return { items, jobs, made, colliding, usage: view.usage(), records: canonicalView(view) };
+}
+
+async function recordsOf({ store }: TestLog): Promise<StoredRecord[]> {
+  const rows = await collect(store.iterate(LOG_NAMESPACE.record));
+  return rows.map(([, row]) => JSON.parse(Buffer.from(row).toString()) as StoredRecord);
+}
+
+describe('a view opened on outlines', () => {
+  it('is the fold of all entries, for any part that was there before and any order in which the rest comes', async () => {
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(fc.array(draft, { minLength: 1, maxLength: 8 }), { minLength: 1, maxLength: 4 }),
+        fc.nat(100),
+        fc.infiniteStream(fc.nat(100)),
+        async (lists, share, chance) => {
+          const target = await openTestLog({ node: 'holder' });
+          const runs: (SegmentRun | undefined)[][] = [];
+          for (const [index, drafts] of lists.entries()) {
+            const source = await openTestLog({ node: `node-${index}` });
+            for (const one of drafts) await source.log.append(ACCOUNT, () => [one]);
+            // One entry a run, each with its own signed head.
+            const own: (SegmentRun | undefined)[] = [];
+            for (const [text, { seq }] of Object.entries(await source.log.vector(ACCOUNT))) {
+              const [, epoch, writer] = text.split('/') as [string, string, string];
+              for (let from = 1; from <= seq; from++) {
+                own.push(await source.log.read({ account: ACCOUNT, epoch: Number(epoch), writer }, from, 1, from));
+              }
+            }
+            runs.push(own);
+          }
+          const left = () => runs.filter((own) => own.length > 0);
+          const all = runs.flat().length;
+          const take = async (log: TestLog, until: number) => {
+            while (left().flat().length > until) {
+              const own = left()[chance.next().value % left().length];
+              const run = own?.shift();
+              if (run) await log.log.receive(run);
+            }
+          };
+          await take(target, Math.floor((all * share) / 100));
+          await target.close();
+          const again = await openTestLog({ node: 'holder', folder: target.folder });
+          await take(again, 0);
+          const whole = new FoldedView(ACCOUNT, await recordsOf(again));
+          expect(answers(await again.log.view(ACCOUNT))).toEqual(answers(whole));
+          await again.close();
+          const reopened = await openTestLog({ node: 'holder', folder: target.folder });
+          expect(answers(await reopened.log.view(ACCOUNT))).toEqual(answers(whole));
+          await removeTestLogs();
+        },
+      ),
+      { numRuns: 12, seed: 7 },
+    );
+  });
+
+  it('is made of the records where an earlier version kept none', async () => {
+    const first = await openTestLog();
+    await first.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(1), 3), jobSubmitted(hex(2), hex(1))]);
+    const before = answers(await first.log.view(ACCOUNT));
+    const row = JSON.parse(Buffer.from((await first.store.get(LOG_NAMESPACE.account, ACCOUNT)) ?? []).toString());
+    const outlines = await collect(first.store.iterate(LOG_NAMESPACE.outline));
+    await first.store.commit([
+      { ns: LOG_NAMESPACE.account, key: ACCOUNT, value: JSON.stringify({ ...row, outlines: undefined }) },
+      ...outlines.map(([key]) => ({ ns: LOG_NAMESPACE.outline, key, delete: true as const })),
+    ]);
+    await first.close();
+    const second = await openTestLog({ folder: first.folder });
+    expect(answers(await second.log.view(ACCOUNT))).toEqual(before);
+    await second.close();
+    const third = await openTestLog({ folder: first.folder });
+    expect(answers(await third.log.view(ACCOUNT))).toEqual(before);
+  });
+
+  it('joins the rows of many changes when it is opened, and loses none', async () => {
+    const first = await openTestLog();
+    await first.log.append(ACCOUNT, () => [historyCreated()]);
+    for (let number = 1; number <= 100; number++) {
+      await first.log.append(ACCOUNT, () => [datasetCreated(hex(number), number)]);
+    }
+    const before = answers(await first.log.view(ACCOUNT));
+    await first.close();
+    for (const rows of [1, 2]) {
+      const again = await openTestLog({ folder: first.folder });
+      expect(answers(await again.log.view(ACCOUNT))).toEqual(before);
+      await again.log.append(ACCOUNT, () => [jobSubmitted(hex(0xe0 + rows), hex(1))]);
+      before.jobs.push(hex(0xe0 + rows));
+      before.records = canonicalView(await again.log.view(ACCOUNT));
+      expect(await collect(again.store.iterate(LOG_NAMESPACE.outline))).toHaveLength(rows + 1);
+      await again.close();
+    }
+  });
+
+  it('writes one joined row in a turn, so that a long history holds nobody up when it is opened', async () => {
+    const ids = Array.from({ length: 28_000 }, (_, number) => hex(number + 1));
+    async function* iterate(ns: string): AsyncIterable<[string, Uint8Array]> {
+      for (let row = 0; ns === LOG_NAMESPACE.outline && row < 70; row++) {
+        // Every row also speaks of the very first dataset, and the last word counts.
+        const dataset = [ids[0], ...ids.slice(400 * row, 400 * (row + 1))].map((id) => ({ id, hid: row }));
+        yield [`${ACCOUNT}/${numberKey(row + 1)}`, Buffer.from(`{"dataset":${JSON.stringify(dataset)}}`)];
+      }
+    }
+    const written = vi.spyOn(JSON, 'stringify');
+    onTestFinished(() => written.mockRestore());
+    let isRead = false;
+    const reading = readOutlines({ store: { iterate }, rows: new RowReader({ folder: 'nowhere' }) }, ACCOUNT);
+    void reading.finally(() => (isRead = true));
+    const rowsOfTurns: number[] = [];
+    while (!isRead) {
+      await nextTurn();
+      rowsOfTurns.push(written.mock.calls.filter(([value]) => value?.dataset !== undefined).length);
+      written.mockClear();
+    }
+    expect(rowsOfTurns.filter((rows) => rows > 0)).toEqual([1, 1, 1]);
+    expect(rowsOfTurns.indexOf(1), 'turns in which the rows were gathered').toBeGreaterThanOrEqual(4);
+    const { joining, last } = await reading;
+    const joined = joining.flatMap((op) => ('value' in op ? JSON.parse(String(op.value)).dataset : []));
+    expect(joined.map(({ id }) => id)).toEqual(ids);
+    expect(joined[0].hid).toBe(69);
+    expect([joining.filter((op) => 'delete' in op).length, last]).toEqual([70, 73]);
+  });
+});
+
+describe('a long log', () => {
+  it('is served at once and checked behind that: one with a hole is not served any more', async () => {
+    const first = await openTestLog();
+    await first.log.append(ACCOUNT, () => [historyCreated()]);
+    const many = Array.from({ length: 10_100 }, (_, index) => ({
+      type: 'history.updated',
+      payload: { id: HISTORY, name: `n${index}` },
+    }));
+    await first.log.append(ACCOUNT, () => many);
+    const [[key] = ['']] = await collect(first.store.iterate(LOG_NAMESPACE.entry, { reverse: true, limit: 1 }));
+    await first.store.commit([{ ns: LOG_NAMESPACE.entry, key, delete: true }]);
+    await first.close();
+    let tell: () => void = () => {};
+    const told = new Promise<void>((resolve) => {
+      tell = resolve;
+    });
+    const logger: Logger = Object.assign(Object.create(silentLogger), { error: () => tell() });
+    const second = await openTestLog({ folder: first.folder, logger });
+    expect((await second.log.view(ACCOUNT)).get('history', HISTORY)?.name).toBe('n10099');
+    await told;
+    await expect(second.log.view(ACCOUNT)).rejects.toMatchObject({
+      code: 'log/corrupt',
+      data: { reason: 'it is missing' },
+    });
+  });
+});

@@ -1,0 +1,260 @@
+/** Damage, kills, full disks, two commands at once, and folders that are not what they should be. */
+import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { inPool } from '../../../../../protocol/ops/backup/pool.js';
+import { backupStatus } from '../../../../../protocol/ops/backup/record.js';
+import { hashOf } from '../../../../../protocol/ops/backup/snapshot.js';
+import { TableWriter } from '../../../../../protocol/ops/backup/tables.js';
+import { Target } from '../../../../../protocol/ops/backup/target.js';
+import { DataFolder, FOLDER_FORMAT } from '../../../../../protocol/runtime/data-folder.js';
+import { initFolder } from '../../../../../protocol/trust/init-folder.js';
+import { bytesOf, flipByte, Running, Site } from '../../../../fixtures/protocol/ops/backup/fixture.js';
+
+const refused = (work: Promise<unknown>, code: string, message = /./) =>
+  expect(work).rejects.toMatchObject({ code, message: expect.stringMatching(message) });
+const noRoom = () => Promise.reject(Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' }));
+
+/** Two snapshots; only the second has the blob `late`. */
+async function twoSnapshots() {
+  const site = new Site();
+  const process = await site.start();
+  const early = await process.put('early');
+  site.write('tools/tool.xml', '<tool/>');
+  await site.backup();
+  const late = await process.put('late');
+  const { snapshot } = await site.backup();
+  return { site, process, early, late, snapshot };
+}
+
+describe('damage in a backup', () => {
+  it("to a user's file is named, is not restored unless asked, and is mended by the next backup", async () => {
+    const { site, early, late } = await twoSnapshots();
+    flipByte(site.inTarget('blobs', late));
+    await refused(site.restore(), 'backup/damaged-file', new RegExp(late));
+    expect(existsSync(site.restored)).toBe(false);
+
+    const { leftOut } = await site.restore({ skipDamaged: true });
+    expect(leftOut).toEqual([{ what: `the user's file ${late}`, reason: 'its bytes do not match their hash' }]);
+    const { blobs } = await Running.on(site.restored);
+    expect([blobs.has(early), blobs.damaged().map(({ id }) => id)]).toEqual([true, [late]]);
+
+    expect(await site.verify()).toMatchObject({
+      whole: [1],
+      damaged: [2],
+      damage: [{ file: site.inTarget('blobs', late) }],
+    });
+    await site.backup();
+    expect(await site.verify()).toMatchObject({ whole: [1, 2, 3], damage: [] });
+  });
+
+  it('to the store, a key, a list or a snapshot is named, and stops every restore of it', async () => {
+    const { site, snapshot } = await twoSnapshots();
+    const { store, blobs, files } = snapshot.tables;
+    const piece = (hash = '') => site.inTarget('pieces', hash);
+    for (const [file, what] of [
+      [piece(store.pieces.at(-1)), 'the store'],
+      [piece(hashOf(Buffer.from('the key'))), 'the file node.key'],
+      [piece(blobs.pieces[0]), "the list of users' files"],
+      [piece(files.pieces[0]), 'the list of other files'],
+      [join(site.target, 'snapshots/2.json'), 'snapshot 2'],
+    ] as const) {
+      const bytes = readFileSync(file);
+      flipByte(file);
+      await refused(site.restore({ skipDamaged: true }), 'backup/damaged', new RegExp(what));
+      expect(existsSync(site.restored)).toBe(false);
+      const { damage, damaged } = await site.verify();
+      expect(damage).toMatchObject([{ what, file }]);
+      expect(damaged).toContain(2);
+      writeFileSync(file, bytes);
+    }
+  });
+
+  it('keeps pruning from removing anything while it is unknown what a snapshot needs', async () => {
+    const { site } = await twoSnapshots();
+    flipByte(join(site.target, 'snapshots/2.json'));
+    await refused(site.prune(1), 'backup/not-pruned', /snapshot 2/);
+    expect((await site.verify()).whole).toEqual([1]);
+  });
+
+  it('is found when a disk does not keep what it was given', async () => {
+    const { site, process } = await twoSnapshots();
+    await process.put('new');
+    const { write } = site.deps.disk;
+    for (const length of [1000, undefined]) {
+      site.deps.disk.write = (file, bytes, at) =>
+        write(file, length === undefined || bytes.length === length ? Buffer.alloc(bytes.length) : bytes, at);
+      await refused(site.backup(), 'backup/unusable', /does not read back/);
+      await process.set('changed', 'yes');
+    }
+  });
+
+  it('cannot make a restore write outside its folder', async () => {
+    const { site, snapshot } = await twoSnapshots();
+    await site.with('write', async (target) => {
+      const files = await inPool(site.deps.signal, async (begin) => {
+        const table = new TableWriter(target, begin);
+        await table.addJson('../../../outside', { is: 'folder', mode: 0o700 });
+        return table.end();
+      });
+      await target.commit({ ...snapshot, id: 3, tables: { ...snapshot.tables, files } });
+    });
+    await refused(site.restore(), 'backup/damaged');
+    expect(existsSync(join(site.root, 'outside'))).toBe(false);
+    expect(await site.verify()).toMatchObject({ damaged: [3], damage: [{ what: 'snapshot 3' }] });
+  });
+});
+
+describe('damage in the data folder', () => {
+  it('is named and fails one backup; a good copy in the target is kept, and comes back', async () => {
+    const { site, process, late, snapshot } = await twoSnapshots();
+    await process.blobs.quarantine(late, 'it rotted');
+    const never = await process.put('never saved');
+    flipByte(process.blobs.path(never));
+
+    const first = await site.backup({ keep: 1 });
+    expect(first).toMatchObject({ isGood: false, pruned: null, lacking: [{ what: `the user's file ${never}` }] });
+    expect(backupStatus(site.data).lastBackupAt).toBe(snapshot.takenAt);
+    const second = await site.backup({ keep: 1 });
+    expect(second).toMatchObject({ isGood: true, pruned: { kept: [4] }, lacking: first.lacking });
+
+    expect((await site.restore()).leftOut).toMatchObject([{ what: `the user's file ${never}` }]);
+    expect(await (await Running.on(site.restored)).read(late)).toEqual(bytesOf('late', 1000));
+  });
+
+  it('by a power cut costs no small file whose bytes the store still has', async () => {
+    const site = new Site();
+    const process = await site.start();
+    const blob = await process.put('small');
+    const path = process.blobs.path(blob);
+    // With its store closed it cannot settle anything, as after a crash.
+    await process.store.close();
+    await process.stop();
+    flipByte(path);
+    expect(await site.backup()).toMatchObject({ isGood: true, lacking: [] });
+    await site.restore();
+    expect(await (await Running.on(site.restored)).read(blob)).toEqual(bytesOf('small', 1000));
+  });
+
+  it('in a table of the store is not saved as if it were data', async () => {
+    const site = new Site();
+    const process = await site.start();
+    await process.set('large', bytesOf('large', 100_000));
+    await process.stop();
+    await site.start();
+    const table = readdirSync(join(site.data, 'store')).find((name) => name.endsWith('.ldb')) ?? '';
+    flipByte(join(site.data, 'store', table));
+    await refused(site.backup(), 'store/damaged', new RegExp(table));
+  });
+});
+
+describe('a command that cannot go on', () => {
+  it('a backup on a full disk says so, leaves the earlier ones whole, and the next one goes on from there', async () => {
+    const { site, process } = await twoSnapshots();
+    await process.put('new');
+    let refusals = 0;
+    for (let writes = 0; ; writes++) {
+      let left = Math.min(writes, 1);
+      site.beforeWrite = () => (left-- > 0 ? undefined : noRoom());
+      const outcome = await site.backup().catch((error: unknown) => error);
+      if (!(outcome instanceof Error)) break;
+      refusals += 1;
+      expect(outcome).toMatchObject({ code: 'backup/full' });
+      expect(await site.verify()).toMatchObject({ whole: [1, 2], damaged: [] });
+      expect(readdirSync(join(site.target, 'tmp'))).toEqual([]);
+      // Stamps of files change once, when they are two seconds old.
+      expect(writes).toBeLessThan(10);
+    }
+    expect(refusals).toBeGreaterThan(2);
+    site.beforeWrite = noRoom;
+    expect((await site.prune(1)).removed).toEqual([1, 2]);
+  });
+
+  it('a restore on a full disk says so, and leaves nothing', async () => {
+    const { site } = await twoSnapshots();
+    site.during("users' files", noRoom);
+    await refused(site.restore(), 'backup/no-room');
+    expect(existsSync(site.restored)).toBe(false);
+  });
+
+  it('a killed restore leaves a folder that does not start, and that the next restore takes', async () => {
+    const { site, late } = await twoSnapshots();
+    const [early, last] = [join(site.root, 'killed-early'), join(site.root, 'killed-last')];
+    site.during("users' files", () => cpSync(site.restored, early, { recursive: true }));
+    await site.restore();
+    rmSync(join(early, 'restore-unfinished/locks'), { recursive: true });
+    // All was moved up but `folder.json`.
+    cpSync(site.restored, last, { recursive: true });
+    rmSync(join(last, 'folder.json'));
+    const moved = JSON.stringify(readdirSync(last));
+    mkdirSync(join(last, 'restore-unfinished'));
+    writeFileSync(join(last, 'restore-unfinished/moving.json'), moved);
+
+    for (const folder of [early, last]) {
+      expect(DataFolder.exists(folder)).toBe(false);
+      await refused(initFolder('node', folder, { name: 'galaxy-node.yml', text: '' }, new Date(0)), 'folder/not-empty');
+      await site.restore({ folder });
+      expect((await Running.on(folder)).blobs.has(late)).toBe(true);
+    }
+  });
+});
+
+describe('two at once', () => {
+  it('are refused: for one target, for one process, and for one new folder', async () => {
+    const { site, process } = await twoSnapshots();
+    await process.put('new');
+    site.during("users' new files", async () => {
+      await refused(site.backup(), 'backup/locked', new RegExp(`process ${globalThis.process.pid}`));
+      await refused(site.prune(1), 'backup/locked');
+      await refused(site.restore(), 'backup/locked');
+      const other = new Site();
+      await refused(other.backup({ folder: DataFolder.open(site.data, 'node') }), 'backup/under-way');
+    });
+    await site.backup();
+    site.during("users' files", async () => {
+      await refused(site.restore(), 'backup/locked', /restored is in use/);
+      await refused(site.prune(1), 'backup/locked');
+    });
+    await site.restore();
+  });
+
+  it('the lock of another machine counts until it was not touched for ten minutes', async () => {
+    const { site } = await twoSnapshots();
+    const lock = join(site.target, 'locks/write-0123456789ab-4711-99-cafe');
+    writeFileSync(lock, '');
+    await refused(site.backup(), 'backup/locked', /4711 of another machine/);
+    const then = new Date(Date.now() - 11 * 60_000);
+    utimesSync(lock, then, then);
+    await site.backup();
+  });
+
+  it('a backup whose lock was taken over makes no snapshot', async () => {
+    const { site, process } = await twoSnapshots();
+    await process.put('new');
+    site.during("users' new files", () => rmSync(join(site.target, 'locks'), { recursive: true }));
+    await refused(site.backup(), 'backup/lock-lost');
+    expect((await site.verify()).whole).toEqual([1, 2]);
+  });
+});
+
+it('folders that are not what they should be are refused by name', async () => {
+  const { site, snapshot } = await twoSnapshots();
+  await refused(site.backup({ target: join(site.data, 'backups') }), 'backup/in-data-folder');
+  await refused(site.backup({ target: join(site.root, 'not-mounted/backups') }), 'backup/no-parent');
+  await refused(site.backup({ target: join(site.data, 'node.key') }), 'backup/in-data-folder');
+  const other = new Site();
+  await refused(site.backup({ target: other.data }), 'backup/not-a-target', /folder.json, node.key/);
+  await refused(site.backup({ target: join(other.data, 'node.key') }), 'backup/unusable');
+  await refused(other.restore(), 'backup/no-backups');
+  await refused(site.restore({ folder: other.data }), 'backup/occupied');
+  await refused(site.restore({ folder: join(site.target, 'new') }), 'backup/in-data-folder');
+  await refused(Target.open(site.deps, site.target, 'coordinator'), 'backup/other-kind');
+  await refused(Target.prepare(site.deps, site.target, { kind: 'node', peerId: 'another' }), 'backup/other-peer');
+
+  const newer = { ...snapshot, id: 3, version: '9.0.0', folder: { format: FOLDER_FORMAT + 1 } };
+  await site.with('write', (target) => target.commit(newer));
+  await refused(site.restore(), 'backup/newer', /version 9\.0\.0/);
+  writeFileSync(join(site.target, 'backup.json'), '{"format":2}');
+  for (const work of [() => site.restore(), () => site.backup()]) await refused(work(), 'backup/newer', /format 2/);
+  expect(existsSync(site.restored)).toBe(false);
+});

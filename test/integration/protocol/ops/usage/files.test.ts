@@ -1,0 +1,182 @@
+/** The folder `usage/` through crashes, restores and time. */
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { entryKey, LOG_NAMESPACE } from '../../../../../protocol/log/namespaces.js';
+import type { Runner } from '../../../../../protocol/ops/usage/engine.js';
+import { workOn } from '../../../../../protocol/ops/usage/engine-work.js';
+import { batchesOf } from '../../../../../protocol/ops/usage/layout.js';
+import { COLLECT_AFTER_MS, MERGE_AFTER_MS, mergeInMs } from '../../../../../protocol/ops/usage/usage.js';
+import { hex, openTestLog, removeTestLogs } from '../../../../fixtures/protocol/log/fixture.js';
+import {
+  DAY,
+  ended,
+  idAt,
+  NOW,
+  ran,
+  rowsIn,
+  submitted,
+  usageOn,
+  write,
+} from '../../../../fixtures/protocol/ops/usage/world.js';
+import { eventually } from '../../../../support/stand-alone.js';
+
+afterAll(removeTestLogs);
+
+const COUNT = 'SELECT count(*), count(DISTINCT id), sum(bytes_out) FROM jobs';
+const jobOn = (daysAgo: number, number = 0) => {
+  const createdAt = NOW - daysAgo * DAY;
+  return ran(idAt(createdAt, number), 1, { createdAt });
+};
+
+describe('the files of the usage tables', () => {
+  it('cost nothing until somebody asks, and no DuckDB until a merge is due', async () => {
+    const node = await openTestLog();
+    let runs = 0;
+    const runner: Runner = (request) => {
+      runs += 1;
+      return workOn(request);
+    };
+    const lazy = usageOn(node, { runner });
+    await lazy.usage.start();
+    await write(node, jobOn(0));
+    expect(lazy.clock.timersLeft).toBe(0);
+    await lazy.usage.stop();
+    expect(existsSync(lazy.files)).toBe(false);
+
+    const { usage, clock, files } = usageOn(node, { runner }, { isEager: true });
+    await usage.start();
+    await eventually('it waits', () => clock.timersLeft > 0);
+    clock.advance(COLLECT_AFTER_MS);
+    await eventually('there is a batch', async () => (await batchesOf(files)).length > 0 && clock.timersLeft > 0);
+    expect(runs).toBe(0);
+    clock.advance(MERGE_AFTER_MS);
+    await eventually('it is merged', async () => (await batchesOf(files)).length === 0);
+    expect(readdirSync(join(files, 'jobs'))).toEqual(['2025-10-09.parquet']);
+    await write(node, jobOn(0, 1));
+    await usage.stop();
+    expect(clock.timersLeft).toBe(0);
+    expect(await rowsIn(files, COUNT)).toEqual([[2, 2, 2]]);
+  });
+
+  it('are merged when batches are old, many or large, and seldom while an old log is read', () => {
+    const due = (count: number, bytes: number, isFilling: boolean, ms = 1000) =>
+      mergeInMs(Array(count).fill({ number: 1, path: '', bytes, writtenAt: 0 }), { ms, isFilling });
+    expect(due(0, 0, false)).toBeUndefined();
+    expect(due(1, 100, false)).toBe(MERGE_AFTER_MS - 1000);
+    expect([due(1, 100, false, MERGE_AFTER_MS), due(200, 1, false), due(1, 2e6, false)]).toEqual([0, 0, 0]);
+    expect([due(10, 2e6, true), due(30, 2e6, true)]).toEqual([MERGE_AFTER_MS, 0]);
+  });
+
+  it('hold each record of a long log once, also when the process ends between a batch and its notes', async () => {
+    const node = await openTestLog();
+    for (let account = 1; account <= 3; account++) {
+      await node.log.append(hex(account), () => Array.from({ length: 70 }, (_, n) => jobOn(n % 3, n)).flat());
+    }
+    const store = {
+      get: node.store.get.bind(node.store),
+      iterate: node.store.iterate.bind(node.store),
+      commit: () => Promise.reject(new Error('killed')),
+    };
+    const killed = usageOn(node, { store });
+    expect(await killed.usage.refresh()).toEqual({ lacking: 'killed' });
+    await killed.usage.stop();
+    const { rows, usage, files } = usageOn(node);
+    expect(await rows(COUNT)).toEqual([[210, 210, 210]]);
+    expect((await batchesOf(files)).length).toBeGreaterThan(1);
+    await usage.merge();
+    expect(await rows(COUNT)).toEqual([[210, 210, 210]]);
+    expect(await batchesOf(files)).toEqual([]);
+  });
+
+  it('answer rightly after a merge that ended halfway, and replace only the days that changed', async () => {
+    const node = await openTestLog();
+    const first = usageOn(node);
+    const { files } = first;
+    const open = idAt(NOW, 9);
+    await write(node, jobOn(2), jobOn(1), submitted(open));
+    await first.usage.refresh();
+    await first.usage.merge();
+    await write(node, jobOn(1, 1), ended(open, 1));
+    await first.usage.refresh();
+    cpSync(files, `${files}.before`, { recursive: true });
+    const inodes = () => readdirSync(join(files, 'jobs')).map((name) => statSync(join(files, 'jobs', name)).ino);
+    const before = inodes();
+    await first.usage.merge();
+    await first.usage.stop();
+    expect(inodes().map((inode, day) => inode === before[day])).toEqual([true, false, false]);
+    // One day is in its place, the other is not, and the batch is still there.
+    for (const name of ['new', 'state.json', 'jobs/2025-10-09.parquet']) {
+      cpSync(join(`${files}.before`, name), join(files, name), { recursive: true });
+    }
+    mkdirSync(join(files, 'work/merge-left'));
+    expect(await rowsIn(files, COUNT)).toEqual([[4, 4, 4]]);
+    const next = usageOn(node);
+    await next.usage.refresh();
+    await next.usage.merge();
+    expect(await rowsIn(files, COUNT)).toEqual([[4, 4, 4]]);
+    expect(readdirSync(join(files, 'work'))).toEqual([]);
+  });
+
+  it('merge the days of a past month into one file, which late changes still reach', async () => {
+    const node = await openTestLog();
+    const { usage, rows, clock, files } = usageOn(node);
+    const open = idAt(NOW, 9);
+    await write(node, jobOn(1), submitted(open));
+    await usage.refresh();
+    await usage.merge();
+    cpSync(join(files, 'jobs'), `${files}.days`, { recursive: true });
+    clock.setBy(31 * DAY);
+    await write(node, jobOn(-31));
+    await usage.refresh();
+    await usage.merge();
+    expect(readdirSync(join(files, 'jobs'))).toEqual(['2025-10.parquet', '2025-11-09.parquet']);
+    // A crash has left the days beside their month.
+    cpSync(`${files}.days`, join(files, 'jobs'), { recursive: true });
+    await write(node, ended(open, 1));
+    expect(await rows(COUNT)).toEqual([[3, 3, 3]]);
+    await usage.merge();
+    expect(readdirSync(join(files, 'jobs'))).toHaveLength(2);
+    expect((await usage.run('tools', 32)).rows).toEqual([['cat', 2, 0]]);
+  });
+
+  it('are made anew when they are removed, lack a batch, or the key changes', async () => {
+    const node = await openTestLog();
+    let key = 1;
+    const first = usageOn(node, { key: () => Buffer.alloc(32, key) });
+    await write(node, jobOn(0));
+    const [[before]] = (await first.rows('SELECT user_id FROM jobs')) as [[string]];
+    await first.usage.merge();
+    writeFileSync(join(first.files, 'jobs/2025-10-09.parquet'), 'damaged, and long enough');
+    await expect(first.rows(COUNT)).rejects.toMatchObject({ code: 'usage/unreadable' });
+    rmSync(first.files, { recursive: true });
+    expect(await first.rows('SELECT user_id FROM jobs')).toEqual([[before]]);
+    key = 2;
+    expect(await first.rows(`SELECT user_id = '${before}' FROM jobs`)).toEqual([[false]]);
+    await write(node, jobOn(0, 1));
+    await first.usage.stop();
+    rmSync((await batchesOf(first.files)).at(-1)?.path ?? '');
+    expect(await usageOn(node, { key: () => Buffer.alloc(32, key) }).rows(COUNT)).toEqual([[2, 2, 2]]);
+  });
+
+  it('keep only the days that the option names', async () => {
+    const node = await openTestLog();
+    const { usage, rows, clock, files } = usageOn(node, {}, { keepDays: 2 });
+    await write(node, jobOn(2), jobOn(1), jobOn(0));
+    expect(await rows('SELECT day FROM jobs ORDER BY day')).toEqual([['2025-10-08'], ['2025-10-09']]);
+    await usage.merge();
+    clock.advance(DAY);
+    expect((await usage.run('jobs', null)).rows).toEqual([['2025-10-09', 1, 0]]);
+    await eventually('the day is removed', () => readdirSync(join(files, 'jobs')).join() === '2025-10-09.parquet');
+  });
+
+  it('count the other accounts when the log of one is damaged, and say so', async () => {
+    const node = await openTestLog();
+    for (const account of [hex(1), hex(2)]) await node.log.append(account, () => jobOn(0));
+    const [segment = ''] = Object.keys(await node.log.vector(hex(1)));
+    await node.store.commit([{ ns: LOG_NAMESPACE.entry, key: entryKey(segment, 2), delete: true }]);
+    const { usage, files } = usageOn(node);
+    expect((await usage.refresh()).lacking).toContain('damaged');
+    expect(await rowsIn(files, COUNT)).toEqual([[1, 1, 1]]);
+  });
+});

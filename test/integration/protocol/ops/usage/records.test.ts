@@ -1,0 +1,230 @@
+/** Which rows the entries of a log give. */
+import { afterAll, describe, expect, it } from 'vitest';
+import { takingAlong } from '../../../../../node/accounts/taking-along.js';
+import { importJob } from '../../../../../node/data/model-store/import-job.js';
+import { keptJobs } from '../../../../../node/data/model-store/kept-jobs.js';
+import { uuidOf } from '../../../../../node/formats/uuid.js';
+import { type EndFacts, type ToolEnd, toolEnd } from '../../../../../node/jobs/handler/tool-end.js';
+import { judge } from '../../../../../node/jobs/outputs/verdict.js';
+import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
+import { readGa } from '../../../../../node/workflows/ga.js';
+import { innerId, jobId } from '../../../../../node/workflows/invocations/progress.js';
+import { draftsOfVersion } from '../../../../../node/workflows/versions.js';
+import type { Draft } from '../../../../../protocol/account/entry.js';
+import { failureOf } from '../../../../../protocol/ops/usage/rows.js';
+import {
+  ACCOUNT,
+  copy,
+  datasetCreated,
+  HISTORY,
+  hex,
+  historyCreated,
+  holding,
+  openTestLog,
+  removeTestLogs,
+  runsFor,
+} from '../../../../fixtures/protocol/log/fixture.js';
+import {
+  DAY,
+  EVERYTHING,
+  ended,
+  idAt,
+  NOW,
+  outputOf,
+  purged,
+  ran,
+  signedUp,
+  started,
+  submitted,
+  usageOn,
+  write,
+} from '../../../../fixtures/protocol/ops/usage/world.js';
+
+afterAll(removeTestLogs);
+
+const [FIRST, SECOND, THIRD] = [idAt(NOW, 1), idAt(NOW, 2), idAt(NOW, 3)];
+const taking = (job: string) => ({ inputs: { input: [{ kind: 'dataset', id: outputOf(job) }] } });
+
+describe('the usage records', () => {
+  it('follow a job from the queue to its end, and a dataset to its purge', async () => {
+    const node = await openTestLog();
+    const { rows } = usageOn(node);
+    await write(node, signedUp, ran(FIRST, 7), submitted(SECOND, { ...taking(FIRST), tool: 'sort' }));
+    expect(await rows("SELECT state, node, attempts FROM jobs WHERE tool = 'sort'")).toEqual([['queued', null, 0]]);
+    const found = { job: SECOND, content: holding('found', 100), made: { epoch: 1, attempt: 2 } };
+    await write(node, started(SECOND), started(SECOND, { attempt: 2, startedAt: NOW + 4000 }));
+    await write(node, datasetCreated(hex(9), 3, found), ended(SECOND, 11, { attempt: 2, startedAt: NOW + 4000 }));
+    node.clock.ms += DAY;
+    await write(node, purged('dataset', outputOf(FIRST)));
+    expect(await rows("SELECT * EXCLUDE (id, user_id) FROM jobs WHERE tool = 'sort'")).toEqual([
+      [
+        ...['2025-10-09', 'sort', '1', 'Uppsala', 'ok', null, 2],
+        ...['2025-10-09 08:53:20', '2025-10-09 08:53:22', '2025-10-09 08:53:25'],
+        ...[2, 1, 2, 512, 7, 111, false, false, null],
+      ],
+    ]);
+    expect(await rows('SELECT day, event, datatype, bytes FROM storage ORDER BY ALL')).toEqual([
+      ['2025-10-09', 'made', 'txt', 7],
+      ['2025-10-09', 'made', 'txt', 11],
+      ['2025-10-09', 'made', 'txt', 100],
+      ['2025-10-10', 'purged', 'txt', 7],
+    ]);
+  });
+
+  it('hold nothing that a user wrote and no id, and lose the pseudonym of a purged account', async () => {
+    const node = await openTestLog();
+    const { rows, usage } = usageOn(node);
+    const odd = { content: { ...holding('blob'), extension: 'My secret' } };
+    await write(node, signedUp, ran(FIRST, 1, { tool: uuidOf(hex(5)), toolVersion: 'secret' }));
+    await write(node, submitted(SECOND), ended(SECOND, 0, { state: 'error', exitCode: 1, message: 'secret' }));
+    await write(node, datasetCreated(hex(9), 3, odd));
+    const all = String(await rows(EVERYTHING));
+    expect(all).toContain('(user tool)');
+    for (const text of ['secret', uuidOf(hex(5)), ACCOUNT, FIRST, HISTORY]) expect(all).not.toContain(text);
+    const users =
+      'SELECT count(*), count(DISTINCT user_id) FROM (FROM jobs UNION ALL BY NAME FROM storage UNION ALL BY NAME FROM accounts)';
+    await usage.merge();
+    expect(await rows(users)).toEqual([[6, 1]]);
+    await write(node, purged('account', ACCOUNT));
+    expect(await rows(users)).toEqual([[7, 0]]);
+  });
+
+  it('take times, sizes and texts that no honest node writes', async () => {
+    const node = await openTestLog();
+    const { rows, usage } = usageOn(node);
+    const huge = Number.MAX_SAFE_INTEGER;
+    await write(node, submitted(FIRST, { tool: 'a\ud800\u001b[2J', createdAt: huge }));
+    await write(node, ended(FIRST, huge, { endedAt: huge, metrics: { galaxy_slots: 1e300, galaxy_memory_mb: 'x' } }));
+    await usage.refresh();
+    await usage.merge();
+    expect(await rows('SELECT day, tool, cores, memory_mb FROM jobs')).toEqual([
+      ['2200-01-01', 'a\ufffd [2J', huge, null],
+    ]);
+  });
+
+  it('are the same in whatever order the segments of two homes arrive, and a node has only its own', async () => {
+    const [a, b] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
+    const step = jobId(hex(7), 0, 0);
+    await write(a, signedUp, ran(FIRST, 7), submitted(SECOND), started(SECOND));
+    await copy(a.log, b.log);
+    // The first home goes on while it is cut off, and the second one does the same work on the next day.
+    await write(a, ended(SECOND, 1), ran(step, 3), purged('dataset', outputOf(FIRST)));
+    b.leases.epoch = 2;
+    b.clock.ms += DAY;
+    const there = { epoch: 2, executor: 'node-b', attempt: 2 };
+    await write(
+      b,
+      started(SECOND, { executor: 'node-b', attempt: 2 }),
+      ended(SECOND, 2, there),
+      submitted(step, { createdAt: NOW + DAY }),
+    );
+    await write(
+      b,
+      purged('dataset', outputOf(FIRST)),
+      ran(THIRD, 5, taking(FIRST)).slice(0, 2),
+      ended(THIRD, 5, there),
+    );
+    const seen: unknown[] = [];
+    for (const order of [
+      [a, b],
+      [b, a],
+    ] as const) {
+      const repository = await openTestLog({ node: 'repository' });
+      const { rows, usage } = usageOn(repository);
+      for (const from of order) {
+        const runs = await runsFor(from.log, repository.log, ACCOUNT);
+        for (const run of runs.filter(({ key }) => key.writer === from.log.writer)) await repository.log.receive(run);
+        await usage.refresh();
+        if (from === order[0]) await usage.merge();
+      }
+      seen.push(await rows(EVERYTHING));
+      await usage.merge();
+      seen.push(await rows(EVERYTHING));
+      expect(await rows('SELECT node, bytes_in, bytes_out FROM jobs ORDER BY bytes_out')).toEqual([
+        ['Freiburg', 0, 2],
+        ['Uppsala', 0, 3],
+        ['Freiburg', 7, 5],
+        ['Uppsala', 0, 7],
+      ]);
+    }
+    expect(seen[0]).toHaveLength(4 + 5 + 1);
+    for (const other of seen) expect(other).toEqual(seen[0]);
+
+    await copy(a.log, b.log);
+    expect(await usageOn(b, { self: 'node-b' }).rows('SELECT bytes_out FROM jobs ORDER BY ALL')).toEqual([[2], [5]]);
+    const partner = await openTestLog({ node: 'node-c' });
+    await copy(b.log, partner.log);
+    expect(await usageOn(partner, { self: 'node-c' }).rows(EVERYTHING)).toEqual([]);
+  });
+
+  it('know the jobs of a workflow, of its mapped steps and of its subworkflow', async () => {
+    const node = await openTestLog();
+    const { rows, usage } = usageOn(node);
+    const tool = (id: number) => ({ id, type: 'tool', tool_id: 'cat', tool_state: '{}' });
+    const ga = (steps: object[]) => ({ a_galaxy_workflow: 'true', name: 'secret', steps: { ...steps } });
+    const inner = { id: 1, type: 'subworkflow', subworkflow: ga([tool(0), tool(1), tool(2)]) };
+    const about = { workflow: hex(1), version: hex(2), history: HISTORY, inputs: {}, createdAt: NOW };
+    const [run, within] = [THIRD, innerId(THIRD, 1)];
+    const jobs = [jobId(run, 0, 0), jobId(run, 0, 1), jobId(within, 2, 0), FIRST];
+    await write(node, ...jobs.map((job) => ran(job, 1)));
+    await write(
+      node,
+      { type: 'invocation.created', payload: { id: run, ...about } },
+      { type: 'invocation.advanced', payload: { id: run, steps: { 0: { jobs: 2 } } } },
+      { type: 'invocation.created', payload: { id: within, ...about, parent: { invocation: run, step: 1 } } },
+    );
+    await usage.refresh();
+    await write(node, draftsOfVersion({ id: hex(2), workflow: hex(1), createdAt: NOW }, readGa(ga([tool(0), inner]))));
+    const sql = `SELECT in_workflow, r.steps, r.state, count(*) FROM jobs FULL JOIN workflow_runs r ON r.id = workflow_run_id
+      GROUP BY ALL ORDER BY ALL`;
+    expect(await rows(sql)).toEqual([
+      [false, null, null, 1],
+      [true, 2, 'scheduling', 3],
+    ]);
+  });
+
+  it('leave out the jobs of an imported history, and count once what a visitor takes along', async () => {
+    const node = await openTestLog();
+    const { rows, usage } = usageOn(node);
+    await write(node, historyCreated(), ran(FIRST, 1));
+    node.clock.ms += DAY;
+    const now = node.clock.ms;
+    await node.log.append(hex(0xa2), await takingAlong(node.log, ACCOUNT, hex(0xa2)));
+    const archived = { tool_id: 'secret', state: 'ok' } as Parameters<typeof keptJobs>[0][number];
+    const ids = { datasets: new Map(), collections: new Map() };
+    const into = { history: HISTORY, now, node: 'node-a', nextId: () => idAt(now, 1), ids, timeOf: () => now };
+    const [first, second] = keptJobs([archived], into).drafts as [Draft, Draft];
+    await write(node, first);
+    await usage.refresh();
+    await usage.merge();
+    await write(node, second, importJob(idAt(now, 2), HISTORY, now, 'node-a'));
+    expect(await rows('SELECT tool FROM jobs ORDER BY ALL')).toEqual([['__IMPORT_HISTORY__'], ['cat']]);
+  });
+
+  it('tell the kind of a failure from what nodes say of it', () => {
+    const spec = { limits: { walltimeMs: 1000, logBytesMax: 10, outputBytesMax: 10 }, work: {} } as RunSpec;
+    const stopped = (marks: object) => {
+      const facts = { marks, logBytes: { stdout: 0, stderr: 0 }, outputBytes: 0 } as EndFacts;
+      return (toolEnd(spec, facts) as ToolEnd).stopped?.message;
+    };
+    const judged = (exitCode: number | null, level: 'fatal' | 'fatal_oom') =>
+      judge({ exitCode, signal: 'SIGSEGV', stdout: '', stderr: '' }, [
+        { when: 'exit-code', from: 1, to: 9, level, description: '' },
+      ]).message;
+    const kind = (message: string | undefined, more = {}) =>
+      failureOf({ state: 'error', exitCode: 1, startedAt: 1, message, ...more }, 0);
+    expect(['walltime', 'stdout', 'output', 'filled'].map((by) => kind(stopped({ stopped: by })))).toEqual([
+      'time',
+      'output',
+      'output',
+      'disk',
+    ]);
+    expect([stopped({ isOutOfMemory: true }), judged(1, 'fatal_oom')].map((one) => kind(one))).toEqual([
+      'memory',
+      'memory',
+    ]);
+    expect([kind(judged(1, 'fatal')), kind(judged(null, 'fatal'))]).toEqual(['tool', 'signal']);
+    expect(kind('', { unable: true })).toBe('unable');
+    expect(kind('', { exitCode: null, startedAt: null })).toBe('not_started');
+  });
+});

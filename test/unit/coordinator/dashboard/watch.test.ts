@@ -1,0 +1,161 @@
+/** The parts behind the operator's page, with time in the test's hands. */
+import { PassThrough } from 'node:stream';
+import { describe, expect, it } from 'vitest';
+import { Feed, PAGES_MAX, STALLED_UPDATES_MAX, UPDATE_MS } from '../../../../coordinator/dashboard/feed.js';
+import { newRecord, type Peer, rowOf, unchecked } from '../../../../coordinator/members/peer.js';
+import { drainViewOf } from '../../../../coordinator/watch/drain-watch.js';
+import { EventLog } from '../../../../coordinator/watch/event-log.js';
+import { LoadHistory } from '../../../../coordinator/watch/load-history.js';
+import {
+  LINK_MS,
+  OperatorSessions,
+  SESSION_MS,
+  SESSIONS_MAX,
+} from '../../../../coordinator/watch/operator-sessions.js';
+import type { NodeRow, Update } from '../../../../coordinator/watch/views.js';
+import { Ways } from '../../../../coordinator/watch/ways.js';
+import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
+import { systemRandom as random } from '../../../../protocol/runtime/random.js';
+import { ManualClock, MemoryStore } from '../../../fixtures/coordinator/support.js';
+
+describe('the feed', () => {
+  function world() {
+    const clock = new ManualClock();
+    const row = (peerId: string): NodeRow => {
+      const peer = { record: newRecord(peerId, 0), presence: 'alive', presenceReason: 'heard', url: unchecked(null) };
+      return { ...rowOf(peer as Peer), accounts: 0, problem: null };
+    };
+    const state = { nodes: [row('a'), row('b')], looks: 0 };
+    const summary = {
+      network: 'n',
+      version: '1',
+      repository: { bytes: 0, freeBytes: 0 },
+      notices: [],
+      isGameDay: false,
+      lastEvent: 0,
+    };
+    const look = () => {
+      state.looks += 1;
+      return { nodes: state.nodes, summary };
+    };
+    const feed = new Feed({ look, ways: () => [], clock });
+    const open = (highWaterMark = 1e6) => {
+      const line = new PassThrough({ highWaterMark });
+      feed.add(line, () => true);
+      return line;
+    };
+    return { clock, state, row, feed, open };
+  }
+  const last = (line: PassThrough): Update => JSON.parse(String(line.read()).trim().split('data: ').at(-1) ?? '');
+
+  it('sends everything first, and then only the fields that changed', () => {
+    const { clock, state, row, open } = world();
+    const line = open();
+    expect(last(line)).toMatchObject({ isWhole: true, nodes: state.nodes, summary: { network: 'n' } });
+    state.nodes = [{ ...row('a'), running: 3, lastHeardMs: 77, isBehind: true }];
+    clock.advance(UPDATE_MS);
+    expect(last(line)).toEqual({
+      now: clock.now(),
+      isWhole: false,
+      nodes: [{ peerId: 'a', running: 3, isBehind: true }],
+      gone: ['b'],
+    });
+  });
+
+  it('piles nothing up for a slow page, gives it everything when it reads again, and drops one that never does', async () => {
+    const { clock, state, open } = world();
+    const [slow, stuck] = [open(1), open(1)];
+    const held = stuck.writableLength;
+    clock.advance(5 * UPDATE_MS);
+    expect(stuck.writableLength).toBe(held);
+    const drained = new Promise((resolve) => slow.once('drain', resolve));
+    slow.read();
+    await drained;
+    clock.advance(UPDATE_MS);
+    expect(last(slow).isWhole).toBe(true);
+    clock.advance((STALLED_UPDATES_MAX + 3) * UPDATE_MS);
+    expect(stuck.destroyed).toBe(true);
+    slow.destroy();
+    clock.advance(UPDATE_MS);
+    const { looks } = state;
+    clock.advance(10 * UPDATE_MS);
+    expect(state.looks).toBe(looks);
+  });
+
+  it('has a bound on pages', () => {
+    const { feed, open } = world();
+    for (let page = 0; page < PAGES_MAX; page++) open();
+    expect(() => feed.assertRoom()).toThrow('open 64 times');
+  });
+});
+
+it('links and sessions expire, the oldest session makes room, and the store holds no secret', async () => {
+  const [clock, store] = [new ManualClock(), new MemoryStore()];
+  const sessions = new OperatorSessions({ store, clock, random });
+  const late = sessions.newLink();
+  clock.advance(LINK_MS);
+  await expect(sessions.signIn(late.secret)).rejects.toMatchObject({ code: 'dashboard/bad-link' });
+  const made: { cookie: string; key: string }[] = [];
+  for (let count = 0; count <= SESSIONS_MAX; count++) made.push(await sessions.signIn(sessions.newLink().secret));
+  const again = new OperatorSessions({ store: store.restart(), clock, random });
+  await again.start();
+  const valid = () => made.map(({ cookie, key }) => again.find(cookie, key) !== undefined);
+  expect(valid()).toEqual([false, ...Array(SESSIONS_MAX).fill(true)]);
+  expect([...store.data].join()).not.toMatch(new RegExp(made.flatMap(Object.values).join('|')));
+  clock.advance(SESSION_MS);
+  expect(valid()).not.toContain(true);
+});
+
+it('the event log keeps the newest events over a restart, and pages through those of a node', async () => {
+  const [clock, store] = [new ManualClock(), new MemoryStore()];
+  const events = new EventLog({ store, clock, log }, { eventsMax: 10 });
+  for (let at = 1; at <= 25; at++)
+    events.add({ kind: 'node', tone: 'plain', text: `Event ${at}`, nodes: [`n${at % 2}`] });
+  await events.stop();
+  expect(store.data.size).toBe(10);
+  const again = new EventLog({ store, clock, log });
+  await again.start();
+  expect(again.lastId).toBe(25);
+  expect(again.find({ limit: 2, node: 'n0', before: 22 })).toMatchObject({
+    events: [{ id: 20 }, { id: 18 }],
+    hasMore: true,
+  });
+  expect(again.find({ limit: 2, text: 'event 1', before: 17 })).toMatchObject({ events: [{ id: 16 }], hasMore: false });
+});
+
+it('the load history keeps the highest value of a step, leaves gaps, and forgets what is too old', () => {
+  const loads = new LoadHistory();
+  const start = 1_800_000_000_000;
+  for (const [ms, running] of [
+    [0, 5],
+    [1000, 2],
+    [20_000, 0],
+  ] as const)
+    loads.add('a', { running, queued: 0, atRiskBytes: 0 }, start + ms);
+  expect(loads.of('a', 'hour', start + 20_000).running.slice(-4)).toEqual([null, 5, null, 0]);
+  expect(loads.of('a', 'hour', start + 3_600_000).running.filter((value) => value !== null)).toEqual([0]);
+  expect(loads.of('a', 'day', start + 3_600_000).running).toContain(5);
+});
+
+it('ways count visitors and not requests, by coarse places, and fade', () => {
+  const clock = new ManualClock();
+  const ways = new Ways(clock);
+  for (let request = 0; request < 2000; request++)
+    ways.add(`192.0.2.${request % 200}`, { lat: 59.33, lon: 18.07 }, 'a');
+  const [way, ...others] = ways.list();
+  expect([way, others]).toEqual([{ from: { lat: 57.5, lon: 17.5 }, to: 'a', visitors: expect.any(Number) }, []]);
+  expect(Math.abs((way?.visitors ?? 0) - 200)).toBeLessThan(20);
+  clock.advance(3_600_000);
+  expect(ways.list()).toEqual([]);
+});
+
+it('a drain is estimated by its slowest step, and not at all while a step stands still', () => {
+  const looks = [
+    { atMs: 0, accounts: 10, bytes: 0, jobs: 0 },
+    { atMs: 10_000, accounts: 8, bytes: 1000, jobs: 0 },
+    { atMs: 20_000, accounts: 5, bytes: 900, jobs: 0 },
+  ];
+  const view = drainViewOf({ since: 0, most: {}, looks });
+  expect([view.leftMs, view.steps.map(({ state }) => state)]).toEqual([90_000, ['going', 'done', 'going', 'waiting']]);
+  expect(drainViewOf({ since: 0, most: {}, looks: looks.slice(0, 2) }).leftMs).toBeNull();
+});

@@ -1,0 +1,64 @@
+/** Identities at OpenID Connect providers: how the directory is asked for their accounts. */
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { Identities } from '../../../../node/accounts/auth/identities.js';
+import { LocalDirectory } from '../../../../node/accounts/local-directory.js';
+import type { Draft } from '../../../../protocol/account/entry.js';
+import type { AccountView } from '../../../../protocol/account/records.js';
+import { openStore, type Store } from '../../../../protocol/runtime/store/store.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+const ACCOUNT = '0123456789abcdef';
+const NORA = { provider: 'institute', issuer: 'https://id.example.org', subject: 'n-1', email: 'nora@example.org' };
+
+let folder: string;
+let store: Store;
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'galaxy-identities-'));
+  store = await openStore(join(folder, 'store'));
+});
+afterEach(async () => {
+  await store.close();
+  await rm(folder, { recursive: true, force: true });
+});
+
+it('one question tells that nobody has an identity, and one more for each time that it was taken back', async () => {
+  const directory = new LocalDirectory({ store, peerId: 'me' });
+  await directory.claim({ account: ACCOUNT, email: 'nora@example.org', username: 'nora', passwordHash: 'hash' });
+  let questions = 0;
+  const linked = new Map<unknown, object>();
+  const view = { list: () => linked.values() } as unknown as AccountView;
+  const identities = new Identities({
+    accountLog: {
+      view: async () => view,
+      append: async (_account, decide) => {
+        for (const { type, payload } of decide(view) as Draft[]) {
+          linked.set(payload.id, { ...linked.get(payload.id), ...payload, revoked: type === 'identity.unlinked' });
+        }
+        return { entries: [], view };
+      },
+    },
+    directory: {
+      putKey: (key) => directory.putKey(key),
+      byKeyHash: (hash) => {
+        questions += 1;
+        return directory.byKeyHash(hash);
+      },
+    },
+    ids: { next: () => `${linked.size}` },
+    clock: new ManualClock(),
+  });
+  const asked = async () => {
+    questions = 0;
+    return [await identities.accountOf(NORA), questions];
+  };
+  expect(await asked()).toEqual([undefined, 1]);
+  await identities.link(ACCOUNT, NORA);
+  expect(await asked()).toEqual([ACCOUNT, 1]);
+  await identities.unlink(ACCOUNT);
+  expect(await asked()).toEqual([undefined, 2]);
+  await identities.link(ACCOUNT, NORA);
+  expect(await asked()).toEqual([ACCOUNT, 2]);
+});

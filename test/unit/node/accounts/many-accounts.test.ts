@@ -1,0 +1,150 @@
+/** A real node with many accounts: which of them a start, a stranger and an administrator bring into memory. */
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { userSummaries } from '../../../../node/accounts/user-summary.js';
+import { openNodeCore } from '../../../../node/app/core.js';
+import { createNode, type GalaxyNode } from '../../../../node/node.js';
+import { NODE_OPTIONS } from '../../../../node/options.js';
+import type { Draft } from '../../../../protocol/account/entry.js';
+import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
+import { systemClock } from '../../../../protocol/runtime/clock.js';
+import { loadConfig } from '../../../../protocol/runtime/config/config.js';
+import { DataFolder } from '../../../../protocol/runtime/data-folder.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { systemRandom } from '../../../../protocol/runtime/random.js';
+import { levelStores } from '../../../../protocol/runtime/store/store.js';
+import { initFolder } from '../../../../protocol/trust/init-folder.js';
+import { makeClientFolder } from '../../../fixtures/node/web/client-folder.js';
+import {
+  datasetCreated,
+  hex,
+  historyCreated,
+  holding,
+  jobEnded,
+  jobSubmitted,
+} from '../../../fixtures/protocol/log/fixture.js';
+import { LoadCount } from '../../../support/load-count.js';
+import { scratchFolder } from '../../../support/processes.js';
+import { eventually } from '../../../support/stand-alone.js';
+
+const USERS = 30;
+/** Her job has no outcome and no note, as after it came from another node. */
+const WAITING = 20;
+/** Her workflow was under way. */
+const INVOKING = 21;
+
+const scratch = scratchFolder();
+const count = new LoadCount();
+const accounts: string[] = [];
+const keys = { admin: '', stranger: '' };
+const historyOf = (user: number) => hex(0x1000 + user);
+const jobOf = (user: number) => hex(0x2000 + user);
+let node: GalaxyNode;
+let loadedAtStart: number[];
+
+const takeLoaded = () => count.take().map((account) => accounts.indexOf(account));
+
+function thingsOf(user: number): Draft[] {
+  const [history, job, dataset] = [historyOf(user), jobOf(user), hex(0x3000 + user)];
+  const submitted = jobSubmitted(job, dataset);
+  const invocation = { id: hex(0x4000), createdAt: 1, workflow: hex(1), version: hex(2), history, inputs: {} };
+  return [
+    historyCreated(history),
+    { ...submitted, payload: { ...submitted.payload, history } },
+    datasetCreated(dataset, 1, { history, job, output: 'out' }),
+    ...(user === WAITING ? [] : [jobEnded(job, { outputs: { out: holding(`bafkr4i${'a'.repeat(52)}`, user + 1) } })]),
+    ...(user === INVOKING ? [{ type: 'invocation.created', payload: invocation }] : []),
+  ];
+}
+
+async function get<T>(path: string, key: string): Promise<{ status: number; body: T }> {
+  const answer = await fetch(node.describe().url + path, { headers: { 'x-api-key': key } });
+  return { status: answer.status, body: (await answer.json()) as T };
+}
+
+beforeAll(async () => {
+  const dataFolder = join(scratch.path, 'node');
+  await initFolder('node', dataFolder, { name: 'node.yml', text: '' }, new Date(0));
+  const flags = {
+    ...{ dataFolder, listen: '127.0.0.1:0', 'storage.minFreeBytes': 0 },
+    'client.folder': await makeClientFolder(join(scratch.path, 'client')),
+    passwordHashing: { memoryKiB: 8, iterations: 1, parallelism: 1 },
+  };
+  const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: '-', flags });
+  // Each reading is later than the one before, so the jobs end in the order of their users.
+  let now = systemClock.now() - 3_600_000;
+  const clock = { ...systemClock, now: () => ++now };
+  const runtime = { random: systemRandom, logger: silentLogger, bundledTools: false, visualizations: false };
+  const core = await openNodeCore(options, DataFolder.open(dataFolder, 'node'), { ...runtime, clock });
+  for (let user = 0; user < USERS; user++) {
+    const wish = { email: `user${user}@example.org`, username: `user${user}`, password: 'a long password' };
+    const { account } = await core.accounts.signUp(wish);
+    accounts.push(account);
+    if (user < 2) keys[user === 0 ? 'admin' : 'stranger'] = await core.accounts.keys.create(account);
+    await core.log.append(account, () => thingsOf(user));
+  }
+  await core.accounts.grantAdmin(accounts[0] as string);
+  // A damaged account comes before the others in every pass.
+  await core.store.commit([{ ns: LOG_NAMESPACE.account, key: hex(1), value: 'damaged' }]);
+  await core.lifecycle.stop();
+
+  const stores = { ...levelStores, open: async (folder: string) => count.wrap(await levelStores.open(folder)) };
+  const executor = { slots: () => 1, free: () => 1, isReady: () => true, run: () => true };
+  const createExecutor = () => ({ ...executor, cancel: () => {}, onFree: () => () => {} });
+  const given = { ...runtime, clock: systemClock, stores, createExecutor };
+  node = await createNode(options, DataFolder.open(dataFolder, 'node'), given);
+  await node.start();
+  loadedAtStart = [];
+  await eventually('both are read', () => loadedAtStart.push(...takeLoaded()) >= 2);
+  // Its tool is not installed, so it ends as soon as it is taken up.
+  await eventually('the job is taken up', async () => {
+    return (await node.parts.log.census.of(accounts[WAITING] as string)).tally?.openJobs === 0;
+  });
+  await node.parts.jobs.jobSide.store.commit([{ ns: LOG_NAMESPACE.account, key: hex(1), delete: true }]);
+  loadedAtStart.push(...takeLoaded());
+  for (const key of Object.values(keys)) await get('/api/users/current', key);
+  count.take();
+});
+
+afterAll(async () => {
+  await node.stop();
+  scratch.remove();
+});
+
+it('a start reads only the accounts with a job or a workflow under way', () => {
+  expect(loadedAtStart.sort()).toEqual([WAITING, INVOKING]);
+});
+
+it('a foreign id reads its owner, and an unknown one nobody', async () => {
+  for (const key of Object.values(keys)) {
+    for (const kind of ['histories', 'datasets', 'jobs', 'dataset_collections', 'workflows', 'pages', 'invocations']) {
+      expect((await get(`/api/${kind}/${hex(0x404)}`, key)).status).toBe(404);
+    }
+  }
+  expect((await get(`/api/invocations?job_id=${hex(0x404)}`, keys.admin)).body).toEqual([]);
+  expect(takeLoaded()).toEqual([]);
+  expect((await get(`/api/histories/${historyOf(5)}`, keys.stranger)).status).toBe(403);
+  expect((await get(`/api/jobs?history_id=${historyOf(6)}`, keys.admin)).body).toMatchObject([{ id: jobOf(6) }]);
+  expect(takeLoaded()).toEqual([5, 6]);
+});
+
+it('lists of users and names read no account', async () => {
+  const { accounts: all } = node.parts;
+  const summaries = await userSummaries(all);
+  expect(summaries).toHaveLength(USERS);
+  expect(summaries[0]).toMatchObject({ username: `user${USERS - 1}`, bytes: USERS, histories: 1, openJobs: 0 });
+  expect((await get('/api/users?f_name=user17', keys.admin)).body).toMatchObject([{ id: accounts[17] }]);
+  expect(await all.heldByLogin('USER18@example.org')).toBe(accounts[18]);
+  const { passes } = count;
+  await all.rename(accounts[1] as string, { username: 'renamed' });
+  expect([await all.heldByLogin('renamed'), await all.heldByLogin('user1')]).toEqual([accounts[1], undefined]);
+  expect([count.passes, takeLoaded()]).toEqual([passes, []]);
+});
+
+it("everybody's jobs are looked for only where they can be", async () => {
+  expect((await get('/api/jobs?view=admin_job_list&state=running&state=new', keys.admin)).body).toEqual([]);
+  expect(takeLoaded()).toEqual([]);
+  const { body } = await get<{ id: string }[]>('/api/jobs?limit=3&offset=1', keys.admin);
+  expect(body.map(({ id }) => id)).toEqual([29, 28, 27].map(jobOf));
+  expect(takeLoaded()).toEqual([29, 28, 27]);
+});

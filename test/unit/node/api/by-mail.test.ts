@@ -1,0 +1,114 @@
+/** What users get by e-mail: a link for a new password, word of finished jobs; and what they send: reports of failed ones. */
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import { FoldedView } from '../../../../protocol/log/view.js';
+import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+
+let api: TestApi;
+let ada: TestUser;
+let ben: TestUser;
+
+beforeAll(async () => {
+  api = await openTestApi({
+    'mail.server': '127.0.0.1:25',
+    'mail.from': 'galaxy@institute.example',
+    'mail.reportsTo': 'help@institute.example',
+  });
+  ada = await api.user('ada');
+  ben = await api.user('ben');
+});
+afterAll(closeTestApis);
+
+/** The letters that have come since, when there is one. */
+const nextLetter = async (since: number) => {
+  await vi.waitFor(() => expect(api.letters.length).toBeGreaterThan(since));
+  return api.letters[since] as (typeof api.letters)[number];
+};
+const tokenIn = (text: string) => /\/login\/start\?token=(\S+)/.exec(text)?.[1] ?? '';
+const signIn = (password: string) => api.core.accounts.signIn({ login: 'ada', password, from: 'here' });
+
+it('a forgotten password is replaced with the link in a letter, once', async () => {
+  const since = api.letters.length;
+  const asked = await api.anonymous.post('/user/reset_password', { email: 'ada@example.org' });
+  const letter = await nextLetter(since);
+  expect(letter.to).toBe('ada@example.org');
+  expect(letter.text).toContain('https://galaxy.example/login/start?token=');
+  const stranger = await api.anonymous.post('/user/reset_password', { email: 'nobody@example.org' });
+  expect(stranger.body).toEqual(asked.body);
+
+  const choice = { token: tokenIn(letter.text), password: 'a new password', confirm: 'a new password' };
+  const slip = await api.anonymous.post('/user/change_password', { ...choice, confirm: 'a slip' });
+  expect([slip.status, slip.body.err_msg]).toEqual([400, "Passwords don't match."]);
+  const chosen = await api.anonymous.post('/user/change_password', choice);
+  expect(chosen.status).toBe(200);
+  expect(String(chosen.headers['set-cookie'])).toContain('galaxysession=');
+  expect((await signIn('a new password')).account).toBe(ada.account);
+  const again = await api.anonymous.post('/user/change_password', {
+    ...choice,
+    password: 'another',
+    confirm: 'another',
+  });
+  expect([again.status, again.body.err_msg]).toEqual([400, expect.stringContaining('This link')]);
+  expect((await signIn('a new password')).account).toBe(ada.account);
+});
+
+it("an administrator's link works without e-mail, and for nobody else's account", async () => {
+  const { url } = await api.passwords.issue(ada.account);
+  const [head, body, signature] = tokenIn(url).split('.');
+  const payload = JSON.parse(Buffer.from(body ?? '', 'base64url').toString());
+  const forged = Buffer.from(JSON.stringify({ ...payload, account: ben.account })).toString('base64url');
+  const wish = { password: 'of somebody else', confirm: 'of somebody else' };
+  const tried = await api.anonymous.post('/user/change_password', { token: `${head}.${forged}.${signature}`, ...wish });
+  expect(tried.status).toBe(400);
+  const lure = { token: tokenIn(url), ...wish };
+  const lured = await api.anonymous.post('/user/change_password', lure, { origin: 'https://elsewhere.example' });
+  expect([lured.status, lured.headers['set-cookie']]).toEqual([403, undefined]);
+  expect((await api.anonymous.post('/user/change_password', { token: tokenIn(url), ...wish })).status).toBe(200);
+});
+
+it('one letter comes when all jobs of a request have ended', async () => {
+  const since = api.letters.length;
+  const history = (await ben.post('/api/histories', { name: 'phages' })).body.id;
+  const data = (await ben.paste(history, 'a\n')).body.outputs[0].id;
+  const inputs = { input1: { src: 'hda', id: data }, send_email_notification: true };
+  const ran = await ben.post('/api/tools', { history_id: history, tool_id: 'cat1', inputs });
+  expect(ran.status).toBe(200);
+  expect(api.letters.length).toBe(since);
+  await api.jobs.finish(ben.account, ran.body.jobs[0].id, { out_file1: 'a\n' });
+  const letter = await nextLetter(since);
+  expect([letter.to, letter.subject]).toEqual(['ben@example.org', 'Galaxy: 1 job in "phages" ended']);
+  await vi.waitFor(async () => {
+    const view = await api.core.log.view(ben.account);
+    expect([...view.list('jobNotice')].map(({ sent }) => sent)).toEqual([true]);
+  });
+});
+
+it('the end of a job goes through no letters that were sent', async () => {
+  const since = api.letters.length;
+  const history = (await ben.post('/api/histories', { name: 'more phages' })).body.id;
+  const data = (await ben.paste(history, 'a\n')).body.outputs[0].id;
+  const inputs = { input1: { src: 'hda', id: data }, send_email_notification: true };
+  const { body } = await ben.post('/api/tools', { history_id: history, tool_id: 'cat1', inputs });
+  const list = vi.spyOn(FoldedView.prototype, 'list');
+  await api.jobs.finish(ben.account, body.jobs[0].id, { out_file1: 'a\n' });
+  await nextLetter(since);
+  const kinds = list.mock.calls.map(([kind]) => kind);
+  list.mockRestore();
+  expect(kinds).not.toContain('jobNotice');
+});
+
+it('a report about a failed job goes to who answers for it, and none about the job of another', async () => {
+  const since = api.letters.length;
+  const history = (await ben.post('/api/histories', { name: 'failures' })).body.id;
+  const data = (await ben.paste(history, 'a\n')).body.outputs[0].id;
+  const inputs = { input1: { src: 'hda', id: data } };
+  const { body } = await ben.post('/api/tools', { history_id: history, tool_id: 'cat1', inputs });
+  const job = body.jobs[0].id;
+  await api.jobs.finish(ben.account, job, { out_file1: '' }, { message: 'it broke' });
+  const report = { dataset_id: body.outputs[0].id, message: 'please help' };
+  expect((await ada.post(`/api/jobs/${job}/error`, report)).status).toBe(403);
+  const sent = await ben.post(`/api/jobs/${job}/error`, report);
+  expect(sent.body).toEqual({ messages: [[expect.any(String), 'success']] });
+  const letter = await nextLetter(since);
+  expect([letter.to, letter.replyTo]).toEqual(['help@institute.example', 'ben@example.org']);
+  expect(letter.text).toMatch(/please help[\s\S]*it broke/);
+});

@@ -1,0 +1,82 @@
+/** What datasets can be converted to, and the conversion that somebody asks for. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { closeTestApis } from '../../../fixtures/node/api/data-api.js';
+import { openToolApi } from './tool-api.js';
+
+let folder: string;
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'galaxy-converters-'));
+});
+
+afterEach(async () => {
+  await closeTestApis();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+it('names the converters that are here, those that fit a collection, and runs one over it', async () => {
+  writeFileSync(
+    join(folder, 'csv_to_tabular.xml'),
+    `<tool id="csv_to_tabular" name="CSV to tabular" version="1" profile="23.0"><command>true</command>
+    <inputs><param name="input1" type="data" format="csv"/></inputs>
+    <outputs><data name="output1" format="tabular"/></outputs></tool>`,
+  );
+  const { user } = await openToolApi(folder);
+  const [ana, bob] = [await user('ana'), await user('bob')];
+  const known = { source: 'csv', target: 'tabular', tool_id: 'csv_to_tabular' };
+  expect((await ana.get('/api/datatypes/converters')).body).toContainEqual(known);
+
+  const history_id = (await ana.post('/api/histories', {})).body.id as string;
+  const paste = async (file_type: string) =>
+    (await ana.paste(history_id, 'a,b\n1,2\n', { file_type })).body.outputs[0].id as string;
+  const list = async (...ids: string[]) => {
+    const element_identifiers = ids.map((id) => ({ name: id, src: 'hda', id }));
+    const body = { collection_type: 'list', name: 'all', history_id, element_identifiers };
+    return (await ana.post('/api/dataset_collections', body)).body.id as string;
+  };
+  const [one, two, other] = [await paste('csv'), await paste('csv'), await paste('fasta')];
+  const fitting = async (id: string) => (await ana.get(`/api/dataset_collections/${id}/suitable_converters`)).body;
+  const both = await list(one, two);
+  expect(await fitting(both)).toEqual([
+    { tool_id: 'csv_to_tabular', name: 'CSV to tabular', original_type: 'csv', target_type: 'tabular' },
+  ]);
+  expect(await fitting(await list(one, other))).toEqual([]);
+
+  const wish = { src: 'hdca', id: both, source_type: 'csv', target_type: 'tabular', history_id };
+  const made = await ana.post('/api/tools/csv_to_tabular/convert', wish);
+  expect(made.body).toMatchObject({ jobs: [{}, {}], implicit_collections: [{ element_count: 2 }] });
+  expect(await bob.post('/api/tools/csv_to_tabular/convert', wish)).toMatchObject({ status: 404 });
+  expect(await ana.post('/api/tools/csv_to_tabular/convert', { src: 'hda' })).toMatchObject({ status: 400 });
+});
+
+it('a dataset is had in another datatype, which is made once', async () => {
+  writeFileSync(
+    join(folder, 'csv_to_tabular.xml'),
+    `<tool id="csv_to_tabular" name="CSV to tabular" version="1" profile="23.0"><command>true</command>
+    <inputs><param name="input1" type="data" format="csv"/></inputs>
+    <outputs><data name="output1" format="tabular"/></outputs></tool>`,
+  );
+  const { user, jobs } = await openToolApi(folder);
+  const [ana, bob] = [await user('ana'), await user('bob')];
+  const history = (await ana.post('/api/histories', {})).body.id;
+  const id = (await ana.paste(history, 'a,b\n', { file_type: 'csv' })).body.outputs[0].id;
+  const url = `/api/datasets/${id}/converted`;
+  expect((await ana.get(url)).body).toEqual({});
+  expect((await bob.get(`${url}/tabular`)).status).toBe(403);
+  const [asked, atOnce] = await Promise.all([ana.get(`${url}/tabular`), ana.get(`${url}/tabular`)]);
+  expect(atOnce.body.id).toBe(asked.body.id);
+  expect(asked).toMatchObject({ status: 200, body: { extension: 'tabular', visible: false, state: 'new' } });
+  expect((await ana.get(`${url}/tabular?keys=id`)).body).toEqual({ id: asked.body.id });
+  expect((await ana.get(url)).body).toEqual({ tabular: asked.body.id });
+  expect((await bob.get(`${url}/tabular`)).body.id).toBe(asked.body.id);
+  const job = (await ana.get(`/api/datasets/${asked.body.id}`)).body.creating_job;
+  await jobs.finish(ana.account, job, {}, { message: 'It is no table.' });
+  expect((await ana.get(`${url}/tabular`)).body.id).not.toBe(asked.body.id);
+  expect(await ana.get(`${url}/bam`)).toMatchObject({
+    status: 400,
+    body: { err_msg: expect.stringContaining('what can be had: tabular') },
+  });
+});

@@ -1,0 +1,120 @@
+/** What is too long, too deep or too many gets a refusal with its cause, and what users really send does not. */
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import fc from 'fast-check';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { isWithin, refuseDeepText } from '../../../../protocol/runtime/json-bounds.js';
+import { openDoor } from '../../../fixtures/node/api/auth/door.js';
+import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+
+let url: string;
+let key: string;
+
+beforeAll(async () => {
+  const api = await openTestApi();
+  const ana = await api.user('ana');
+  ({ url } = await api.server.start());
+  key = ana.key;
+});
+afterAll(closeTestApis);
+
+const lists = (depth: number) => '['.repeat(depth) + ']'.repeat(depth);
+const DEEP = lists(50_000);
+const fields = (count: number) => Array.from({ length: count }, (_, n) => `k${n}=1`).join('&');
+const JSON_TYPE = 'application/json';
+const FORM = 'application/x-www-form-urlencoded';
+const PARTS = 'multipart/form-data; boundary=b';
+const part = (head: string, value: string) =>
+  `--b\r\nContent-Disposition: form-data; ${head}\r\n\r\n${value}\r\n--b--\r\n`;
+const file = (content: string) => part('name="archive_file"; filename="w"', content);
+const workflow = (state: string) => ({
+  a_galaxy_workflow: 'true',
+  'format-version': '0.1',
+  name: 'w',
+  steps: { 0: { id: 0, type: 'tool', tool_id: 'cat', tool_state: state, input_connections: {} } },
+});
+const withState = (state: string) => JSON.stringify({ workflow: workflow(state) });
+const deepFile = JSON.stringify({ ...workflow('{}'), creator: '@' }).replace('"@"', DEEP);
+
+async function post(path: string, type: string, body: string) {
+  const headers = { 'x-api-key': key, 'content-type': type };
+  const answer = await fetch(url + path, { method: 'POST', headers, body });
+  return { status: answer.status, ...((await answer.json()) as object) };
+}
+
+it.each([
+  ['a body', '/api/histories', JSON_TYPE, DEEP],
+  ['a form field', '/api/workflows', FORM, `workflow=${DEEP}`],
+  ['a part that is JSON', '/api/workflows', PARTS, part(`name="workflow"\r\nContent-Type: ${JSON_TYPE}`, deepFile)],
+  ['the targets of an upload', '/api/tools/fetch', JSON_TYPE, JSON.stringify({ targets: DEEP })],
+  ['a workflow file', '/api/workflows', PARTS, file(deepFile)],
+  ['YAML in brackets', '/api/workflows', PARTS, file(`class: GalaxyWorkflow\nsteps: ${DEEP}`)],
+  ['YAML in blocks', '/api/workflows', PARTS, file(`class: GalaxyWorkflow\nsteps:\n${'- '.repeat(50_000)}a`)],
+  ['YAML that holds itself', '/api/workflows', PARTS, file('class: GalaxyWorkflow\nsteps: &a [*a]')],
+  ['the state of a step', '/api/workflows', JSON_TYPE, withState(`{"a":${DEEP}}`)],
+  ['a state that is written twice', '/api/workflows', JSON_TYPE, withState(JSON.stringify({ a: DEEP }))],
+])('too deep: %s', async (_name, path, type, body) => {
+  expect(await post(path, type, body)).toEqual({
+    status: 400,
+    err_msg: expect.stringMatching(/ is nested deeper than \d+ levels\. Put fewer/),
+    err_code: 400008,
+  });
+});
+
+it('the depth of a text is that of its value, whatever its strings hold', () => {
+  const string = fc.string({ unit: fc.constantFrom(...'[]{}"\\a') });
+  const { value } = fc.letrec((tie) => ({
+    value: fc.oneof(
+      { maxDepth: 5 },
+      string,
+      fc.array(tie('value'), { maxLength: 3 }),
+      fc.dictionary(string, tie('value'), { maxKeys: 3 }),
+    ),
+  }));
+  const agrees = fc.property(value, fc.integer({ min: 1, max: 4 }), (one, depthMax) => {
+    const scan = () => refuseDeepText(JSON.stringify(one), 'It', depthMax);
+    if (isWithin(one, { depthMax })) scan();
+    else expect(scan).toThrow('nested deeper');
+  });
+  fc.assert(agrees, { seed: 53, numRuns: 500 });
+});
+
+it('a form may have 5000 fields', async () => {
+  expect(await post('/api/histories', FORM, `${fields(4999)}&name=a+%C3%A4`)).toMatchObject({
+    status: 200,
+    name: 'a ä',
+  });
+  expect(await post('/api/histories', FORM, fields(5001))).toEqual({
+    status: 413,
+    err_msg: expect.stringContaining('too many fields (at most 5000)'),
+    err_code: 413001,
+  });
+});
+
+it.each([
+  ['10,000 parameters', `GET /api/histories?${fields(10_000)} HTTP/1.1`, 414, 'fewer or shorter query parameters'],
+  ['a URL of 1 MB', `GET /${'a'.repeat(1e6)} HTTP/1.1`, 414, 'URL of the request is longer than 16 KiB'],
+  ['a header of 16 MB', `GET / HTTP/1.1\r\nX-Long: ${'a'.repeat(16e6)}`, 431, 'larger than 16 KiB'],
+  ['what is no HTTP', '\x16\x03\x01', 400, 'not https://'],
+])('a client that sends all of it before it reads is told: %s', async (_name, head, status, said) => {
+  const socket = connect(Number(new URL(url).port), '127.0.0.1').pause();
+  await new Promise((sent, failed) => socket.on('error', failed).write(`${head}\r\nHost: x\r\n\r\n`, sent));
+  const [answered, body = ''] = (await text(socket)).split('\r\n\r\n');
+  expect(answered).toContain(`HTTP/1.1 ${status} `);
+  expect(JSON.parse(body)).toEqual({ err_msg: expect.stringContaining(said), err_code: 400008 });
+});
+
+it('kept connections do not shut a new user out', async () => {
+  const door = await openDoor({ server: { room: { connectionsMax: 1, perClientMax: 1 } } });
+  try {
+    const started = await door.server.start();
+    const kept = connect(started.port, '127.0.0.1');
+    kept.write('GET /api/version HTTP/1.1\r\nHost: x\r\n\r\n');
+    await once(kept, 'data');
+    const [answer] = await Promise.all([fetch(`${started.url}/api/version`), once(kept, 'close')]);
+    expect(answer.status).toBe(200);
+  } finally {
+    await door.close();
+  }
+});

@@ -1,0 +1,208 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { planTargets as plan, planFetch } from '../../../../node/api/uploads/fetch-request.js';
+import { planLegacyUpload } from '../../../../node/api/uploads/upload-form.js';
+import { isDomainError } from '../../../../protocol/runtime/errors.js';
+
+const hdas = { destination: { type: 'hdas' } };
+const none = () => false;
+
+it('files are counted over all targets, as the form numbers them', () => {
+  const items = planFetch({
+    targets: JSON.stringify([
+      { ...hdas, elements: [{ src: 'files', name: 'a' }, { src: 'pasted', paste_content: 'x' }, { src: 'files' }] },
+      { ...hdas, items: [{ src: 'files', ext: 'bed', dbkey: 'hg19' }] },
+    ]),
+  });
+  expect(
+    items.map(({ source }) => ('index' in source ? source.index : 'text' in source ? source.text : source.url)),
+  ).toEqual([0, 'x', 1, 2]);
+  expect(items.map(({ name }) => name)).toEqual(['a', 'Pasted Entry', '', '']);
+  expect(items[3]).toMatchObject({ extension: 'bed', genomeBuild: 'hg19' });
+});
+
+it('a wish for one element wins over that for its target, and that over the request', () => {
+  const pasted = { src: 'pasted', paste_content: 'x' };
+  const [one, two, three] = planFetch({
+    auto_decompress: true,
+    targets: [
+      { ...hdas, auto_decompress: false, elements: [{ ...pasted, auto_decompress: 'true' }, pasted] },
+      { ...hdas, elements: [pasted] },
+    ],
+  });
+  expect([one, two, three].map((item) => item?.autoDecompress)).toEqual([true, false, true]);
+});
+
+it('the flat inputs of upload1 name several items, each with its own type', () => {
+  const items = planLegacyUpload(
+    {
+      file_type: 'txt',
+      dbkey: 'hg19',
+      'files_0|url_paste': 'a\n',
+      'files_0|to_posix_lines': false,
+      'files_2|NAME': 'third',
+      'files_2|file_type': 'bed',
+      'files_1|url_paste': 'b\n',
+      'files_1|space_to_tab': 'Yes',
+    },
+    (index) => index === 2,
+  );
+  expect(items).toMatchObject([
+    { name: 'Pasted Entry', extension: 'txt', genomeBuild: 'hg19', toPosixLines: false, spaceToTab: false },
+    { source: { kind: 'text', text: 'b\n' }, toPosixLines: true, spaceToTab: true },
+    { name: 'third', extension: 'bed', source: { kind: 'upload', index: 2 } },
+  ]);
+  expect(() => planLegacyUpload({ 'files_0|ftp_files': 'x' }, none)).toThrow('FTP');
+  expect(() => planLegacyUpload({}, none)).toThrow('neither a file nor a text');
+});
+
+it('null leaves line ends as they are, and files of upload1 are unpacked unless that is not wanted', () => {
+  const one = (inputs: object) => planLegacyUpload({ file_type: 'txt', ...inputs }, (index) => index === 0)[0];
+  expect(one({})).toMatchObject({ toPosixLines: true, autoDecompress: true });
+  expect(one({ 'files_0|to_posix_lines': null, 'files_0|auto_decompress': 'No' })).toMatchObject({
+    toPosixLines: false,
+    autoDecompress: false,
+  });
+  const element = { src: 'files', to_posix_lines: null, info: 'from plate 7' };
+  const fetched = planFetch({ to_posix_lines: true, targets: [{ ...hdas, elements: [element, { src: 'files' }] }] });
+  expect(fetched).toMatchObject([{ toPosixLines: false, info: 'from plate 7' }, { toPosixLines: true }]);
+});
+
+it('extra files go with their dataset, in folders as they are nested', () => {
+  const text = (name: string) => ({ src: 'pasted', paste_content: name, name });
+  const element = {
+    src: 'files',
+    extra_files: { elements: [text('Log'), { name: 'images', elements: [{ src: 'files', name: 'a.png' }] }] },
+  };
+  const [main, next] = planFetch({ targets: [{ ...hdas, elements: [element, { src: 'files' }] }] });
+  expect(main?.extra).toEqual([
+    { path: 'Log', source: { kind: 'text', text: 'Log' } },
+    { path: 'images/a.png', source: { kind: 'upload', index: 1 } },
+  ]);
+  expect(next).toMatchObject({ source: { index: 2 } });
+  for (const name of ['../a', '/etc/passwd', 'a//b', '']) {
+    const extra_files = { elements: [text(name)] };
+    expect(() => planFetch({ targets: [{ ...hdas, elements: [{ ...element, extra_files }] }] }), name).toThrow(
+      'relative',
+    );
+  }
+});
+
+it('a URL is one where Galaxy takes it for one: as a source, and in the form each line', () => {
+  const form = (text: string) => planLegacyUpload({ 'files_0|url_paste': text }, none).map(({ source }) => source);
+  expect(form('\n HTTPS://a.example/b\r\nno url\nhttp://c.example/d')).toEqual([
+    { kind: 'url', url: 'https://a.example/b' },
+    { kind: 'url', url: 'http://c.example/d' },
+  ]);
+  expect(planLegacyUpload({ 'files_0|url_paste': 'https://me:secret@a.example/b?c' }, none)).toMatchObject([
+    { name: 'https://a.example/b?c', source: { url: 'https://me:secret@a.example/b?c' } },
+  ]);
+  for (const text of ['see http://a/b', 'a\nhttp://a/b', 'http:', '>seq1\nACGT']) {
+    expect(form(text)).toEqual([{ kind: 'text', text }]);
+  }
+  const fetched = (element: object) => planFetch({ targets: [{ ...hdas, elements: [element] }] })[0];
+  expect(fetched({ src: 'pasted', paste_content: 'http://a/b' })?.source).toEqual({ kind: 'text', text: 'http://a/b' });
+  expect(fetched({ src: 'url', url: 'base64://aGVsbG8=' })).toMatchObject({
+    name: 'Pasted Entry',
+    source: { text: Buffer.from('hello') },
+  });
+  const headers = { Authorization: 'Bearer x', Host: 'other.example' };
+  expect(fetched({ src: 'url', url: 'https://a.example/x/my%20reads.fq?download=1', headers })).toMatchObject({
+    name: 'my reads.fq',
+    source: { headers: { Authorization: 'Bearer x' } },
+  });
+  for (const url of ['s3://bucket/x', 'ftp://a/b', 'file:///etc/passwd', 'http://', '', '//a/b']) {
+    expect(() => fetched({ src: 'url', url }), url).toThrow('cannot be fetched');
+  }
+});
+
+it('elements of a collection stand in the lists that they are nested in, in a history by themselves', () => {
+  const pasted = { src: 'pasted', paste_content: 'x' };
+  const elements = [
+    { name: 'one', to_posix_lines: true, elements: [{ ...pasted, name: 'forward' }, { src: 'files' }] },
+    { ...pasted, name: 2, tags: ['name:x'], MD5: 'AB12' },
+  ];
+  const hdca = { destination: { type: 'hdca' }, collection_type: 'list:paired', name: 'pairs', tags: ['group:a'] };
+  const { items, collections } = plan({ allow_failed_collections: true, targets: [{ ...hdca, elements }] });
+  const place = { collection: 'collection0', isNamed: true, mayFail: true };
+  expect(collections).toEqual([
+    { name: 'collection0', label: 'pairs', collectionType: 'list:paired', tags: ['group:a'] },
+  ]);
+  expect(items).toMatchObject([
+    { name: 'forward', toPosixLines: true, place: { ...place, around: ['one'] } },
+    { name: '', source: { index: 0 }, place: { ...place, around: ['one'] } },
+    { name: '2', toPosixLines: false, place: { ...place, around: [] }, hashes: [{ algorithm: 'md5', value: 'AB12' }] },
+  ]);
+  expect(planFetch({ targets: [{ ...hdas, elements }] }).map((item) => item.place)).toEqual(Array(3).fill(undefined));
+});
+
+it('an archive is a place for what is in it: a target’s own for all, an element’s under its name', () => {
+  const zip = { src: 'url', url: 'https://a.example/x.zip' };
+  const hdca = { destination: { type: 'hdca' }, collection_type: 'list' };
+  const { items } = plan({
+    targets: [
+      { ...hdca, ...zip, items_from: 'archive' },
+      { ...hdca, elements: [{ ...zip, name: 'x', elements_from: 'bagit_archive' }] },
+      { ...hdas, ...zip, elements_from: 'archive', fuzzy_root: false },
+    ],
+  });
+  expect(items).toMatchObject([
+    { archive: { kind: 'archive', dropsRoot: true }, place: { collection: 'collection0', isNamed: false } },
+    { archive: { kind: 'bag' }, place: { collection: 'collection1', isNamed: true } },
+    { archive: { kind: 'archive', dropsRoot: false }, place: { around: [], isNamed: false } },
+  ]);
+  for (const refused of [
+    { ...hdca, collection_type: undefined, elements: [] },
+    { ...hdca, collection_type: 'tree', elements: [] },
+    { ...hdca, ...zip, elements_from: 'directory' },
+    { ...hdca },
+    { destination: { type: 'library' }, elements: [] },
+  ]) {
+    expect(() => plan({ targets: [refused] })).toThrow();
+  }
+});
+
+it('a composite dataset is a page with its files beside it, under the names that tools expect', () => {
+  const part = (name: string | null) => ({ src: 'pasted', paste_content: 'x', name });
+  const composite = (ext: string, parts: object[], more: object = {}) =>
+    planFetch({ targets: [{ ...hdas, items: [{ src: 'composite', ext, composite: { items: parts }, ...more }] }] })[0];
+  const bed = composite('pbed', [part('my.fam'), part(null), part('my.bim')], { metadata: { base_name: 'study' } });
+  expect(bed).toMatchObject({ name: 'study', isPage: true, extension: 'pbed' });
+  expect(bed?.extra?.map(({ path }) => path)).toEqual(['study.fam', 'study.bed', 'study.bim']);
+  expect(composite('velvet', [part(null), part(null)])?.extra?.map(({ path }) => path)).toEqual([
+    'Sequences',
+    'Roadmaps',
+  ]);
+  expect(composite('velvet', [part(null), part(null)], { name: '<b>' })?.source).toMatchObject({
+    text: expect.stringContaining('<title>&lt;b&gt;</title>'),
+  });
+  expect(() => composite('velvet', [part(null)])).toThrow('"Roadmaps" is missing');
+  expect(() =>
+    composite(
+      'imzml',
+      [1, 2, 3].map(() => part(null)),
+    ),
+  ).toThrow('3 were named');
+  expect(() => composite('txt', [part(null)])).toThrow('not made of several files');
+  expect(() => composite('lped', [part(null), part(null)], { metadata: { base_name: '../x' } })).toThrow(
+    'name of a file',
+  );
+});
+
+it('whatever a client sends is taken or refused in words, never a crash', () => {
+  fc.assert(
+    fc.property(fc.jsonValue(), fc.jsonValue(), (targets, inputs) => {
+      for (const attempt of [
+        () => planFetch({ targets }),
+        () => planFetch(targets),
+        () => planLegacyUpload(inputs, none),
+      ]) {
+        try {
+          expect(attempt().length).toBeGreaterThan(0);
+        } catch (error) {
+          expect(isDomainError(error)).toBe(true);
+        }
+      }
+    }),
+  );
+});

@@ -1,0 +1,49 @@
+/** On a disk that takes no more bytes a user reads everything that she could read before. */
+import { afterEach, expect, it } from 'vitest';
+import { storeErrors } from '../../../../protocol/runtime/store/store.js';
+import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+
+afterEach(closeTestApis);
+
+it('every look that the client takes is answered as before, and a change is refused as one that can be repeated', async () => {
+  const { core, user } = await openTestApi();
+  const ana = await user('ana');
+  const history = (await ana.post('/api/histories', { name: 'mine' })).body.id;
+  const pasted = await ana.paste(history, 'one\ttwo\n');
+  const dataset = pasted.body.outputs[0].id;
+  const looks = [
+    '/api/histories',
+    `/api/histories/${history}`,
+    `/api/histories/${history}/contents?v=dev`,
+    `/api/datasets/${dataset}`,
+    `/api/datasets/${dataset}/display`,
+    `/api/jobs?history_id=${history}`,
+    `/api/jobs/${pasted.body.jobs[0].id}?full=true`,
+    '/api/users/current',
+    `/api/users/${ana.account}/api_key`,
+    `/api/users/${ana.account}/api_key/detailed`,
+    '/api/tools?in_panel=false',
+    '/api/configuration',
+    '/api/authenticate/baseauth',
+    '/history/current_history_json',
+    '/history/get_current_history?key=',
+  ];
+  const statuses = async () => {
+    const answers: [string, number][] = [];
+    for (const look of looks) answers.push([look, (await ana.get(look)).status]);
+    return answers;
+  };
+  const before = await statuses();
+  expect(before.filter(([, status]) => status === 200).length).toBeGreaterThanOrEqual(10);
+  const { commit } = core.store;
+  core.store.commit = async (ops) => {
+    if (ops.length > 0) throw storeErrors('full', { folder: '/data' });
+  };
+  const rename = () => ana.put(`/api/histories/${history}`, { name: 'renamed' });
+  expect((await rename()).status).toBe(507);
+  expect(await statuses()).toEqual(before);
+  expect((await ana.get(`/api/histories/${history}`)).body.name).toBe('mine');
+  core.store.commit = commit;
+  expect((await rename()).status).toBe(200);
+  expect((await ana.get(`/api/histories/${history}`)).body.name).toBe('renamed');
+});

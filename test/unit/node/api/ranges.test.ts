@@ -1,0 +1,47 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { isKnown, mayContinue, parseRange } from '../../../../node/api/http/ranges.js';
+
+it('a range is what RFC 9110 says', () => {
+  expect(parseRange('bytes=0-0', 10)).toEqual({ start: 0, end: 1 });
+  expect(parseRange('bytes=5-', 10)).toEqual({ start: 5, end: 10 });
+  expect(parseRange('bytes=-4', 10)).toEqual({ start: 6, end: 10 });
+  expect(parseRange('bytes=-40', 10)).toEqual({ start: 0, end: 10 });
+  expect(parseRange('bytes=5-99', 10)).toEqual({ start: 5, end: 10 });
+  expect(parseRange('bytes=10-', 10)).toBe('unsatisfiable');
+  expect(parseRange('bytes=-0', 10)).toBe('unsatisfiable');
+  expect(parseRange('bytes=0-', 0)).toBe('unsatisfiable');
+});
+
+it('what is no single byte range is answered with the whole', () => {
+  for (const header of [undefined, 'bytes=', 'bytes=-', 'lines=1-2', 'bytes=1-2,4-5', 'bytes=5-2', 'bytes=a-b']) {
+    expect(parseRange(header, 10)).toBeUndefined();
+  }
+});
+
+it('a copy is known by any of the tags that are named, weak ones too, and by nothing else', () => {
+  for (const header of ['"a"', 'W/"a"', '"b", "a"', '"b,c" , W/"a","d"', ' * '])
+    expect(isKnown(header, '"a"')).toBe(true);
+  for (const header of [undefined, '', 'a', '"b"', '"A"', '"b,a"', 'W/"aa"', '"*"']) {
+    expect(isKnown(header, '"a"')).toBe(false);
+  }
+});
+
+it('a part is continued only when the very same bytes are named', () => {
+  expect([undefined, '"a"', ' "a" '].map((header) => mayContinue(header, '"a"'))).toEqual([true, true, true]);
+  for (const header of ['W/"a"', '"b"', '*', '"a", "b"', 'Fri, 18 Dec 2020 04:00:00 GMT', '']) {
+    expect(mayContinue(header, '"a"')).toBe(false);
+  }
+});
+
+it('no header reaches outside the file', () => {
+  fc.assert(
+    fc.property(fc.string(), fc.nat(), fc.nat(), fc.nat(100), (noise, a, b, size) => {
+      for (const header of [noise, `bytes=${a}-${b}`, `bytes=-${a}`, `bytes=${a}-`]) {
+        const range = parseRange(header, size);
+        if (range === undefined || range === 'unsatisfiable') continue;
+        expect(range.start >= 0 && range.start < range.end && range.end <= size).toBe(true);
+      }
+    }),
+  );
+});

@@ -1,0 +1,130 @@
+/** Folders of the server that the administrator names: browsed as the client's "Choose remote files" does, and taken from. */
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+
+let place: string;
+let api: TestApi;
+let ana: TestUser;
+
+beforeAll(async () => {
+  place = mkdtempSync(join(tmpdir(), 'remote-files-'));
+  const folder = join(place, 'runs');
+  mkdirSync(join(folder, 'May 2026', 'lane 1'), { recursive: true });
+  mkdirSync(join(place, 'private'));
+  writeFileSync(join(place, 'private', 'secret.txt'), 'secret');
+  writeFileSync(join(folder, 'a.fasta'), '>a\nACGT\n');
+  writeFileSync(join(folder, 'May 2026', 'b.txt'), 'b');
+  writeFileSync(join(folder, 'May 2026', 'lane 1', 'c%20.txt'), 'c');
+  symlinkSync(join(place, 'private'), join(folder, 'out'));
+  symlinkSync(join(place, 'private', 'secret.txt'), join(folder, 'out.txt'));
+  symlinkSync('a.fasta', join(folder, 'z.fasta'));
+  const runs = { id: 'runs', label: 'Sequencer', doc: 'What came off it', folder };
+  const gone = { id: 'gone', label: 'Not mounted', doc: '', folder: join(place, 'gone') };
+  api = await openTestApi({ 'uploads.fileSources': [runs, gone] });
+  ana = await api.user('ana');
+});
+afterAll(async () => {
+  await closeTestApis();
+  rmSync(place, { recursive: true, force: true });
+});
+
+const list = (target: string, more = '') =>
+  ana.get(`/api/remote_files?format=uri&target=${encodeURIComponent(target)}${more}`);
+const urisOf = async (target: string, more = '') => {
+  const { body } = await list(target, more);
+  return body.map(({ uri }) => uri);
+};
+
+it('lists the sources, and the client offers them', async () => {
+  expect((await ana.get('/api/remote_files/plugins?browsable_only=true')).body).toMatchObject([
+    { id: 'runs', uri_root: 'gxfiles://runs', label: 'Sequencer', writable: false, browsable: true },
+    { id: 'gone' },
+  ]);
+  expect((await ana.get('/api/remote_files/plugins?include_kind=rdm')).body).toEqual([]);
+  expect((await ana.get('/api/configuration')).body).toMatchObject({ file_sources_configured: true });
+  expect((await api.anonymous.get('/api/remote_files/plugins')).status).toBeGreaterThanOrEqual(401);
+  expect((await api.anonymous.get('/api/remote_files?target=gxfiles://runs')).status).toBeGreaterThanOrEqual(401);
+});
+
+it('shows a folder, what is in all its folders, a page of it and what fits some letters', async () => {
+  expect((await list('gxfiles://runs')).body).toEqual([
+    { class: 'Directory', name: 'May 2026', path: 'May 2026', uri: 'gxfiles://runs/May 2026' },
+    {
+      ...{ class: 'File', name: 'a.fasta', path: 'a.fasta', uri: 'gxfiles://runs/a.fasta', size: 8 },
+      ctime: expect.stringMatching(/^\d\d\/\d\d\/\d{4} \d\d:\d\d:\d\d [AP]M$/),
+    },
+    expect.objectContaining({ name: 'z.fasta' }),
+  ]);
+  expect(await urisOf('gxfiles://runs/May 2026/', '&recursive=true')).toEqual([
+    'gxfiles://runs/May 2026/b.txt',
+    'gxfiles://runs/May 2026/lane 1',
+    'gxfiles://runs/May 2026/lane 1/c%20.txt',
+  ]);
+  expect(await urisOf('gxfiles://runs', '&limit=1&offset=1')).toEqual(['gxfiles://runs/a.fasta']);
+  expect(await urisOf('gxfiles://runs', '&query=FASTA')).toHaveLength(2);
+});
+
+it('says in one line what is not there, and shows nothing outside the folder', async () => {
+  for (const [target, status] of [
+    ['gxfiles://other', 404],
+    ['gxfiles://gone', 404],
+    ['gxfiles://runs/none', 404],
+    ['gxfiles://runs/a.fasta', 404],
+    ['gxfiles://runs/out', 404],
+    ['gxfiles://runs/../private', 400],
+    ['gxfiles://runs/\0', 400],
+    ['other://runs', 400],
+    ['ftpdir', 501],
+  ] as const) {
+    const { status: got, body } = await list(target);
+    expect([target, got, typeof body.err_msg]).toEqual([target, status, 'string']);
+    expect(body.err_msg).not.toContain(place);
+  }
+});
+
+it('a file of a source is an upload like any other; one of no source is refused before anything is made', async () => {
+  const history = (await ana.post('/api/histories', { name: 'work' })).body.id;
+  const fetch = (url: string) =>
+    ana.post('/api/tools/fetch', {
+      history_id: history,
+      targets: [{ destination: { type: 'hdas' }, elements: [{ src: 'url', url, ext: 'auto' }] }],
+    });
+  expect((await fetch('gxfiles://runs/May 2026/lane 1/c%20.txt')).body.outputs[0]).toMatchObject({ name: 'c%20.txt' });
+  expect(api.jobs.fetched.at(-1)?.items[0]?.source).toEqual({
+    kind: 'url',
+    url: 'gxfiles://runs/May 2026/lane 1/c%20.txt',
+  });
+  const before = api.jobs.fetched.length;
+  expect((await fetch('gxfiles://other/a')).status).toBe(404);
+  expect((await fetch('gxfiles://runs/../private/secret.txt')).status).toBe(400);
+  expect(api.jobs.fetched).toHaveLength(before);
+});
+
+it('a whole folder becomes a collection, as its folders are nested, and a path is for administrators', async () => {
+  const fetch = (who: TestUser, target: object) => {
+    const targets = [{ destination: { type: 'hdca' }, name: 'runs', ...target }];
+    return who.post('/api/tools/fetch', { targets });
+  };
+  mkdirSync(join(place, 'runs', 'flat', 'x'), { recursive: true });
+  writeFileSync(join(place, 'runs', 'flat', 'x', '1.txt'), '1');
+  writeFileSync(join(place, 'runs', 'flat', 'x', '2.txt'), '2');
+  const nested = { collection_type: 'list:list', elements_from: 'directory' };
+  const answer = await fetch(ana, { ...nested, src: 'url', url: 'gxfiles://runs/flat' });
+  expect([answer.status, answer.body.output_collections?.length], answer.text).toEqual([200, 1]);
+  expect(api.jobs.fetched.at(-1)?.items).toMatchObject([
+    { source: { url: 'gxfiles://runs/flat/x/1.txt' }, place: { identifiers: ['x', '1.txt'] } },
+    { source: { url: 'gxfiles://runs/flat/x/2.txt' }, place: { identifiers: ['x', '2.txt'] } },
+  ]);
+  expect(
+    (await fetch(ana, { ...nested, collection_type: 'list', src: 'url', url: 'gxfiles://runs/flat' })).status,
+  ).toBe(400);
+  const byPath = { ...nested, src: 'path', path: join(place, 'runs', 'flat') };
+  expect((await fetch(ana, byPath)).status).toBe(403);
+  const keeper = await api.user('keeper', { admin: true });
+  expect((await fetch(keeper, byPath)).status).toBe(200);
+  expect((await fetch(keeper, { ...byPath, path: join(place, 'private') })).status).toBeGreaterThanOrEqual(400);
+  expect((await fetch(ana, { ...nested, src: 'server_dir', server_dir: 'runs/none' })).status).toBe(404);
+});

@@ -1,0 +1,57 @@
+/** How long requests may take, over real connections; the silence is said by the test and not waited for. */
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import { type AddressInfo, connect, type Socket } from 'node:net';
+import { afterEach, expect, it } from 'vitest';
+import { endWhenSilent } from '../../../../node/api/http/silent-bodies.js';
+import { KEEP_ALIVE_MS } from '../../../../protocol/runtime/p2p/listen.js';
+import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+
+afterEach(closeTestApis);
+
+it('a request may take as long as its body goes on coming; one whose sender fell silent is ended', async () => {
+  const { server, user } = await openTestApi();
+  const { url } = await server.start();
+  const { hostname, port } = new URL(url);
+  const { key } = await user('ana');
+  const accepted = once(server.httpServer, 'connection') as Promise<[Socket]>;
+  const requested = once(server.httpServer, 'request');
+  const client = connect(Number(port), hostname);
+  const head = ['POST /api/histories HTTP/1.1', 'host: x', `x-api-key: ${key}`, 'content-type: application/json'];
+  client.write(`${[...head, 'content-length: 15'].join('\r\n')}\r\n\r\n{"name":`);
+  const [[connection]] = await Promise.all([accepted, requested]);
+  expect(server.httpServer).toMatchObject({ requestTimeout: 0, headersTimeout: 30_000, timeout: 120_000 });
+  expect(connection.timeout).toBe(120_000);
+  const closed = once(client, 'close');
+  connection.emit('timeout');
+  await closed;
+});
+
+it('a request that is all here is answered, however long that takes, and so is one that waits for us to read', async () => {
+  const server = createServer(async (request, response) => {
+    endWhenSilent(request, response);
+    // As much as is taken of a body that nobody reads.
+    while (request.readableLength < request.readableHighWaterMark) await new Promise(setImmediate);
+    request.socket.emit('timeout', request.socket);
+    request.resume();
+    await once(request, 'end');
+    request.socket.emit('timeout', request.socket);
+    response.end('answered');
+  });
+  server.listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  try {
+    const { port } = server.address() as AddressInfo;
+    const answer = await fetch(`http://127.0.0.1:${port}`, { method: 'POST', body: 'x'.repeat(2 ** 20) });
+    expect(await answer.text()).toBe('answered');
+  } finally {
+    server.closeAllConnections();
+    server.close();
+  }
+});
+
+it('a connection outlives what a proxy in front keeps for its next request', async () => {
+  const { server } = await openTestApi();
+  expect(server.httpServer.keepAliveTimeout).toBe(KEEP_ALIVE_MS);
+  expect(KEEP_ALIVE_MS).toBeGreaterThan(120_000);
+});

@@ -1,0 +1,72 @@
+/** Interactive tours: the node's own, and those of the administrator's folder. */
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { OWN_TOURS } from '../../../../node/data/tours/own-tours.js';
+import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+
+let folder: string;
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'galaxy-tours-'));
+});
+
+afterEach(async () => {
+  await closeTestApis();
+  rmSync(folder, { recursive: true, force: true });
+});
+
+const TOUR = `
+id: ours
+name: Our course
+description: For the first day
+title_default: Day one
+tags: [course]
+requirements: [logged_in]
+steps:
+  - intro: Hello
+  - title: Tools
+    element: "#activity-tools"
+    content: Here they are
+    position: right
+    postclick: ["#activity-tools"]
+`;
+
+it('those of the node and of the folder are listed and shown, with one form for each way to write them', async () => {
+  writeFileSync(join(folder, 'course.yml'), TOUR);
+  writeFileSync(join(folder, 'broken.yaml'), 'name: [');
+  writeFileSync(join(folder, 'notes.txt'), 'no tour');
+  const { user } = await openTestApi({ 'tours.folder': folder });
+  const ana = await user('ana');
+  const listed = (await ana.get('/api/tours')).body as unknown as { id: string }[];
+  expect(listed.map(({ id }) => id)).toEqual([...Object.keys(OWN_TOURS), 'course']);
+  expect(listed.at(-1)).toEqual({
+    ...{ id: 'course', name: 'Our course', description: 'For the first day' },
+    ...{ tags: ['course'], requirements: ['logged_in'] },
+  });
+  expect((await ana.get('/api/tours/course')).body).toMatchObject({
+    name: 'Our course',
+    title_default: 'Day one',
+    steps: [
+      { title: 'Day one', content: 'Hello', orphan: true, element: null },
+      { title: 'Tools', placement: 'right', orphan: false, postclick: ['#activity-tools'] },
+    ],
+  });
+  expect((await ana.get('/api/tours/broken')).status).toBe(404);
+});
+
+it('an administrator has a file read again; one that is wrong changes nothing', async () => {
+  const { user } = await openTestApi({ 'tours.folder': folder });
+  const [ana, root] = [await user('ana'), await user('root', { admin: true })];
+  writeFileSync(join(folder, 'course.yml'), TOUR);
+  expect((await ana.post('/api/tours/course', {})).status).toBe(403);
+  expect((await ana.get('/api/tours/course')).status).toBe(404);
+  expect((await root.post('/api/tours/course', {})).body).toMatchObject({ name: 'Our course' });
+  writeFileSync(join(folder, 'course.yml'), TOUR.replace('element:', 'component:'));
+  const refused = await root.post('/api/tours/course', {});
+  expect(refused.status).toBe(400);
+  expect(refused.text).toContain('steps.1.component');
+  expect((await ana.get('/api/tours/course')).status).toBe(200);
+  expect((await root.post('/api/tours/..%2Fcourse', {})).status).toBe(404);
+});

@@ -1,0 +1,36 @@
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { entityId, parse, parseEach } from '../../../../node/api/http/validation.js';
+import { STEPS_PER_TURN } from '../../../../protocol/runtime/slices.js';
+
+const item = z.object({ id: entityId, count: z.coerce.number() });
+const good = (length: number) => Array.from({ length }, (_, count) => ({ id: 'f'.repeat(16), count: String(count) }));
+
+describe('a long list in a request', () => {
+  it('is checked a slice in each turn, and comes out as the schema has it', async () => {
+    let [inTurn, most] = [0, 0];
+    const turn = () => {
+      inTurn = 0;
+      next = setImmediate(turn);
+    };
+    let next = setImmediate(turn);
+    const counting = item.refine(() => {
+      most = Math.max(most, ++inTurn);
+      return true;
+    });
+    const items = await parseEach(counting, good(1000), 'items').finally(() => clearImmediate(next));
+    expect(items.map(({ count }) => count)).toEqual([...Array(1000).keys()]);
+    expect(most).toBe(STEPS_PER_TURN);
+  });
+
+  it.each([
+    [null, 'items.250 must be'],
+    [{ count: 1 }, 'items.250.id is missing'],
+    [{ id: 'xyz', count: 1 }, 'xyz'],
+  ])('with the item %j is refused in the words of a short one', async (bad, words) => {
+    const items = [...good(250), bad, ...good(10)];
+    const atOnce = await (async () => parse(z.object({ items: z.array(item) }), { items }))().catch((error) => error);
+    expect(atOnce.message).toContain(words);
+    await expect(parseEach(item, items, 'items')).rejects.toMatchObject({ code: atOnce.code, message: atOnce.message });
+  });
+});

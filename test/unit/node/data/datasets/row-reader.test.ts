@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest';
+import type { OpenDataset } from '../../../../../node/data/datasets/datasets.js';
+import { RowReader } from '../../../../../node/data/datasets/row-reader.js';
+
+it('a table of nothing but empty rows is more than an answer holds, too', async () => {
+  const bytes = Buffer.alloc(600_000, '\n');
+  const open = {
+    facts: { record: { name: 'empty' } },
+    file: { blob: 'some' },
+    size: bytes.length,
+    stream: async function* () {
+      yield bytes;
+    },
+  } as unknown as OpenDataset;
+  const rows = (limit: number | undefined) =>
+    new RowReader().read(open, { offset: 0, limit, comment: '', blankLines: true });
+  expect(await rows(3)).toEqual(['', '', '']);
+  await expect(rows(undefined)).rejects.toMatchObject({ code: 'rows/too-many' });
+});

@@ -1,0 +1,62 @@
+import { appendFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { sourcePlace } from '../../../../../node/data/file-sources/file-sources.js';
+import { listFolder, readFromFolder, refuseOwnData } from '../../../../../node/data/file-sources/source-folder.js';
+
+let base: string;
+let folder: string;
+
+beforeEach(() => {
+  base = mkdtempSync(join(tmpdir(), 'source-folder-'));
+  folder = join(base, 'shared');
+  mkdirSync(folder);
+});
+afterEach(() => rmSync(base, { recursive: true, force: true }));
+
+const at = (path: string) => sourcePlace([{ id: 'a', label: 'A', doc: '', folder }], `gxfiles://a/${path}`);
+
+async function read(path: string, { bytesMax = 1000, onSize = async () => {} } = {}): Promise<string> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of readFromFolder(at(path), { bytesMax, onSize, signal: new AbortController().signal })) {
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}
+
+it('reads a file as long as it was when it was opened, also through a link inside the folder', async () => {
+  writeFileSync(join(folder, 'run.txt'), 'first');
+  symlinkSync('run.txt', join(folder, 'latest'));
+  const grows = async () => appendFileSync(join(folder, 'run.txt'), ' and more');
+  expect(await read('latest', { onSize: grows })).toBe('first');
+  expect(await read('run.txt')).toBe('first and more');
+});
+
+it('reads nothing outside the folder, no folder and nothing that is too large', async () => {
+  writeFileSync(join(base, 'secret'), 'secret');
+  symlinkSync(join(base, 'secret'), join(folder, 'link'));
+  symlinkSync(base, join(folder, 'up'));
+  writeFileSync(join(folder, 'large'), '12345');
+  for (const path of ['link', 'up/secret', 'none', '']) {
+    await expect(read(path)).rejects.toMatchObject({ code: 'file-sources/not-there' });
+  }
+  await expect(read('large', { bytesMax: 4 })).rejects.toThrow('larger than this node takes');
+});
+
+it('looks at a bounded number of names, and a link to a folder around it ends no search', async () => {
+  mkdirSync(join(folder, 'inner'));
+  symlinkSync('..', join(folder, 'inner', 'around'));
+  for (const name of ['1', '2', '3']) writeFileSync(join(folder, 'inner', name), '');
+  const options = { recursive: true, offset: 0, limit: 10 };
+  expect((await listFolder(at(''), options)).total).toBe(5);
+  await expect(listFolder(at(''), options, 4)).rejects.toMatchObject({ code: 'file-sources/too-many' });
+});
+
+it('no source may show what the node keeps for its users', async () => {
+  const source = (path: string) => [{ id: 'a', label: 'A', doc: '', folder: path }];
+  for (const path of [base, folder, join(folder, 'blobs')]) {
+    await expect(refuseOwnData(source(path), folder)).rejects.toMatchObject({ code: 'file-sources/own-data' });
+  }
+  await refuseOwnData(source(join(base, 'shared too')), folder);
+});

@@ -1,0 +1,18 @@
+import { expect, it } from 'vitest';
+import { wrongInState } from '../../../../../node/data/landings/tool-state.js';
+import type { ToolParameter } from '../../../../../node/toolbox/tool.js';
+
+const parameter = (name: string, type: string, more: object = {}): ToolParameter =>
+  ({ name, type, label: name, ...more }) as ToolParameter;
+
+it('takes a value that fits one of several cases while none is chosen, and refuses what fits none', () => {
+  const cases = [
+    { value: 'few', inputs: [parameter('limit', 'integer')] },
+    { value: 'named', inputs: [parameter('limit', 'text')] },
+  ];
+  const form = [parameter('how', 'conditional', { test: parameter('which', 'select'), cases })];
+  expect(wrongInState(form, { how: { limit: 'all' } })).toBeUndefined();
+  expect(wrongInState(form, { how: { which: 'few', limit: 'all' } })).toMatchObject({ parameter: 'how|limit' });
+  expect(wrongInState(form, { how: { limit: {} } })).toMatchObject({ parameter: 'how|limit' });
+  expect(wrongInState(form, { how: { most: 1 } })).toMatchObject({ parameter: 'how|most' });
+});

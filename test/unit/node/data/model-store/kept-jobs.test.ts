@@ -1,0 +1,62 @@
+import { expect, it } from 'vitest';
+import { keptJobs } from '../../../../../node/data/model-store/kept-jobs.js';
+import { checkDraft } from '../../../../../protocol/log/draft-check.js';
+import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../../../protocol/wire/limits.js';
+
+const [HISTORY, READS, TABLE] = ['00000000000000b1', '00000000000000d1', '00000000000000d2'];
+
+function kept(change: object) {
+  let last = 0xa0;
+  const ids = new Map([
+    ['old reads', READS],
+    ['old table', TABLE],
+  ]);
+  const nextId = () => (last++).toString(16).padStart(16, '0');
+  const into = {
+    history: HISTORY,
+    now: 5,
+    node: 'here',
+    nextId,
+    ids: { datasets: ids, collections: new Map() },
+    timeOf: () => 3,
+  };
+  return keptJobs([{ tool_id: 'cut', tool_version: '1', state: 'ok', ...change }], into);
+}
+
+it('names its datasets by their new ids, and leaves out those that did not come along', () => {
+  const { drafts, makers } = kept({
+    params: {
+      input: JSON.stringify({ src: 'hda', id: 'old reads' }),
+      other: JSON.stringify([{ src: 'hda', id: 'gone' }]),
+      columns: '"c1"',
+    },
+    input_dataset_mapping: { input: ['old reads'], other: ['gone'] },
+    output_dataset_mapping: { out: ['old table'] },
+  });
+  expect(drafts[0]?.payload).toMatchObject({
+    params: { input: { src: 'hda', id: READS }, other: [null], columns: 'c1' },
+    inputs: { input: [{ kind: 'dataset', id: READS }], other: [] },
+    outputs: { out: TABLE },
+  });
+  expect(makers.get(TABLE ?? '')).toEqual({ job: drafts[0]?.payload.id, output: 'out' });
+});
+
+it('one that had not ended is not begun again here', () => {
+  const { drafts } = kept({ state: 'running' });
+  expect(drafts.map(({ type }) => type)).toEqual(['job.submitted', 'job.outcome']);
+  expect(drafts[1]?.payload).toMatchObject({ state: 'error', message: expect.stringContaining('had not ended') });
+});
+
+it('fits into entries of the log, however much the archive says', () => {
+  const long = 'x'.repeat(60_000);
+  const many = Object.fromEntries(Array.from({ length: 1000 }, (_, n) => [`${n}${'y'.repeat(200)}`, ['old reads']]));
+  const { drafts } = kept({
+    ...{ params: { long }, command_line: long, stdout: long, stderr: long },
+    ...{ input_dataset_mapping: many, output_dataset_mapping: { out: ['old table'] } },
+  });
+  for (const draft of drafts) {
+    checkDraft(draft);
+    expect(JSON.stringify(draft.payload).length).toBeLessThan(ENTRY_PAYLOAD_BYTES_MAX);
+  }
+  expect(drafts[0]?.payload).toMatchObject({ outputs: { out: TABLE } });
+});

@@ -1,0 +1,120 @@
+/** Which genome the genome browser begins with. */
+import { describe, expect, it } from 'vitest';
+import type { DatasetFacts } from '../../../../../node/data/datasets/facts.js';
+import {
+  closedSettings,
+  type GenomeSource,
+  needsNobody,
+  startOf,
+} from '../../../../../node/data/visualizations/start.js';
+
+const facts = (id: string, extension: string, more: Partial<DatasetFacts> = {}): DatasetFacts =>
+  ({
+    kind: 'dataset',
+    id,
+    hid: 1,
+    extension,
+    genomeBuild: '?',
+    state: 'ok',
+    size: 100,
+    metadata: {},
+    deleted: false,
+    purged: false,
+    record: { name: `${id}.${extension}`, history: 'h' },
+    ...more,
+  }) as DatasetFacts;
+
+const madeFrom = (inputs: Record<string, string[]>) =>
+  ({
+    job: {
+      inputs: Object.fromEntries(
+        Object.entries(inputs).map(([name, ids]) => [name, ids.map((id) => ({ kind: 'dataset', id }))]),
+      ),
+    },
+  }) as unknown as Partial<DatasetFacts>;
+
+const sequence = (id: string, first: string) =>
+  facts(id, 'fasta', { content: { peek: `>${first} something\nACGT\n` } } as unknown as Partial<DatasetFacts>);
+
+const source = (all: DatasetFacts[]): GenomeSource => ({
+  find: (id) => all.find((one) => one.id === id),
+  sequences: () => all.filter(({ extension }) => extension === 'fasta'),
+});
+const noTables = { table: () => undefined };
+const genomeOf = (one: DatasetFacts, all: DatasetFacts[], tables: Parameters<typeof startOf>[3] = noTables) => {
+  const config = startOf('igv', one, source(all), tables);
+  const { settings } = config as { settings?: { source: { genome: { id: string } } } };
+  expect(needsNobody('igv', config)).toBe(settings !== undefined);
+  return settings?.source.genome.id;
+};
+
+describe('the genome of a dataset that is looked at', () => {
+  it('is the reference that went into the job that made it, or into one before', () => {
+    const all = [
+      sequence('reads', 'r1'),
+      sequence('phage', 'lambda'),
+      sequence('other', 'x'),
+      facts('aligned', 'bam', madeFrom({ 'single|reads': ['reads'], 'reference_source|ref_file': ['phage'] })),
+    ];
+    const sorted = facts('sorted', 'bam', madeFrom({ input1: ['aligned'] }));
+    expect(genomeOf(sorted, all)).toBe('phage');
+  });
+
+  it('is the one of the history that the data speaks of, when it was uploaded', () => {
+    const all = [sequence('a', 'chr1'), sequence('b', 'lambda')];
+    expect(genomeOf(facts('bam', 'bam', { metadata: { reference_names: ['lambda'] } }), all)).toBe('b');
+    const bed = facts('bed', 'bed', { content: { peek: 'chr1\t1\t5\n' } } as unknown as Partial<DatasetFacts>);
+    expect(genomeOf(bed, all)).toBe('a');
+    expect(genomeOf(facts('vcf', 'vcf'), all)).toBeUndefined();
+  });
+
+  it('is left to the browser for a build that the node has a sequence of, or that is known everywhere', () => {
+    const table = { name: 'fasta_indexes', columns: new Map([['value', 0]]), rows: [['hg38', 'hg38']] };
+    const tables = { table: (name: string) => (name === 'fasta_indexes' ? table : undefined) };
+    const all = [sequence('only', 'chr1')];
+    expect(genomeOf(facts('bam', 'bam', { genomeBuild: 'hg38' }), all, tables)).toBeUndefined();
+    expect(genomeOf(facts('bam', 'bam', { genomeBuild: 'mm10' }), all)).toBeUndefined();
+    expect(genomeOf(facts('bam', 'bam'), all)).toBe('only');
+  });
+
+  it('is itself, for a sequence; and a job that uses its own output ends the search', () => {
+    expect(genomeOf(sequence('a', 'chr1'), [])).toBe('a');
+    const circle = facts('circle', 'bam', madeFrom({ input: ['circle'] }));
+    expect(genomeOf(circle, [circle])).toBeUndefined();
+  });
+
+  it('leaves no choice of genomes from elsewhere in the form, where no other server may be asked', () => {
+    const choice = (value: string) => ({ label: value, value });
+    const form = {
+      name: 'source',
+      type: 'conditional',
+      test_param: { name: 'origin', value: 'igv', data: [choice('igv'), choice('history')] },
+      cases: [
+        { value: 'history', inputs: [] },
+        { value: 'igv', inputs: [] },
+      ],
+    };
+    expect(closedSettings([{ name: 'locus', value: 'all' }, form])).toEqual([
+      { name: 'locus', value: 'all' },
+      {
+        ...form,
+        test_param: { name: 'origin', value: 'history', data: [choice('history')] },
+        cases: [{ value: 'history', inputs: [] }],
+      },
+    ]);
+  });
+});
+
+describe('a network', () => {
+  it('gets a layout where its file says nothing of places, and keeps its own otherwise', () => {
+    const network = (peek: string) =>
+      startOf(
+        'cytoscape',
+        facts('net', 'cytoscapejson', { content: { peek } } as unknown as Partial<DatasetFacts>),
+        source([]),
+        noTables,
+      );
+    expect(network('{"elements":{"nodes":[{"data":{"id":"a"}}]}}').settings).toEqual({ layout_name: 'cose' });
+    expect(network('{"nodes":[{"data":{"id":"a"},"position" : {"x":1,"y":2}}]}')).toEqual({ dataset_id: 'net' });
+  });
+});

@@ -1,0 +1,167 @@
+import { expect, it } from 'vitest';
+import type { SheetColumn } from '../../../../../node/data/collections/sample-sheet-columns.js';
+import { targetOf } from '../../../../../node/data/workbooks/column-titles.js';
+import {
+  type FetchCollectionType,
+  fetchTemplate,
+  parsedFetchWorkbook,
+} from '../../../../../node/data/workbooks/fetch-workbook.js';
+import {
+  elementsTemplate,
+  parsedElements,
+  parsedSampleSheet,
+  sampleSheetTemplate,
+} from '../../../../../node/data/workbooks/sample-sheet-workbook.js';
+import { type Cell, readSpreadsheet, type Spreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
+import { type Template, writeTemplate } from '../../../../../node/data/workbooks/template.js';
+import { zipOf } from '../../../../fixtures/node/commands/tool-test/archives.js';
+import { textsInZip } from '../../../../support/zip.js';
+
+const read = (bytes: Buffer | string) => readSpreadsheet(Buffer.from(bytes).toString('base64'));
+const filled = async (template: Template, rows: Cell[][]) => read(await writeTemplate({ ...template, rows }));
+const sheetOf = (...rows: Cell[][]): Spreadsheet => ({ contentType: 'text/csv', delimiter: ',', rows });
+
+const COLUMNS: SheetColumn[] = [
+  { name: 'dose', type: 'int', optional: false },
+  { name: 'treated', type: 'boolean', optional: false },
+  { name: 'sample', type: 'string', optional: false, restrictions: ['007', 'b & c'] },
+  { name: 'control', type: 'element_identifier', optional: true },
+];
+
+/** An .xlsx as other programs write it: prefixes, texts in pieces, dates that only a style tells. */
+function workbook(rows: string, more: [string, string][] = []): Buffer {
+  const relation = (id: string, type: string, target: string) =>
+    `<Relationship Id="${id}" Type="http://schemas.openxmlformats.org/x/relationships/${type}" Target="${target}"/>`;
+  return zipOf([
+    ['_rels/.rels', `<Relationships>${relation('a', 'officeDocument', '/xl/workbook.xml')}</Relationships>`],
+    ['xl/workbook.xml', '<x:workbook><x:sheets><x:sheet name="A" r:id="s"/></x:sheets></x:workbook>'],
+    [
+      'xl/_rels/workbook.xml.rels',
+      `<Relationships>${relation('s', 'worksheet', 'worksheets/a.xml')}${relation('t', 'styles', 'styles.xml')}
+      ${relation('u', 'sharedStrings', 'strings.xml')}</Relationships>`,
+    ],
+    ['xl/styles.xml', '<styleSheet><cellXfs><xf numFmtId="0"/><xf numFmtId="14"/></cellXfs></styleSheet>'],
+    ['xl/strings.xml', '<sst><si><r><t>Na</t></r><r><t>me</t></r><rPh><t>nonsense</t></rPh></si></sst>'],
+    ['xl/worksheets/a.xml', `<x:worksheet><x:sheetData>${rows}</x:sheetData></x:worksheet>`],
+    ...more,
+  ]);
+}
+
+it('a template is a workbook with titles, rules for its cells and what is wanted', async () => {
+  const template = sampleSheetTemplate('Doses: [1]', 'sample_sheet:paired', COLUMNS, [['https://a.org/1', '=1+1']]);
+  const bytes = await writeTemplate(template);
+  const parts = await textsInZip(bytes);
+  const sheet = parts['xl/worksheets/sheet1.xml'] ?? '';
+  expect(parts['xl/workbook.xml']).toContain('name="Doses   1"');
+  expect(sheet.match(/<dataValidation [^>]*type="\w+"/g)).toHaveLength(5);
+  expect(sheet).toContain('<formula1>"007,b &amp; c"</formula1>');
+  // The order of its parts is prescribed: Excel calls another one damaged.
+  expect(sheet.indexOf('</sheetData>')).toBeLessThan(sheet.indexOf('<dataValidations'));
+  const { rows } = await read(bytes);
+  expect(rows[0]?.slice(0, 7)).toEqual([
+    ...['URI 1 (forward)', 'URI 2 (reverse)', 'Element identifier'],
+    ...['dose', 'treated', 'sample', 'control'],
+  ]);
+  expect(rows[1]?.slice(0, 2)).toEqual(['https://a.org/1', '=1+1']);
+});
+
+it('a filled sample sheet says its files, its values by their types, and what else is known of the data', async () => {
+  const template = sampleSheetTemplate('S', 'sample_sheet', COLUMNS, []);
+  const more = { ...template, columns: [...template.columns, { title: 'Genome', help: '' }] };
+  const sheet = await filled(more, [['https://a.org/1', 's1', 5, true, 7, null, 'hg38']]);
+  const { rows, extra_columns: extra } = parsedSampleSheet(sheet, 'sample_sheet', COLUMNS);
+  const common = { url: 'https://a.org/1', list_identifiers: 's1', dose: 5, treated: true, control: null };
+  expect(rows).toEqual([{ ...common, sample: '7', dbkey: 'hg38' }]);
+  expect(extra).toEqual([{ type: 'dbkey', type_index: 0, title: 'Genome' }]);
+
+  for (const [sign, type] of [
+    ['\t', 'text/tab-separated-values'],
+    [',', 'text/csv'],
+    [';', 'text/plain'],
+  ] as const) {
+    const lines = [
+      ['URI', 'Element identifier', 'dose', 'treated', 'sample', 'control', 'Genome'],
+      ['https://a.org/1', 's1', '5', 'TRUE', '007', '', 'hg38'],
+    ];
+    const text = await read(lines.map((line) => line.join(sign)).join('\r\n'));
+    expect(text.contentType).toBe(type);
+    const parsed = parsedSampleSheet(text, 'sample_sheet', COLUMNS);
+    expect(parsed.rows).toEqual([{ ...common, sample: '007', dbkey: 'hg38' }]);
+    expect(parsed.parse_log).toMatchObject([{ content_type: type }, { dialect: { delimiter: sign } }, {}]);
+  }
+});
+
+it('a sheet for what is in a collection is about its elements only, about each once', async () => {
+  const sheet = await filled(elementsTemplate('S', ['a', 'b'], COLUMNS), [['b', 1, false, 'b & c', 'a']]);
+  const names = new Set(['a', 'b']);
+  const { rows, identifiers } = parsedElements(sheet, names, COLUMNS);
+  expect(rows).toEqual([{ list_identifiers: 'b', dose: 1, treated: false, sample: 'b & c', control: 'a' }]);
+  expect(identifiers).toEqual(['b']);
+  expect(parsedSampleSheet(sheet, 'sample_sheet', COLUMNS, true).rows).toEqual(rows);
+  expect(() => parsedElements(sheetOf(['Element'], ['c']), names, [])).toThrow(/line 2 is about "c"/);
+  expect(() => parsedElements(sheetOf(['Element'], ['a'], ['a']), names, [])).toThrow(/line 3 is about "a"/);
+});
+
+it.each<[FetchCollectionType, Cell[]]>([
+  ['list', ['https://a.org/s1.fastq.gz', null]],
+  ['list:list', ['https://a.org/s1.fastq.gz', 'outer', 'inner']],
+  ['list:paired', ['https://a.org/s1_1.fastq', 'https://a.org/s1_2.fastq', null]],
+  ['list:list:paired', ['https://a.org/s1_1.fastq', 'https://a.org/s1_2.fastq', 'outer', 'inner']],
+  ['list:paired_or_unpaired', ['https://a.org/s1_1.fastq', null, 's1']],
+])('a filled template for a %s says that it is one', async (type, row) => {
+  const fill = { fill_inner_list_identifiers: true, deduplication_pattern: '_{#}', deduplication_index_from: 1 };
+  const parsed = parsedFetchWorkbook(await filled(fetchTemplate('collection', type), [row, row]), fill);
+  expect(parsed).toMatchObject({ workbook_type: 'collection', collection_type: type });
+  expect(parsed.rows).toHaveLength(type.endsWith(':paired') ? 4 : 2);
+  // The client refuses a row that lacks one of the columns.
+  const keys = parsed.columns.map((one) => (one.type_index ? `${one.type}_${one.type_index}` : one.type));
+  for (const one of parsed.rows) expect(Object.keys(one).sort()).toEqual([...keys].sort());
+  if (type === 'list') expect(parsed.rows.map((one) => one.list_identifiers)).toEqual(['s1', 's1_1']);
+  if (type === 'list:paired') {
+    expect(parsed.rows.slice(0, 2)).toEqual([
+      { url: row[0], list_identifiers: 's1', paired_identifier: '1' },
+      { url: row[1], list_identifiers: 's1', paired_identifier: '2' },
+    ]);
+  }
+});
+
+it('a table of addresses without lists is one of datasets; without addresses, or with three, it is refused', () => {
+  const row = ['https://a.org/1', 'x', 'mine', 'abc'];
+  const parsed = parsedFetchWorkbook(sheetOf(['URL', 'Name', 'remarks of mine', 'MD5 Sum'], row), undefined);
+  expect(parsed.workbook_type).toBe('datasets');
+  expect(parsed.rows).toEqual([{ url: 'https://a.org/1', name: 'x', hash_md5: 'abc' }]);
+  expect(() => parsedFetchWorkbook(sheetOf(['Name'], ['x']), undefined)).toThrow(/no column titled URI or URL/);
+  expect(() => parsedFetchWorkbook(sheetOf(['URI 1', 'URI 2', 'URI 3']), undefined)).toThrow(/more than two/);
+  expect(() => parsedFetchWorkbook(sheetOf(['URI 1', 'URI 2']), undefined)).toThrow(/describe a paired/);
+});
+
+it('titles are understood however they are written', () => {
+  const titles = {
+    'SHA-256 Hash': 'hash_sha256',
+    'list name': 'collection_name',
+    'Genome Build': 'dbkey',
+    Dose: undefined,
+  };
+  for (const [title, target] of Object.entries(titles)) expect(targetOf(title)).toBe(target);
+});
+
+it('workbooks of other programs are read: pieces of text, dates, gaps, and one cell far outside', async () => {
+  const { rows } = await read(
+    workbook(`<x:row r="1"><x:c r="A1" t="s"><x:v>0</x:v></x:c><x:c r="C1" t="inlineStr"><x:is><x:t>a &lt; b</x:t></x:is></x:c></x:row>
+    <x:row r="3"><x:c r="A3" s="1"><x:v>46000</x:v></x:c><x:c r="B3" s="1"><x:v>46000.5</x:v></x:c><x:c r="C3" t="b"><x:v>1</x:v></x:c>
+    <x:c r="D3" t="str"><x:f>A1</x:f><x:v>Name</x:v></x:c><x:c r="XFD3"><x:v>1</x:v></x:c></x:row>
+    <x:row r="1048576"><x:c r="XFD1048576"><x:v>1</x:v></x:c></x:row>`),
+  );
+  expect(rows).toEqual([['Name', null, 'a < b'], [], ['2025-12-09', '2025-12-09T12:00:00', true, 'Name']]);
+});
+
+it('what is no sheet, damaged, too long or too large when unpacked is refused with a reason', async () => {
+  const book = workbook('<x:row r="1"/>');
+  await expect(read('')).rejects.toThrow(/empty/);
+  await expect(read(Buffer.from([0, 1, 2, 3, 0, 0, 0, 1]))).rejects.toThrow(/neither an .xlsx workbook nor text/);
+  await expect(read(book.subarray(0, -40))).rejects.toThrow(/damaged/);
+  await expect(read(workbook('<x:row r="1"></x:c>'))).rejects.toThrow(/damaged/);
+  await expect(read(zipOf([['a.txt', 'a']]))).rejects.toThrow(/damaged, or no Excel workbook/);
+  await expect(read('a\n'.repeat(10_002))).rejects.toThrow(/more than 10000 rows/);
+  await expect(read(workbook(' '.repeat(33 * 1024 * 1024)))).rejects.toThrow(/larger than 32 MiB, unpacked/);
+});

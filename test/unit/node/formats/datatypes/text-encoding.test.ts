@@ -1,0 +1,52 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { asUtf8, decodeText, textForm, wholeCharacters } from '../../../../../node/formats/datatypes/text-encoding.js';
+
+describe('a text', () => {
+  it.each<[what: string, bytes: Buffer, encoding: string | undefined]>([
+    ['UTF-8', Buffer.from('Köln\n'), 'utf-8'],
+    ['a code page', Buffer.from('K\u00f6ln\n', 'latin1'), 'utf-8'],
+    ['UTF-16', Buffer.from('\ufeffKöln\n', 'utf16le'), 'utf-16le'],
+    ['UTF-16 without a mark', Buffer.from('Köln\n', 'utf16le').swap16(), 'utf-16be'],
+    ['bytes with a NUL', Buffer.from('a\0b'), undefined],
+    ['an image that begins as UTF-16 does', Buffer.from([0xff, 0xfe, 0x00, 0x00, 0x01, 0x00, 0x02, 0x00]), undefined],
+    ['numbers of two bytes', Buffer.from([5, 0, 6, 0, 7, 0, 8, 0, 9, 0]), undefined],
+  ])('is told from its bytes: %s', (_what, bytes, encoding) => {
+    expect(textForm(bytes)?.encoding).toBe(encoding);
+  });
+
+  it('is read line by line where one of them is in a code page', () => {
+    const bytes = Buffer.concat([
+      Buffer.from('Köln\n'),
+      Buffer.from('M\u00fcnchen\n', 'latin1'),
+      Buffer.from('Zürich'),
+    ]);
+    expect(decodeText(bytes)).toBe('Köln\nMünchen\nZürich');
+  });
+
+  it('becomes the same UTF-8 however it was cut', async () => {
+    const encodings = fc.constantFrom('utf8' as const, 'utf16le' as const);
+    const letters = fc.string({ unit: fc.constantFrom('a', 'é', '€', '😀', '\n'), minLength: 1, maxLength: 30 });
+    await fc.assert(
+      fc.asyncProperty(letters, encodings, fc.integer({ min: 1, max: 9 }), async (text, encoding, size) => {
+        const bytes = Buffer.from(`\ufeff${text}`, encoding);
+        const form = {
+          encoding: encoding === 'utf8' ? 'utf-8' : 'utf-16le',
+          markBytes: encoding === 'utf8' ? 3 : 2,
+        } as const;
+        async function* parts() {
+          for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+        }
+        const out: Buffer[] = [];
+        for await (const part of asUtf8(parts(), form)) out.push(part);
+        expect(Buffer.concat(out).toString('utf8')).toBe(text);
+      }),
+      { numRuns: 200 },
+    );
+  });
+
+  it('has half a character at its end or none', () => {
+    const bytes = Buffer.from('a😀');
+    expect([1, 2, 3, 4, 5].map((end) => wholeCharacters(bytes.subarray(0, end)))).toEqual([1, 1, 1, 1, 5]);
+  });
+});

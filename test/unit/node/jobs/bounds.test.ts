@@ -1,0 +1,51 @@
+/** Which bounds are found, and what is written for them. A folder stands for the kernel's; fault-matrix.test.ts has real ones. */
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { RunSpec } from '../../../../node/jobs/run-spec.js';
+import { findBounds, raiseFence } from '../../../../node/jobs/runners/bounds.js';
+
+let root: string;
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'galaxy-bounds-'));
+  mkdirSync(join(root, 'service/node'), { recursive: true });
+  writeFileSync(join(root, 'service/cgroup.controllers'), 'cpu io memory pids\n');
+  writeFileSync(join(root, 'prlimit'), '', { mode: 0o755 });
+});
+
+afterEach(() => rmSync(root, { recursive: true, force: true }));
+
+const FIRST = '3:pids:/\n2:memory:/in\n1:cpu,cpuacct:/\n';
+
+it('the best bounds that are there are taken, from what the administrator names downwards', () => {
+  const by = (own: string, best?: 'prlimit' | 'none', path = root) => findBounds({ root, own, path }, best).by;
+  expect(by('0::/service/node\n')).toBe('cgroup v2');
+  expect(readFileSync(join(root, 'service/cgroup.subtree_control'), 'utf8')).toBe('+memory +pids +cpu');
+  expect(by('0::/service\n')).toBe('prlimit');
+  expect(by(FIRST)).toBe('prlimit');
+  for (const folder of ['pids', 'memory/in', 'cpu']) mkdirSync(join(root, folder), { recursive: true });
+  expect([by(FIRST), by(FIRST, 'prlimit'), by(FIRST, 'none'), by('', undefined, '')]).toEqual([
+    'cgroup v1',
+    'prlimit',
+    'none',
+    'none',
+  ]);
+});
+
+it('a run gets a group of version 2 with its figures, which its tool enters', () => {
+  const folder = join(root, 'service');
+  const limits = { walltimeMs: null, memoryMbMax: 64, coresMax: 1.5, processesMax: 20 };
+  const { enter, after } = raiseFence({ folder: '/jobs/j-1', bounds: { by: 'cgroup v2', folder }, limits } as RunSpec);
+  const group = join(folder, readdirSync(folder).find((name) => name.startsWith('galaxy-j-1-')) ?? '');
+  const written = ['memory.max', 'memory.swap.max', 'cpu.max', 'pids.max'].map((file) =>
+    readFileSync(join(group, file), 'utf8'),
+  );
+  expect(written).toEqual([String(64 * 2 ** 20), '0', '150000', '20']);
+  expect([enter, after, existsSync(group)]).toEqual([
+    expect.stringContaining(`${group}/cgroup.procs`),
+    expect.stringContaining('memory.events'),
+    true,
+  ]);
+});

@@ -1,0 +1,135 @@
+/** The real job side with the bundled tools, and datasets and collections that a test says in a line. */
+
+import { type Level, levelDrafts } from '../../../../../node/data/collections/collection-drafts.js';
+import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
+import type { SubmittedJob } from '../../../../../node/jobs/job.js';
+import { toolContext } from '../../../../../node/jobs/submit/tool-context.js';
+import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
+import type { Toolbox } from '../../../../../node/toolbox/tool.js';
+import { createToolbox } from '../../../../../node/toolbox/toolbox.js';
+import type { JsonObject } from '../../../../../protocol/account/entry.js';
+import { type AccountView, contentOf } from '../../../../../protocol/account/records.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { ANNA, HISTORY, nextId, World } from '../../../../fixtures/node/jobs/world.js';
+
+let bundled: Promise<Toolbox> | undefined;
+
+/** A text is a dataset that holds it; an object a collection within. */
+export interface Shape {
+  [identifier: string]: string | Shape;
+}
+
+export class OperationWorld {
+  private constructor(
+    readonly world: World,
+    private readonly toolbox: Toolbox,
+  ) {}
+
+  static async open(): Promise<OperationWorld> {
+    bundled ??= createToolbox({ datatypes: createDatatypes(), log: silentLogger }, { folders: [] });
+    const toolbox = await bundled;
+    const world = await World.create();
+    world.deps = { toolbox };
+    await world.open();
+    await world.log.append(ANNA, () => [
+      { type: 'history.created', payload: { id: HISTORY, name: 'one', createdAt: 1 } },
+    ]);
+    return new OperationWorld(world, toolbox);
+  }
+
+  /** `job`: what it is to come from; it holds nothing before that has ended. */
+  async dataset(text: string, more: JsonObject = {}): Promise<string> {
+    const id = nextId();
+    const { blob, size } = await this.world.blobs.put(once(Buffer.from(text)));
+    const content = {
+      state: 'ok',
+      extension: 'txt',
+      files: [{ role: 'primary', path: '', blob, size }],
+      size,
+      peek: text,
+      blurb: '',
+      info: '',
+      metadata: {},
+    };
+    await this.world.log.append(ANNA, (now) => [
+      {
+        type: 'dataset.created',
+        payload: {
+          id,
+          history: HISTORY,
+          hid: now.nextHid(HISTORY),
+          uuid: id,
+          createdAt: 1,
+          name: text.trim().slice(0, 20) || 'nothing',
+          extension: 'txt',
+          ...(more.job === undefined ? { content } : {}),
+          ...more,
+        },
+      },
+    ]);
+    return id;
+  }
+
+  async collection(collectionType: string, shape: Shape): Promise<string> {
+    const level = async (inner: Shape): Promise<Level> => {
+      const made: Level = [];
+      for (const [identifier, one] of Object.entries(inner)) {
+        if (typeof one !== 'string') made.push({ identifier, inner: await level(one) });
+        else made.push({ identifier, kind: 'dataset', id: /^[0-9a-f]{16}$/.test(one) ? one : await this.dataset(one) });
+      }
+      return made;
+    };
+    const id = nextId();
+    const members = await level(shape);
+    await this.world.log.append(ANNA, (now) => {
+      const base = { history: HISTORY, hid: now.nextHid(HISTORY), createdAt: 1, collectionType };
+      const payload = { ...base, id, name: `a ${collectionType}`, elements: [] };
+      return [{ type: 'collection.created', payload }, ...levelDrafts(id, members, base)];
+    });
+    return id;
+  }
+
+  async run(tool: string, inputs: JsonObject): Promise<SubmittedJob[]> {
+    const found = this.toolbox.tool(tool);
+    if (found === undefined) throw new Error(`there is no ${tool}`);
+    const view = await this.world.view();
+    const context = toolContext(view, HISTORY, { blobs: this.world.blobs, tables: { table: () => undefined } });
+    const plan = planToolRun(this.toolbox, found, inputs, context);
+    if ('errors' in plan) throw new Error(JSON.stringify(plan.errors));
+    return this.world.jobs.submit(ANNA, plan.submissions, plan.implicit);
+  }
+
+  /** What one run makes, by output; of a mapped one what all make together. */
+  async made(tool: string, inputs: JsonObject): Promise<Record<string, string | Shape>> {
+    const [first] = await this.run(tool, inputs);
+    const view = await this.world.view();
+    const { outputs = {}, collections = {}, implicit } = first ?? {};
+    if (implicit) return Object.fromEntries(Object.entries(implicit).map(([name, id]) => [name, shapeOf(view, id)]));
+    return {
+      ...Object.fromEntries(Object.entries(collections).map(([name, id]) => [name, shapeOf(view, id)])),
+      ...Object.fromEntries(Object.entries(outputs).map(([name, id]) => [name, textOf(view, id)])),
+    };
+  }
+}
+
+export const hda = (id: string) => ({ src: 'hda', id });
+export const hdca = (id: string) => ({ src: 'hdca', id });
+
+export function shapeOf(view: AccountView, id: string): Shape {
+  const record = view.get('collection', id);
+  return Object.fromEntries(
+    (record?.elements ?? []).map((one) => [
+      one.identifier,
+      one.kind === 'dataset' ? textOf(view, one.id) : shapeOf(view, one.id),
+    ]),
+  );
+}
+
+function textOf(view: AccountView, id: string): string {
+  const record = view.get('dataset', id);
+  return (record && contentOf(view, record)?.peek) ?? '(nothing)';
+}
+
+async function* once(bytes: Uint8Array): AsyncIterable<Uint8Array> {
+  yield bytes;
+}

@@ -1,0 +1,399 @@
+import { createHash } from 'node:crypto';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
+import { type RunFetch, type RunFetchCollection, type RunSpec, runPaths } from '../../../../node/jobs/run-spec.js';
+import { runFetch } from '../../../../node/jobs/upload/fetch-run.js';
+import { systemClock } from '../../../../protocol/runtime/clock.js';
+import { tarOf, zipOf } from '../../../fixtures/node/commands/tool-test/archives.js';
+
+const datatypes = createDatatypes();
+/** Pauses end at once; the day that a download may take does not. */
+const clock = { ...systemClock, after: (ms: number, run: () => void) => systemClock.after(ms < 60_000 ? 0 : ms, run) };
+type Answer = (request: IncomingMessage, response: ServerResponse) => void;
+
+let folder: string;
+let server: Server;
+let base: string;
+let pages: Record<string, Answer | string | Buffer>;
+let asked: IncomingMessage[];
+
+beforeEach(async () => {
+  folder = mkdtempSync(join(tmpdir(), 'galaxy-fetch-run-'));
+  pages = {};
+  asked = [];
+  server = createServer((request, response) => {
+    asked.push(request);
+    const page = pages[request.url ?? ''];
+    if (typeof page === 'function') page(request, response);
+    else response.writeHead(page === undefined ? 404 : 200, { 'content-length': page?.length ?? 0 }).end(page);
+  });
+  await new Promise<void>((done) => server.listen(0, '127.0.0.1', done));
+  base = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+});
+
+afterEach(async () => {
+  server.closeAllConnections();
+  await new Promise((done) => server.close(done));
+  rmSync(folder, { recursive: true, force: true });
+});
+
+interface Wanted extends Partial<Omit<RunFetch, 'remote'>> {
+  url?: string;
+  headers?: Record<string, string>;
+  form?: string;
+  bytes?: string | Buffer;
+  extension?: string;
+}
+
+async function run(
+  wanted: Wanted[],
+  more: {
+    collections?: RunFetchCollection[];
+    limits?: Partial<RunSpec['limits']>;
+    resolve?: (host: string) => Promise<string[]>;
+    onTold?: () => void;
+  } = {},
+) {
+  const paths = runPaths(join(folder, 'run'));
+  rmSync(join(folder, 'run'), { recursive: true, force: true });
+  for (const one of [paths.outputs, paths.temporary]) mkdirSync(one, { recursive: true });
+  const items = wanted.map(({ url, headers, form, bytes, extension = 'auto', ...item }, index): RunFetch => {
+    const source = url === undefined ? join(folder, `source${index}`) : join(paths.temporary, String(index));
+    if (url === undefined) writeFileSync(source, bytes ?? 'text\n');
+    return {
+      name: `file${index}`,
+      source,
+      toPosixLines: false,
+      spaceToTab: false,
+      autoDecompress: false,
+      ...(url === undefined ? {} : { remote: { url, ...(headers ? { headers } : {}), ...(form ? { form } : {}) } }),
+      ...item,
+      output: {
+        name: `output${index}`,
+        file: join(item.place ? paths.found : paths.outputs, `${index}.dat`),
+        extension,
+      },
+    };
+  });
+  const told: string[] = [];
+  const limits = {
+    ...{ walltimeMs: null, logBytesMax: 1000, killGraceMs: 10, fetchBytesMax: 1_000_000 },
+    privateHosts: ['127.0.0.1'],
+    ...more.limits,
+  };
+  const spec = { folder: join(folder, 'run'), limits } as unknown as RunSpec;
+  const { collections = [], resolve } = more;
+  const result = await runFetch(
+    {
+      datatypes,
+      clock,
+      indexed: async (one) => one,
+      tell: (text) => {
+        told.push(text);
+        more.onTold?.();
+      },
+      ...(resolve ? { resolve } : {}),
+    },
+    spec,
+    { kind: 'fetch', items, collections },
+    new AbortController().signal,
+  );
+  const textOf = (file: string | undefined) => (file === undefined ? undefined : readFileSync(file, 'utf8'));
+  const texts = [...result.outputs, ...(result.found ?? [])].map(({ file }) => textOf(file));
+  return { result, texts, told, left: readdirSync(paths.temporary) };
+}
+
+it('a file behind a URL is fetched, followed where it moved, and its progress told', async () => {
+  pages['/old'] = (_request, response) => response.writeHead(302, { location: '/new?x=1' }).end();
+  pages['/new?x=1'] = '>a\nACGT\n';
+  const { result, texts, told, left } = await run([{ url: `${base}/old`, headers: { authorization: 'Bearer me' } }]);
+  expect(result).toMatchObject({ state: 'ok', outputs: [{ state: 'ok', extension: 'fasta' }] });
+  expect(texts).toEqual(['>a\nACGT\n']);
+  expect(told).toEqual(['downloading file0 (8 bytes of 8 bytes)']);
+  expect(asked.map(({ headers }) => headers.authorization)).toEqual(['Bearer me', 'Bearer me']);
+  expect(left).toEqual([]);
+});
+
+it('what is wrong with one URL is said of its file alone, without what was meant for the server', async () => {
+  const { result, texts } = await run([{ url: `${base.replace('//', '//me:secret@')}/none?token=secret` }, {}]);
+  expect(result.state).toBe('ok');
+  expect(texts).toEqual([undefined, 'text\n']);
+  const { info = '' } = result.outputs[0] ?? {};
+  expect(info).toMatch(/^127\.0\.0\.1:\d+\/none could not be fetched: its server answered 404 Not Found\.$/);
+  expect(result.message).toBe(info);
+});
+
+it('a private address is refused at first and at every redirect, and never connected to', async () => {
+  const refused = { state: 'error', message: expect.stringContaining('private network') };
+  pages['/away'] = (_request, response) =>
+    response.writeHead(302, { location: base.replace('127.0.0.1', 'inner.example') }).end();
+  const resolve = async () => ['127.0.0.1'];
+  const only = { limits: { privateHosts: [] }, resolve };
+  expect((await run([{ url: `${base}/away` }], only)).result).toMatchObject(refused);
+  expect(asked).toHaveLength(0);
+  // The host that redirects is allowed by its name, the one that it names is not.
+  const byName = { limits: { privateHosts: ['outer.example'] }, resolve };
+  const url = `${base.replace('127.0.0.1', 'outer.example')}/away`;
+  expect((await run([{ url, headers: { authorization: 'x' } }], byName)).result).toMatchObject(refused);
+  expect(asked.map(({ headers }) => headers.host?.split(':')[0])).toEqual(['outer.example']);
+});
+
+it('the name is looked up once, and connected to at what was judged', async () => {
+  pages['/x'] = 'here\n';
+  // Whoever asked again would get no address.
+  const answers = [['127.0.0.1'], []];
+  const resolve = async () => answers.shift() ?? [];
+  const url = `${base.replace('127.0.0.1', 'data.example')}/x`;
+  expect((await run([{ url }], { resolve })).texts).toEqual(['here\n']);
+  expect(answers).toHaveLength(1);
+});
+
+it('a connection that breaks is taken up where it stopped, or begun again where that cannot be', async () => {
+  const text = 'line of text\n'.repeat(1000);
+  const half = text.length / 2;
+  // Once the first half has been taken.
+  let cut = () => {};
+  const broken = (headers: object): Answer => {
+    let times = 0;
+    return (request, response) => {
+      const from = Number(/bytes=(\d+)-/.exec(request.headers.range ?? '')?.[1] ?? 0);
+      const said = { 'content-length': text.length - from, ...headers };
+      cut = () => {};
+      response.writeHead(from > 0 ? 206 : 200, {
+        ...said,
+        ...(from > 0 ? { 'content-range': `bytes ${from}-${text.length - 1}/${text.length}` } : {}),
+      });
+      if (times++ > 0) response.end(text.slice(from));
+      else {
+        cut = () => response.destroy();
+        response.write(text.slice(0, half));
+      }
+    };
+  };
+  pages['/going-on'] = broken({ etag: '"a"', 'accept-ranges': 'bytes' });
+  pages['/from-the-start'] = broken({});
+  for (const path of ['/going-on', '/from-the-start']) {
+    expect((await run([{ url: base + path }], { onTold: () => cut() })).texts, path).toEqual([text]);
+  }
+  expect(asked.map(({ headers }) => [headers['if-range'], headers.range !== undefined])).toEqual([
+    [undefined, false],
+    ['"a"', true],
+    [undefined, false],
+    [undefined, false],
+  ]);
+});
+
+it('a server that is busy is asked again, and one that stays so is named', async () => {
+  let times = 0;
+  pages['/busy'] = (_request, response) => response.writeHead(times++ < 2 ? 503 : 200).end('x\n');
+  pages['/down'] = (_request, response) => response.writeHead(503).end();
+  const { result } = await run([{ url: `${base}/busy` }, { url: `${base}/down` }]);
+  expect(result.outputs).toMatchObject([{ state: 'ok' }, { state: 'error', info: expect.stringContaining('503') }]);
+});
+
+it('a file that is too large is refused when its server says so, and when it does not', async () => {
+  const limits = { fetchBytesMax: 1000 };
+  pages['/said'] = 'x'.repeat(2000);
+  pages['/unsaid'] = (_request, response) => {
+    response.write('x'.repeat(900));
+    response.end('x'.repeat(900));
+  };
+  for (const path of ['/said', '/unsaid']) {
+    const { result } = await run([{ url: base + path }], { limits });
+    expect(result.message, path).toBe('The file is larger than this node takes (1000 bytes).');
+  }
+});
+
+it('a file whose hash is another is refused', async () => {
+  const value = createHash('sha256').update('text\n').digest('hex').toUpperCase();
+  const { result } = await run([
+    { hashes: [{ algorithm: 'sha256', value }] },
+    { hashes: [{ algorithm: 'md5', value: 'ab' }] },
+  ]);
+  expect(result.outputs).toMatchObject([{ state: 'ok' }, { state: 'error', info: expect.stringContaining('md5') }]);
+});
+
+it('the page of a composite dataset is taken as it is, its files beside it', async () => {
+  pages['/x.ibd'] = 'spectra';
+  const bytes = '<!DOCTYPE html>\n<html><body>files</body></html>\n';
+  const file = join(folder, 'run', 'tmp', '0-0');
+  const item = { bytes, isPage: true, extra: [{ path: 'ibd', file, remote: { url: `${base}/x.ibd` } }] };
+  const { result, texts } = await run([{ ...item, extension: 'imzml' }]);
+  expect(result.outputs).toMatchObject([{ state: 'ok', extension: 'imzml', extra: [{ path: 'ibd' }] }]);
+  expect([texts[0], readFileSync(result.outputs[0]?.extra?.[0]?.file ?? '', 'utf8')]).toEqual([bytes, 'spectra']);
+});
+
+const PAIRS = [{ name: 'c', collectionType: 'list:paired' }];
+const pair = (sample: string) =>
+  ['forward', 'reverse'].map((end) => ({ place: { collection: 'c', identifiers: [sample, end] }, tags: ['name:x'] }));
+
+it('the files of a collection are told with their places', async () => {
+  const { result } = await run([...pair('a'), ...pair('b')], { collections: PAIRS });
+  expect(result).toMatchObject({
+    state: 'ok',
+    outputs: [],
+    found: Array(4).fill({ visible: false, tags: ['name:x'], state: 'ok' }),
+    elements: {
+      c: [
+        { identifiers: ['a', 'forward'], key: 'output0' },
+        { identifiers: ['a', 'reverse'], key: 'output1' },
+        { identifiers: ['b', 'forward'], key: 'output2' },
+        { identifiers: ['b', 'reverse'], key: 'output3' },
+      ],
+    },
+  });
+});
+
+it('a collection fails with its files, says which, and leaves the others alone; or keeps them as they are', async () => {
+  const [bad, good] = [{ url: `${base}/none` }, {}];
+  const one = (item: Wanted, collection: string, name: string, mayFail = false): Wanted => ({
+    ...item,
+    place: { collection, identifiers: [name], mayFail },
+  });
+  const collections = ['c', 'd'].map((name) => ({ name, collectionType: 'list' }));
+  const { result } = await run([one(good, 'c', 'x'), one(bad, 'c', 'y'), one(good, 'd', 'z'), {}], { collections });
+  expect(result).toMatchObject({ state: 'error', outputs: [{ state: 'ok' }], found: [{ key: 'output2' }] });
+  expect(result.elements).toEqual({ d: [{ identifiers: ['z'], key: 'output2' }] });
+  expect(result.message).toMatch(/^y: .*404/);
+  const kept = await run([one(good, 'c', 'x', true), one(bad, 'c', 'y', true)], { collections });
+  expect(kept.result).toMatchObject({ state: 'ok', found: [{ state: 'ok' }, { state: 'error' }] });
+  expect(kept.result.elements?.c).toHaveLength(2);
+});
+
+it('an archive becomes the files in it: in a list, in lists of lists by its folders, or in the history', async () => {
+  const entries = [
+    ['top/b/2.txt', 'two\n'],
+    ['top/a/1.txt', 'one\n'],
+    ['top/', ''],
+    ['__MACOSX/top/._1.txt', 'junk'],
+  ] as const;
+  const archive = { kind: 'archive', dropsRoot: true } as const;
+  const nested = [{ name: 'c', collectionType: 'list:list' }];
+  for (const bytes of [zipOf(entries), tarOf(entries), gzipSync(tarOf(entries))]) {
+    const item = { bytes, archive, place: { collection: 'c', identifiers: [] } };
+    const { result, texts, left } = await run([item], { collections: nested });
+    expect(result.elements?.c?.map(({ identifiers }) => identifiers)).toEqual([
+      ['a', '1.txt'],
+      ['b', '2.txt'],
+    ]);
+    expect([texts, left]).toEqual([['one\n', 'two\n'], []]);
+  }
+  const single = await run([{ bytes: zipOf(entries), archive, place: { identifiers: [] } }]);
+  expect(single.result.found).toMatchObject([
+    { name: '1.txt', visible: true },
+    { name: '2.txt', visible: true },
+  ]);
+  const flat = [{ name: 'c', collectionType: 'list' }];
+  const misfit = { bytes: zipOf(entries), archive, place: { collection: 'c', identifiers: [] } };
+  expect((await run([misfit], { collections: flat })).result).toMatchObject({
+    state: 'error',
+    message: 'The collection cannot be made: "a/1.txt" has 2 levels, and a list has 1.',
+  });
+});
+
+it('an archive leaves nothing outside, is bounded, and a damaged one is named', async () => {
+  const opened = async (bytes: Buffer | string, fetchBytesMax = 1_000_000) => {
+    const item = { bytes, archive: { kind: 'archive', dropsRoot: true } as const, place: { identifiers: [] } };
+    return (await run([item], { limits: { fetchBytesMax } })).result;
+  };
+  expect((await opened(tarOf([['../../x', 'out']]))).message).toContain('outside of itself');
+  expect((await opened('just text\n')).message).toContain('neither a zip nor a tar');
+  expect((await opened(tarOf([['a', 'x'.repeat(5000)]]).subarray(0, 2000))).message).toContain('damaged');
+  expect((await opened(zipOf([['a', 'x'.repeat(5000)]]), 3000)).message).toContain('larger than this node takes');
+});
+
+it('extra files may come as an archive, in its own folders', async () => {
+  const file = join(folder, 'extra.zip');
+  writeFileSync(
+    file,
+    zipOf([
+      ['index/a/1', 'one'],
+      ['index/2', 'two'],
+    ]),
+  );
+  const archive = { kind: 'archive', dropsRoot: false } as const;
+  const { result, left } = await run([{ extra: [{ path: 'here', file, archive }] }]);
+  const extra = result.outputs[0]?.extra ?? [];
+  expect(extra.map((one) => [one.path, readFileSync(one.file, 'utf8')])).toEqual([
+    ['here/index/2', 'two'],
+    ['here/index/a/1', 'one'],
+  ]);
+  expect(left).toEqual([]);
+});
+
+it('a bag is compared with its manifest, and only its payload taken', async () => {
+  const md5 = createHash('md5').update('one\n').digest('hex');
+  const bag = (hash: string) =>
+    zipOf([
+      ['bag/bagit.txt', 'BagIt-Version: 1.0\n'],
+      ['bag/manifest-md5.txt', `${hash}  data/1.txt\n`],
+      ['bag/data/1.txt', 'one\n'],
+    ]);
+  const item = { archive: { kind: 'bag', dropsRoot: false } as const, place: { identifiers: [] } };
+  expect((await run([{ ...item, bytes: bag(md5) }])).result.found).toMatchObject([{ name: '1.txt' }]);
+  expect((await run([{ ...item, bytes: bag('ab') }])).result.message).toContain('data/1.txt is not what');
+});
+
+it('a file of a folder that the administrator named is copied, and its own stays as it is', async () => {
+  const shared = join(folder, 'shared');
+  mkdirSync(shared);
+  writeFileSync(join(shared, 'a b.txt'), 'one\r\ntwo\r\n');
+  const limits = { fileSources: [{ id: 'runs', label: 'Runs', doc: '', folder: shared }] };
+  const url = 'gxfiles://runs/a b.txt';
+  const { result, texts, left } = await run([{ url, toPosixLines: true }, { url: 'gxfiles://runs/none' }], { limits });
+  expect(texts).toEqual(['one\ntwo\n', undefined]);
+  expect(result.outputs[1]?.info).toBe('There is no file gxfiles://runs/none.');
+  expect(readFileSync(join(shared, 'a b.txt'), 'utf8')).toBe('one\r\ntwo\r\n');
+  expect(left).toEqual([]);
+});
+
+it('a file that is to stay where it is becomes a link, unless it is another one than was meant', async () => {
+  const shared = join(folder, 'shared');
+  mkdirSync(shared);
+  const text = '>a\r\nACGT\r\n';
+  writeFileSync(join(shared, 'a b.fa'), text);
+  const sha256 = createHash('sha256').update(text).digest('hex');
+  const limits = { fileSources: [{ id: 'runs', label: 'Runs', doc: '', folder: shared }] };
+  const item = { url: 'gxfiles://runs/a b.fa', link: { node: 'peer', nodeName: 'Uppsala' }, toPosixLines: true };
+  const hashes = (value: string) => [{ algorithm: 'sha256' as const, value }];
+  const { result, left } = await run(
+    [
+      { ...item, hashes: hashes(sha256) },
+      { ...item, hashes: hashes('00') },
+    ],
+    { limits },
+  );
+  const [linked, refused] = result.outputs;
+  expect(linked).toMatchObject({
+    ...{ state: 'ok', extension: 'fasta' },
+    info: expect.stringContaining('Windows line ends'),
+    linked: { node: 'peer', nodeName: 'Uppsala', uri: item.url, size: text.length },
+  });
+  expect(linked).not.toHaveProperty('file');
+  expect(refused).toMatchObject({ state: 'error', info: expect.stringContaining('not the one that was meant') });
+  expect(refused).not.toHaveProperty('linked');
+  expect(readFileSync(join(shared, 'a b.fa'), 'utf8')).toBe(text);
+  expect(left).toEqual([]);
+});
+
+it('a form is sent to a server that answers with the file, and not to where it leads for the result', async () => {
+  const bodies: string[] = [];
+  pages['/query'] = (request, response) => {
+    request.setEncoding('utf8').on('data', (text: string) => bodies.push(text));
+    request.on('end', () => response.writeHead(303, { location: '/result' }).end());
+  };
+  pages['/result'] = 'chr1\t1\t2\n';
+  const { texts } = await run([{ url: `${base}/query`, form: 'db=hg38&table=a+b' }]);
+  expect(texts).toEqual(['chr1\t1\t2\n']);
+  expect(bodies).toEqual(['db=hg38&table=a+b']);
+  expect(asked.map(({ method, headers }) => [method, headers['content-type']])).toEqual([
+    ['POST', 'application/x-www-form-urlencoded'],
+    ['GET', undefined],
+  ]);
+});

@@ -1,0 +1,116 @@
+/** From the wrapper of an interactive tool to the spec of its run. */
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { asInteractive } from '../../../../../node/jobs/interactive/interactive-run.js';
+import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
+import { lintFile } from '../../../../../node/toolbox/lint/lint.js';
+import { whyNotInteractive } from '../../../../../node/toolbox/requirements/interactive-needs.js';
+import { RequirementResolver } from '../../../../../node/toolbox/requirements/requirements.js';
+import { packageRoot } from '../../../../../protocol/runtime/package.js';
+import { temporaryFolder, toolboxOf } from '../../../../fixtures/node/toolbox/run-tool.js';
+import { JOB, POINT, specOf } from './spec.js';
+
+let folder: Awaited<ReturnType<typeof temporaryFolder>>;
+beforeEach(async () => {
+  folder = await temporaryFolder();
+});
+afterEach(() => folder.remove());
+
+const load = (point: string, more = '') =>
+  toolboxOf(folder.path, {
+    't.xml': `<tool id="t" name="T" version="1" tool_type="interactive"><command>x</command>
+<entry_points>${point}</entry_points>${more}</tool>`,
+    'plain.xml': '<tool id="plain" name="P" version="1"><command>x</command></tool>',
+  });
+const inject = (kind: string, text: string) =>
+  `<environment_variables><environment_variable name="P" inject="${kind}">${text}</environment_variable></environment_variables>`;
+const PORT = '<entry_point label="a"><port>80</port></entry_point>';
+
+describe('the wrapper', () => {
+  it('of the example has no error for the linter', async () => {
+    const findings = await lintFile(join(packageRoot(), 'docs/examples/guest_book.xml'));
+    expect(findings?.filter(({ level }) => level === 'error')).toEqual([]);
+  });
+
+  it('has its entry points, and no other tool has the property', async () => {
+    const toolbox = await load(
+      `<entry_point name="Lab" label="a" requires_domain="False" requires_path_in_url="True" requires_path_in_header_named="X-Root">
+        <port> 8888 </port><url>lab</url></entry_point><entry_point><port>80</port></entry_point>`,
+      inject('entry_point_path_for_label', 'a'),
+    );
+    expect(toolbox.tool('t')?.entryPoints).toMatchObject([
+      { name: 'Lab', label: 'a', port: 8888, url: 'lab', keepsPath: true, pathHeader: 'X-Root', variables: ['P'] },
+      { name: 'T', port: 80, url: '', keepsPath: false, variables: [] },
+    ]);
+    expect(toolbox.tool('t')).toMatchObject({ notes: [{ line: 3, message: expect.stringContaining('host name') }] });
+    expect(toolbox.tool('plain')).not.toHaveProperty('entryPoints');
+  });
+
+  it.each([
+    ['', '', 'needs 1 to 16 <entry_point>'],
+    [PORT.repeat(17), '', 'needs 1 to 16 <entry_point>'],
+    ['<entry_point/>', '', 'from 1 to 65535'],
+    ['<entry_point><port>65536</port></entry_point>', '', 'and not "65536"'],
+    ['<entry_point requires_path_in_header_named="Host"><port>1</port></entry_point>', '', '"Host" cannot be'],
+    [PORT, inject('entry_point_path_for_label', 'b'), 'has the label "b"'],
+    [PORT, inject('api_key', ''), 'inject="api_key"'],
+  ])('is refused with its reason: %#', async (point, more, reason) => {
+    expect((await load(point, more)).problems()).toMatchObject([{ message: expect.stringContaining(reason) }]);
+  });
+});
+
+describe('whether it may run', () => {
+  const able = { isOn: true, isConfined: false, engine: 'podman', isInContainer: true, canEnter: true } as const;
+
+  it.each([
+    [{ isOn: false }, 'interactive.enabled'],
+    [{ isConfined: true }, 'never interactive'],
+    [{ engine: 'docker' as const }, 'need podman'],
+    [{ isInContainer: false }, 'no image'],
+    [{ canEnter: false }, 'nsenter'],
+  ])('not with %o', (facts, reason) => {
+    expect(whyNotInteractive(able)).toBeUndefined();
+    expect(whyNotInteractive({ ...able, ...facts })).toContain(reason);
+  });
+
+  it('a node refuses it unless it is switched on, and never runs it bare', () => {
+    const tool = { id: 't', requirements: [], entryPoints: [POINT] };
+    const resolver = (more: object) =>
+      new RequirementResolver(
+        { clock: { monotonic: () => 0 } },
+        { path: '', environment: null, container: null, ...more },
+      );
+    expect(() => resolver({}).refuse(tool)).toThrow('switched off');
+    expect(resolver({}).lacks(tool)).toContain('switched off');
+    expect(() => resolver({ interactive: true }).refuse(tool)).toThrow('need podman');
+  });
+});
+
+describe('its run', () => {
+  it('is confined, has no network, is told its path, and fails by its exit code alone', () => {
+    expect(asInteractive(specOf('/run'), 't', 1000).work).toMatchObject({
+      place: { confined: true, network: false },
+      command: {
+        environment: { P: `/interactivetool/ep/${JOB}/0/lab` },
+        configFiles: [{ text: 'serve' }],
+        failureRules: [{ when: 'exit-code', from: 1, level: 'fatal' }],
+      },
+    });
+  });
+
+  it.each([
+    [null, 1000],
+    [5000, 1000],
+    [300, 300],
+  ])('with a time limit of %s for the job and 1000 for interactive tools has %s', (walltimeMs, wanted) => {
+    const spec = specOf('/run');
+    expect(asInteractive({ ...spec, limits: { ...spec.limits, walltimeMs } }, 't', 1000).limits.walltimeMs).toBe(
+      wanted,
+    );
+  });
+
+  it('is refused for a batch system', () => {
+    const spec: RunSpec = { ...specOf('/run'), batch: { system: 'slurm', gpus: 0, arguments: [] } };
+    expect(() => asInteractive(spec, 't', 1000)).toThrow('send t to slurm');
+  });
+});

@@ -1,0 +1,28 @@
+/** The run of an interactive tool as the toolbox and the resolver leave it. */
+import type { RunSpec } from '../../../../../node/jobs/run-spec.js';
+import type { EntryPoint } from '../../../../../node/toolbox/tool.js';
+
+export const JOB = '0123456789abcdef';
+export const POINT: EntryPoint = {
+  ...{ name: 'Lab', port: 8888, url: '/lab/', keepsPath: false, pathHeader: 'X-Root', variables: ['P'] },
+  spot: { file: 't.xml', line: 1 },
+};
+
+export function specOf(folder: string): RunSpec {
+  return {
+    ...{ job: JOB, attempt: 1, folder, cores: 1, memoryMb: 100 },
+    limits: { walltimeMs: null, logBytesMax: 1000, killGraceMs: 1000, fetchBytesMax: 0 },
+    work: {
+      kind: 'command',
+      outputs: [],
+      command: {
+        ...{ script: 'serve', configFiles: [], environment: {}, entryPoints: [POINT] },
+        failureRules: [{ when: 'output', source: 'stderr', pattern: '.', level: 'fatal', description: '' }],
+      },
+      place: {
+        ...{ kind: 'container', engine: 'podman', image: 'lab', pull: false, reads: [], engineEnvironment: {} },
+        ...{ network: true, limits: false, confined: false },
+      },
+    },
+  };
+}

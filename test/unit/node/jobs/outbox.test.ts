@@ -1,0 +1,92 @@
+import { afterEach, expect, it } from 'vitest';
+import { DELIVERED_KEPT_MS, DELIVERED_MAX, Outbox, type OutboxDeps } from '../../../../node/jobs/handover/outbox.js';
+import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
+import type { JobOutcome } from '../../../../protocol/account/entries.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { FakeLeases } from '../../../fixtures/node/jobs/fakes.js';
+import { ANNA } from '../../../fixtures/node/jobs/world.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+import { MemoryStore } from '../../../support/memory-store.js';
+
+const outboxes: Outbox[] = [];
+
+afterEach(async () => {
+  for (const outbox of outboxes.splice(0)) await outbox.stop();
+});
+
+/** The outbox of a node that is home of nobody. `delivered`: the jobs, in order. */
+async function opened(store = new MemoryStore(), clock = new ManualClock()) {
+  const delivered: string[] = [];
+  const log = { view: async () => ({ get: () => undefined }) } as unknown as OutboxDeps['log'];
+  const blobs = {} as OutboxDeps['blobs'];
+  const home = { deliver: async (_account: string, { id }: JobOutcome) => void delivered.push(id) };
+  const leases = new FakeLeases('node-b');
+  const outbox = new Outbox(
+    { log, leases, store, blobs, clock, logger: silentLogger, home },
+    { retryMs: 1000, retryMaxMs: 1000 },
+  );
+  outboxes.push(outbox);
+  await outbox.start();
+  const rows = async () => {
+    const keys: string[] = [];
+    for await (const [key] of store.iterate(JOB_NAMESPACES.outbox)) keys.push(key);
+    return keys;
+  };
+  const post = async (job: string) => {
+    await outbox.post(ANNA, outcome(job, clock.now()), []);
+    await turn();
+    expect(outbox.size).toBe(0);
+  };
+  return { outbox, store, clock, delivered, rows, post, home };
+}
+
+function outcome(id: string, endedAt: number): JobOutcome {
+  const run = { epoch: 1, attempt: 1, executor: 'node-b', state: 'ok' as const, exitCode: 0, startedAt: endedAt - 5 };
+  return { id, ...run, endedAt, commandLine: '', stdout: '', stderr: '', outputs: {} };
+}
+
+const turn = () => new Promise((resolve) => setImmediate(resolve));
+const numbered = (at: number) => `job${String(at).padStart(5, '0')}`;
+
+it('what was delivered is repeated after an absence of days, until its home answers, and keeps no drain waiting', async () => {
+  const { outbox, clock, delivered, rows, post, home } = await opened();
+  await post('a');
+  await post('b');
+  clock.advance(3 * DELIVERED_KEPT_MS);
+  const { deliver } = home;
+  home.deliver = () => Promise.reject(new Error('the home is down'));
+  outbox.repeatDelivered();
+  await turn();
+  expect(outbox.size).toBe(0);
+  home.deliver = deliver;
+  clock.advance(1000);
+  await turn();
+  expect(delivered).toEqual(['a', 'b', 'b', 'a']);
+  expect(await rows()).toEqual([]);
+});
+
+it('what was delivered is kept for a day, and what its run made may be needed as long', async () => {
+  const { outbox, store, clock, delivered, rows, post } = await opened();
+  const began = clock.now() - 5;
+  await post('a');
+  clock.advance(DELIVERED_KEPT_MS);
+  expect([...outbox.startsOfRuns()]).toEqual([began]);
+  expect(outbox.brings(ANNA, ['a', 'b'])).toEqual(new Set(['a']));
+  await turn();
+  expect(delivered).toEqual(['a', 'a']);
+  clock.advance(DELIVERED_KEPT_MS + 1);
+  expect([...outbox.startsOfRuns()]).toEqual([]);
+  const again = await opened(store, clock);
+  expect(again.outbox.brings(ANNA, ['a'])).toEqual(new Set());
+  expect(again.delivered).toEqual([]);
+  await again.post('b');
+  expect(await rows()).toEqual(['b-1']);
+});
+
+it('the oldest of too many delivered ones make room, and no new one waits', async () => {
+  const { outbox, delivered, rows, post } = await opened();
+  for (let at = 0; at < DELIVERED_MAX + 2; at++) await post(numbered(at));
+  expect(delivered).toHaveLength(DELIVERED_MAX + 2);
+  expect(await rows()).toHaveLength(DELIVERED_MAX);
+  expect(outbox.brings(ANNA, [0, 1, 2].map(numbered))).toEqual(new Set([numbered(2)]));
+});

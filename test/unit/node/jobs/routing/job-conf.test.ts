@@ -1,0 +1,282 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Command } from 'commander';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { readOptions } from '../../../../../bin/cli/options.js';
+import { addValidateCommand } from '../../../../../bin/node-commands/config-validate.js';
+import { NODE_SOURCE } from '../../../../../bin/node-commands/node-source.js';
+import { loadRouting } from '../../../../../node/jobs/routing/load.js';
+import { readSpecification } from '../../../../../node/jobs/routing/native-specification.js';
+import {
+  ADA,
+  ended,
+  folderWith,
+  fromConf,
+  GB,
+  HOUR,
+  job,
+  levels,
+  placed,
+  said,
+} from '../../../../fixtures/node/jobs/routing/support.js';
+
+describe('the examples of the manual', () => {
+  const manual = readFileSync(new URL('../../../../../docs/ROUTING.md', import.meta.url), 'utf8');
+  const [conf = '', tpv = ''] = [...manual.matchAll(/```yaml\n([\s\S]*?)```/g)].map((found) => found[1]);
+  const load = () => fromConf(conf, { 'config/tpv.yml': tpv });
+
+  it('have no problem, and send a tool to its environment with its limits and weights', async () => {
+    const routing = await load();
+    expect(routing.problems).toEqual([]);
+    expect(placed(routing.route(job('cat1', { user: { ...ADA, groups: ['staff', 'course'] } })))).toEqual({
+      environment: 'here',
+      runner: 'local',
+      cores: 2,
+      memoryMb: null,
+      gpus: 0,
+      walltimeMs: HOUR,
+      outputBytesMax: 100 * GB,
+      env: { LC_ALL: 'C' },
+      setUp: '. "/srv/galaxy/env.sh"',
+      submitArguments: [],
+      claim: {
+        priority: 10,
+        weight: 2,
+        group: { name: 'course', weight: 0.5 },
+        limits: [{ key: 'user:u1:registered:', max: 8, say: 'each user may run 8 jobs at a time' }],
+      },
+    });
+    expect(said(routing.route(job('upload1')))).toBe('placed in here');
+    expect(routing.resubmit(job('cat1'), ended('memory_limit_reached'))).toBeUndefined();
+    const { resubmitted } = routing.resubmit(job('cat1'), ended('walltime_reached')) ?? {};
+    const long = { environment: 'long', cores: 4, memoryMb: 16_384, walltimeMs: 72 * HOUR };
+    expect(placed(routing.route(job('cat1', { resubmitted })))).toMatchObject(long);
+  });
+
+  it('size a job by its input and its user, and give it more at each attempt', async () => {
+    const routing = await load();
+    let facts = job('bowtie2');
+    const runs = [];
+    for (;;) {
+      const { cores, memoryMb, walltimeMs, env, submitArguments } = placed(routing.route(facts));
+      runs.push([cores, memoryMb, walltimeMs, env.SORT_MEMORY, ...submitArguments]);
+      const again = routing.resubmit(facts, ended('memory_limit_reached'));
+      if (!again) break;
+      facts = { ...facts, resubmitted: again.resubmitted };
+    }
+    expect(runs).toEqual([1, 2, 3].map((n) => [8, n * 32_768, n * 12 * HOUR, `${n * 4}G`, '--partition=main']));
+    expect(said(routing.route(job('bowtie2', { inputBytes: 5 })))).toBe('placed in this_machine');
+    expect(said(routing.route(job('bowtie2', { inputBytes: 600 * GB })))).toBe(
+      'fails: 600 GB are too many for this tool.',
+    );
+    const student = routing.route(job('bowtie2', { user: { ...ADA, email: 'bo@students.example.org' } }));
+    expect(placed(student)).toMatchObject({ cores: 4, memoryMb: 16_384 });
+    expect(student.steps.join('\n')).toMatch(/this_machine \(.*tpv.yml:\d+\) does not take it: cores 4 is above/);
+    expect(student.steps).toContain('A limit holds for it: 200 jobs in cluster may run at a time.');
+  });
+});
+
+describe('job_conf.yml', () => {
+  it('is not needed', async () => {
+    const routing = await loadRouting({ jobConf: null, tpv: [] }, { cores: 2, memoryMb: 100, walltimeMs: 5 });
+    expect(routing.isEmpty).toBe(true);
+    const claim = { priority: 0, weight: 1, limits: [] };
+    expect(placed(routing.route(job('x')))).toMatchObject({ environment: 'local', cores: 2, memoryMb: 100, claim });
+    expect(routing.resubmit(job('x'), ended('unknown_error'))).toBeUndefined();
+  });
+
+  it('holds the jobs of other runners, of Python and of addresses, and no others', async () => {
+    const routing = await fromConf(`
+runners:
+  k8s: {load: "galaxy.jobs.runners.kubernetes:KubernetesJobRunner"}
+  grid: {load: "galaxy.jobs.runners.drmaa:DRMAAJobRunner"}
+execution:
+  default: old
+  environments:
+    - {id: old, runner: grid, params: {nativeSpecification: "--comment='a b' -c 3 --mem-per-cpu=1G"}}
+    - {id: sge, runner: grid, nativeSpecification: -pe smp 4}
+    - {id: pods, runner: k8s}
+    - {id: rule, runner: dynamic, type: python, function: pick}
+    - {id: far, runner: dynamic, function: map_tool_to_destination, tpv_config_files: ["https://me:pw@db.invalid/t.yml"]}
+tools:
+  - {id: a, environment: sge}
+  - {id: shed.example/repos/o/r/B, destination: pods}
+  - {id: shed.example/repos/o/r/c/1.0, environment: rule}
+  - {id: d, environment: far}
+  - {id: e, environment: typo}
+  - {id: f, handler: special}
+`);
+    expect(levels(routing).sort()).toEqual([
+      'error tool e',
+      'note runner k8s',
+      ...['far', 'pods', 'rule', 'sge'].map((id) => `waits environment ${id}`),
+    ]);
+    expect(said(routing.route(job('a')))).toMatch(/^waits: environment sge \(.*job_conf.yml:9\): .*DRMAA/);
+    expect(said(routing.route(job('b')))).toMatch(/^waits: .*KubernetesJobRunner/);
+    expect(said(routing.route(job('c')))).toMatch(/^waits: .*pick is Python/);
+    expect(said(routing.route(job('d')))).toMatch(/^waits: .* https:..db.invalid.t.yml is not fetched. Download/);
+    expect(said(routing.route(job('e')))).toMatch(/^waits: .*no environment with the id or tag typo/);
+    for (const facts of [job('f'), job('c', { tool: { id: 'c', version: '2.0' } })]) {
+      const expected = { runner: 'slurm', cores: 3, memoryMb: 3072, submitArguments: ['--comment=a b'] };
+      expect(placed(routing.route(facts))).toMatchObject(expected);
+    }
+  });
+
+  it('spreads the jobs of a tag, each always to the same environment', async () => {
+    const routing = await fromConf(
+      'execution: {default: t, environments: {a: &a {runner: local, tags: [t]}, b: {<<: *a}}}',
+    );
+    const all = () =>
+      Array.from({ length: 200 }, (_, n) => placed(routing.route(job('x', { job: `j${n}` }))).environment);
+    expect(all()).toEqual(all());
+    expect(Math.abs(all().filter((id) => id === 'a').length - 100)).toBeLessThan(30);
+  });
+
+  it('keeps the order of env, and leaves to the shell what needs it', async () => {
+    const routing = await fromConf(`
+execution:
+  environments:
+    a:
+      runner: local
+      env: [{name: A, value: 1}, {name: PATH, value: "/x:$PATH"}, {execute: ulimit -c 0}, {name: B, value: "it's"}]`);
+    expect(placed(routing.route(job('x')))).toMatchObject({
+      env: { A: '1', B: "it's" },
+      setUp: `export PATH="/x:$PATH"\nulimit -c 0\nexport B='it'\\''s'`,
+    });
+  });
+
+  it('gives each limit a key that those share who count together', async () => {
+    const routing = await fromConf(`
+limits:
+  - {type: registered_user_concurrent_jobs, value: 0}
+  - {type: anonymous_user_concurrent_jobs, value: 1}
+  - {type: destination_user_concurrent_jobs, id: local, value: 2}
+  - {type: environment_total_concurrent_jobs, id: local, value: 3}
+  - {type: tool_user_concurrent_jobs, id: x, value: 4}
+  - {type: tool_total_concurrent_jobs, id: x, value: 5}
+  - {type: group_concurrent_jobs, id: g, value: 6}
+  - {type: walltime, value: 24:00:00}
+fairness: {users: {ada: {priority: -1}}}`);
+    const limits = (...of: Parameters<typeof job>) =>
+      placed(routing.route(job(...of))).claim.limits.map(({ key, max }) => `${key} ${max}`);
+    expect(limits('x', { user: { ...ADA, groups: ['g'] } })).toEqual([
+      'user:u1:environment:local 2',
+      'environment:local 3',
+      'user:u1:tool:x 4',
+      'tool:x 5',
+      'group:g 6',
+    ]);
+    expect(limits('y', { user: { ...ADA, id: 'v', email: '' } })).toEqual([
+      'user:v:anonymous: 1',
+      'user:v:environment:local 2',
+      'environment:local 3',
+    ]);
+    expect(placed(routing.route(job('y')))).toMatchObject({ walltimeMs: 24 * HOUR, claim: { priority: -1 } });
+  });
+
+  it.each([
+    'limits: [{type: registered_user_jobs, value: 1}]',
+    'limits: [{type: tool_total_concurrent_jobs, value: 1}]',
+    'limits: [{type: walltime, value: long}]',
+    'fairness: {users: {ada: {weight: 0}}}',
+    'tools: [{environment: local}]',
+    'execution: {environments: {a: {runner: local}, b: {runner: local}}}',
+    'execution: {environments: {a: {runner: local, local_slots: many}}}',
+    'execution: {environments: {a: {runner: local, env: [{name: "A B"}]}}}',
+    'execution: {environments: {a: {runner: slurm, native_specification: --nodes=2}}}',
+    'execution: {environments: {a: 7}}',
+  ])('runs no job as if this mistake were not there: %s', async (text) => {
+    const routing = await fromConf(text);
+    expect(routing.problems).toMatchObject([{ level: 'error', line: 1 }]);
+    expect(routing.route(job('x')).is).toBe('waits');
+  });
+
+  it.each([
+    ['<job_conf/>', /it is XML/],
+    ['a: [', /line 1/],
+    ['- a', /not a mapping/],
+    ['execution: 3', /execution is not a mapping/],
+    [
+      'execution: {environments: {t: {runner: dynamic, function: map_tool_to_destination, tpv_config_files: no.yml}}}',
+      /no such file/,
+    ],
+  ])('is refused as a whole: %s', (text, why) => expect(fromConf(text)).rejects.toThrow(why));
+
+  it('is found within galaxy.yml, and finds files from the root of Galaxy', async () => {
+    const dispatcher = '{runner: dynamic, function: map_tool_to_destination, tpv_config_files: [config/t.yml]}';
+    const routing = await fromConf(`galaxy: {job_config: {execution: {environments: {t: ${dispatcher}}}}}`, {
+      'config/t.yml': 'destinations: {d: {runner: local}}',
+    });
+    expect(said(routing.route(job('x')))).toBe('placed in d');
+  });
+});
+
+describe('resubmitting', () => {
+  const withEntry = (entry: string) =>
+    fromConf(`execution: {environments: {a: {runner: local, resubmit: [${entry}]}}}`);
+
+  it('has an end, whatever the condition', async () => {
+    const routing = await withEntry('{delay: attempt * 1.5}');
+    const following = (count: number) => routing.resubmit(job('x', { resubmitted: { count } }), ended('unknown_error'));
+    expect(following(9)).toMatchObject({ resubmitted: { count: 10 }, delayMs: 15_000 });
+    expect(following(10)).toBeUndefined();
+  });
+
+  it('holds a failed job whose condition cannot be evaluated, until the file is mended', async () => {
+    const routing = await withEntry('{condition: job.is_cheap}');
+    expect(levels(routing)).toEqual(['waits environment a']);
+    expect(routing.route(job('x')).is).toBe('placed');
+    const facts = job('x', { resubmitted: routing.resubmit(job('x'), ended('unknown_error'))?.resubmitted });
+    expect(routing.route(facts).is).toBe('waits');
+    expect((await withEntry('{condition: seconds_running < 60 and attempt == 1}')).route(facts).is).toBe('placed');
+    expect((await withEntry('{condition: walltime_reached}')).route(facts).is).toBe('fails');
+  });
+});
+
+describe('a native specification', () => {
+  it.each([
+    ['-t 90', { walltimeMs: 1.5 * HOUR, rest: [] }],
+    ['--time=1:30', { walltimeMs: 90_000 }],
+    ['--time 1-2:30', { walltimeMs: 26.5 * HOUR }],
+    ['--time=0 --mem=0', { walltimeMs: null, memoryMb: null }],
+    ['-N1 -n2 --cpus-per-task=3 -p a', { cores: 6, rest: ['-N1', '-p', 'a'] }],
+    ['--gres=tmp:9,gpu:a100:2 --mem=2048K', { gpus: 2, memoryMb: 2, rest: ['--gres=tmp:9,gpu:a100:2'] }],
+  ])('says what a job gets: %s', (text, expected) => expect(readSpecification(text)).toMatchObject(expected));
+
+  it.each(['--mem=None', '--time', '-J "a'])('is refused: %s', (text) => {
+    expect(readSpecification(text)).toBeTypeOf('string');
+  });
+});
+
+describe('config validate', () => {
+  async function validate(text: string, ...more: string[]) {
+    const folder = folderWith({ 't.yml': text });
+    onTestFinished(() => void vi.restoreAllMocks());
+    let out = '';
+    vi.spyOn(process.stdout, 'write').mockImplementation((chunk: unknown, done?: unknown) => {
+      out += String(chunk);
+      if (typeof done === 'function') done();
+      return true;
+    });
+    const code = new Promise((resolve) =>
+      vi.spyOn(process, 'exit').mockImplementation((given) => resolve(given) as never),
+    );
+    const config = new Command();
+    addValidateCommand(config, (flags) => readOptions(NODE_SOURCE, flags));
+    const set = `jobs.tpv=[${join(folder, 't.yml')}]`;
+    void config.parseAsync(['validate', '--data', folder, '--set', set, ...more], { from: 'user' });
+    return { code: await code, out };
+  }
+
+  it('passes with notes', async () => {
+    const { code, out } = await validate('destinations: {d: {runner: local, params: {docker_enabled: true}}}');
+    expect(out).toMatch(/^note: destination d \(.*t.yml:1\): Without effect here: docker_enabled.\n.* are valid.\n$/);
+    expect(code).toBe(0);
+  });
+
+  it('fails for a rule that makes jobs wait', async () => {
+    const { code, out } = await validate('destinations: {d: {runner: local, cores: app.cores}}', '--json');
+    expect(JSON.parse(out)).toMatchObject({ valid: false, problems: [{ level: 'waits', entity: 'destination d' }] });
+    expect(code).toBe(1);
+  });
+});

@@ -1,0 +1,96 @@
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, describe, expect, it } from 'vitest';
+import { damageOfRun, keepRun, readKeptRun, removeRun, stateFolder } from '../../../../node/jobs/handler/run-state.js';
+import type { RunSpec, RunWork } from '../../../../node/jobs/run-spec.js';
+import { runName } from '../../../../node/jobs/runners/run-name.js';
+import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
+import { POINT } from './interactive/spec.js';
+
+const root = mkdtempSync(join(tmpdir(), 'run-state-'));
+const folder = join(root, 'j-1');
+mkdirSync(stateFolder(folder));
+afterAll(() => rmSync(root, { recursive: true }));
+
+const rule: Required<DiscoverRule> = {
+  ...{ pattern: '.*', directory: '', format: 'txt', genomeBuild: 'hg38', sortBy: 'name', sortReverse: false },
+  ...{ recurse: true, matchRelativePath: false, visible: true, assignPrimary: false },
+  ...{ sortNumeric: false, fromProvidedMetadata: false },
+};
+const work: Required<Extract<RunWork, { kind: 'command' }>> = {
+  ...{ kind: 'command', sharedHome: '/home', setUp: 'true', environment: { A: 'b' } },
+  command: {
+    ...{ script: 'true', commandLine: 'true', versionScript: 'echo 1', home: 'shared', confine: 'sandbox' },
+    ...{ configFiles: [{ path: '/c', text: '' }], environment: {}, providedMetadataFile: 'galaxy.json' },
+    entryPoints: [POINT],
+    failureRules: [
+      { when: 'exit-code', from: -1, to: 1e20, level: 'fatal_oom', description: '' },
+      { when: 'output', source: 'both', pattern: '.', level: 'log', description: '' },
+    ],
+  },
+  outputs: [{ name: 'o', file: '/o', extension: 'auto', metadata: { names: ['a', null] }, discover: [rule] }],
+  collections: [{ name: 'c', collectionType: 'list', discover: [rule] }],
+  links: [{ path: '/a', target: '/b', stays: { name: 'a', size: 0, changedAt: 1.5 } }],
+  place: {
+    ...{ kind: 'container', engine: 'podman', image: 'lab', reads: ['/b'], engineEnvironment: {} },
+    ...{ pull: false, network: false, limits: true, confined: true },
+  },
+};
+const spec: Required<RunSpec> = {
+  request: 'ticket-4711',
+  ...{ job: 'j', attempt: 1, folder, work, cores: 1, memoryMb: 100, slots: 0 },
+  limits: { walltimeMs: null, logBytesMax: 1, killGraceMs: 1, fetchBytesMax: 0, coresMax: 0.5, privateHosts: [] },
+  batch: { system: 'slurm', gpus: 0, arguments: [] },
+  bounds: { by: 'cgroup v2', folder: '/group' },
+  facts: { commandLine: 'true', inputBlobs: { d: 'b' }, epoch: 0 },
+};
+
+function readBack(changes: object): RunSpec | undefined {
+  keepRun({ spec: { ...spec, ...changes }, machineBoot: '', givenAt: 0 });
+  return readKeptRun(folder)?.spec;
+}
+
+describe('a run that is kept on the disk', () => {
+  it.each<[string, object]>([
+    ['a container', {}],
+    ['a sandbox', { work: { ...work, place: { kind: 'sandbox', reads: [] } } }],
+    ['older control groups', { bounds: { by: 'cgroup v1', memory: '/m', pids: '/p', cpu: '/c' } }],
+    ['limits of single processes', { bounds: { by: 'prlimit', program: '/prlimit' } }],
+    ['fields of another version', { more: 1, work: { ...work, more: 2 } }],
+  ])('is read as it was written, with %s', (_case, changes) => {
+    expect(readBack(changes)).toEqual({ ...spec, ...changes });
+  });
+
+  it('is found though it has numbers that JSON cannot write', () => {
+    const endless = Number.POSITIVE_INFINITY;
+    expect(readBack({ memoryMb: endless, limits: { ...spec.limits, memoryMbMax: endless } })?.limits).toEqual(
+      spec.limits,
+    );
+  });
+
+  it.each<[string, object]>([
+    ['a command without rules', { work: { ...work, command: { script: 'true' } } }],
+    ['an output without a file', { work: { ...work, outputs: [{ name: 'o', extension: 'txt' }] } }],
+    ['an unknown engine', { work: { ...work, place: { ...work.place, engine: 'rm' } } }],
+    ['a control group without a folder', { bounds: { by: 'cgroup v2' } }],
+    ['no limits', { limits: {} }],
+  ])('is not taken up with %s, and says where it is damaged', (_case, changes) => {
+    expect(readBack(changes)).toBeUndefined();
+    expect(damageOfRun(folder)).toMatch(new RegExp(`^its run.json is damaged at spec.${Object.keys(changes)[0]}`));
+  });
+
+  it('has the name under which every version looks for it', () => {
+    expect(runName('j-1', 'abc')).toBe('galaxy-j-1-ba7816bf');
+  });
+});
+
+it('a run is removed whole, and nothing that its links lead to', async () => {
+  const place = join(root, 'removed');
+  const [theirs, full, linked] = [join(place, 'theirs'), join(place, 'a-1'), join(place, 'b-1')];
+  for (const one of [theirs, join(full, 'working', 'deep'), stateFolder(full)]) mkdirSync(one, { recursive: true });
+  for (const one of [theirs, full, join(full, 'working', 'deep')]) writeFileSync(join(one, 'file'), '');
+  for (const link of [linked, join(full, 'outputs')]) symlinkSync(theirs, link);
+  for (const run of [full, linked]) await removeRun(run);
+  expect(readdirSync(place, { recursive: true }).sort()).toEqual(['theirs', 'theirs/file']);
+});

@@ -1,0 +1,59 @@
+import { expect, it } from 'vitest';
+import { nameTags } from '../../../../../node/jobs/submit/name-tags.js';
+import { planImplicit, planSubmission } from '../../../../../node/jobs/submit/submission.js';
+import { planToolRun } from '../../../../../node/jobs/submit/tool-run.js';
+import { fakeContext, id } from '../../../../fixtures/node/toolbox/fake-context.js';
+
+it('only name: tags go on, each once, and no more than an entry has room for', () => {
+  expect(nameTags([['name:a', 'group:b', 'plain'], undefined, ['name:c', 'name:a']])).toEqual(['name:a', 'name:c']);
+  expect(nameTags([Array.from({ length: 500 }, (_, number) => `name:${number}`)])).toHaveLength(100);
+});
+
+it('what a tool makes carries the name: tags of its inputs and of the collections around them', () => {
+  const base = fakeContext([{ id: id(1), hid: 1 }]);
+  const dataset = base.dataset(id(1))!;
+  const tagged = { ...dataset, record: { ...dataset.record, tags: ['name:in', 'group:x'] } };
+  const context = {
+    ...base,
+    dataset: () => tagged,
+    collection: () => ({
+      id: 'l',
+      name: 'l',
+      hid: 2,
+      collectionType: 'list',
+      elements: [],
+      tags: ['name:list', 'plain'],
+    }),
+  };
+  const output = { name: 'out', label: 'Out', extension: 'txt', hidden: false, fromWorkDir: undefined };
+  const collection = {
+    name: 'c',
+    label: 'C',
+    collectionType: 'list',
+    hidden: false,
+    extension: 'txt',
+    genomeBuild: undefined,
+    discover: [],
+  };
+  const toolbox = {
+    expand: () => ({
+      jobs: [{ state: {}, inputs: { in: [{ kind: 'dataset' as const, id: id(1) }] } }],
+      errors: {},
+      mapOver: { collectionType: 'list', identifiers: [['a']], over: [{ path: 'in', id: 'l' }] },
+    }),
+    outputPlan: () => ({ outputs: [output], collections: [collection] }),
+  };
+  const plan = planToolRun(toolbox, { id: 't', version: '1' } as never, {}, context);
+  if ('errors' in plan) throw new Error('refused');
+  const [submission] = plan.submissions;
+  expect(submission?.tags).toEqual(['name:list', 'name:in']);
+  const identity = { job: id(9), output: (name: string) => name };
+  const { drafts } = planSubmission(submission!, identity, 3, 0);
+  const made = drafts.filter(({ type }) => type.endsWith('.created')).map(({ type, payload }) => [type, payload.tags]);
+  expect(made).toEqual([
+    ['dataset.created', ['name:list', 'name:in']],
+    ['collection.created', ['name:list', 'name:in']],
+  ]);
+  const implicit = planImplicit(plan.implicit, plan.submissions, [identity], 1, 0);
+  expect(implicit.drafts[0]?.payload.tags).toEqual(['name:list', 'name:in']);
+});

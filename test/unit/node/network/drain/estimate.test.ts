@@ -1,0 +1,34 @@
+import { expect, it } from 'vitest';
+import { estimate, limitsText } from '../../../../../node/network/drain/estimate.js';
+import { stretchedMs } from '../../../../../node/network/replication/hours.js';
+
+const HOUR_MS = 3_600_000;
+const at = (hour: number) => new Date(2026, 0, 10, hour);
+const TO_SEND = { first: 10e6, further: 30e6 };
+const LIMITS = { at: at(12).getTime(), isLifted: false, maxBytesPerSecond: 1e6 };
+
+it.each([
+  [23, 2, 2],
+  [12, 2, 12],
+  [12, 8, 18],
+  [5, 2, 18],
+  [6, 17, 65],
+  [12, 0, 0],
+])('begun at %i:00, %i hours of copying at night take %i', (hour, work, takes) => {
+  expect(stretchedMs('22:00-06:00', at(hour), work * HOUR_MS)).toBe(takes * HOUR_MS);
+});
+
+it('an estimate goes by the cap or by the measured rate, whichever is lower', () => {
+  expect(estimate(TO_SEND, undefined, LIMITS)).toMatchObject({ ms: 40_000, firstMs: 10_000, basis: 'cap' });
+  expect(estimate(TO_SEND, 9e6, LIMITS).ms).toBe(40_000);
+  expect(estimate(TO_SEND, 0.5e6, LIMITS)).toMatchObject({ ms: 80_000, basis: 'measured' });
+});
+
+it('an estimate counts the wait for the hours, and names it even when no rate is known', () => {
+  const limits = { ...LIMITS, hours: '22:00-06:00' };
+  expect(estimate(TO_SEND, undefined, limits).ms).toBe(10 * HOUR_MS + 30_000);
+  const unknown = estimate(TO_SEND, undefined, { ...limits, maxBytesPerSecond: null });
+  expect(unknown.ms).toBeNull();
+  expect(limitsText(unknown)[0]).toContain('wait 10.0 h for the hours 22:00-06:00');
+  expect(estimate(TO_SEND, 1e6, { ...limits, isLifted: true })).toMatchObject({ ms: 40_000, basis: 'capped-before' });
+});

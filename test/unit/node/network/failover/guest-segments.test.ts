@@ -1,0 +1,85 @@
+import { describe, expect, it } from 'vitest';
+import { Sessions } from '../../../../../node/accounts/auth/session.js';
+import { hasNoGap, newestLease } from '../../../../../node/network/failover/held-log.js';
+import { createSegmentTrust } from '../../../../../protocol/log/segment-trust.js';
+import { openAccountLog } from '../../../../../protocol/log/store-account-log.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { issueCredential } from '../../../../../protocol/trust/credential.js';
+import { issueGuestLease } from '../../../../../protocol/trust/guest-lease.js';
+import { NodeKey } from '../../../../../protocol/trust/identity.js';
+import { issueLease } from '../../../../../protocol/trust/lease.js';
+import {
+  ACCOUNT,
+  copy,
+  HISTORY,
+  historyCreated,
+  historyRenamed,
+  manualClock,
+  runsFor,
+} from '../../../../fixtures/protocol/log/fixture.js';
+import { seededRandom } from '../../../../fixtures/protocol/wire/fixture.js';
+import { MemoryStore } from '../../../../support/memory-store.js';
+
+const key = (digit: number) => NodeKey.fromSeed(new Uint8Array(32).fill(digit));
+const [coordinator, home, standIn, other] = await Promise.all([key(1), key(2), key(3), key(4)]);
+const clock = manualClock();
+const random = seededRandom();
+const lease = issueLease(coordinator, { account: ACCOUNT, epoch: 7, node: home.peerId }, 0);
+
+function credentialOf({ peerId }: NodeKey, signer = coordinator): string {
+  return issueCredential(signer, { network: 'lab', peerId, name: 'Lyon', nodeNumber: 2, location: null }, 0).token;
+}
+
+const guestLease = (more = {}) => issueGuestLease(standIn, { lease, credential: credentialOf(standIn), ...more });
+
+/** It writes whatever it is told to, as a broken member would. */
+function logOf(signer: NodeKey, token = '') {
+  const trust = createSegmentTrust({ signer, coordinator: () => coordinator.peerId });
+  const leases = { current: (account: string) => ({ account, epoch: 7, token }) };
+  return openAccountLog({ store: new MemoryStore(), clock, random, log: silentLogger, leases, trust }, { folder: '' });
+}
+
+describe('a guest segment', () => {
+  it('is merged by the home; a holder of it alone knows the home, and that it lacks what lies below', async () => {
+    const [atHome, guest, holder] = await Promise.all([logOf(home, lease), logOf(standIn, guestLease()), logOf(other)]);
+    await atHome.append(ACCOUNT, () => [historyCreated()]);
+    await copy(atHome, guest);
+    await guest.append(ACCOUNT, () => [historyRenamed('renamed as a guest')]);
+    for (const run of await runsFor(guest, atHome, ACCOUNT)) await holder.receive(run);
+    expect(await newestLease(holder, ACCOUNT, coordinator.peerId)).toBe(lease);
+    expect(await hasNoGap(holder, ACCOUNT)).toBe(false);
+    await copy(holder, atHome);
+    expect(await hasNoGap(atHome, ACCOUNT)).toBe(true);
+    expect((await atHome.view(ACCOUNT)).get('history', HISTORY)?.name).toBe('renamed as a guest');
+  });
+
+  const forged = issueLease(standIn, { account: ACCOUNT, epoch: 7, node: home.peerId }, 0);
+  it.each([
+    ['a credential of its own making', { credential: credentialOf(standIn, standIn) }, historyCreated()],
+    ["another member's credential", { credential: credentialOf(other) }, historyCreated()],
+    ['a lease of its own making', { lease: forged }, historyCreated()],
+    ['a new password', {}, { type: 'account.updated', payload: { id: ACCOUNT, passwordHash: 'x' } }],
+    ['a settled number', {}, { type: 'item.hid', payload: { kind: 'dataset', id: HISTORY, hid: 3 } }],
+  ])('is refused with %s', async (_what, enclosed, draft) => {
+    const [guest, holder] = await Promise.all([logOf(standIn, guestLease(enclosed)), logOf(other)]);
+    await guest.append(ACCOUNT, () => [draft]);
+    await expect(copy(guest, holder)).rejects.toMatchObject({ code: 'log/untrusted' });
+    expect(await holder.vector(ACCOUNT)).toEqual({});
+  });
+});
+
+it('a sign-in at a stand-in counts at other members only around an outage of the coordinator', () => {
+  const at = (signer: NodeKey, takesDetours: boolean, isMember = true) =>
+    new Sessions(
+      {
+        ...{ clock, random, signer },
+        leases: { current: (account) => ({ account, epoch: 7, token: guestLease(), standIn: signer.peerId }) },
+        trust: () => ({ issuers: [], coordinator: coordinator.peerId, admits: () => isMember, takesDetours }),
+      },
+      { sessionHours: 12 },
+    );
+  const { token } = at(standIn, true).issue(ACCOUNT);
+  expect(at(other, true).open(token)?.account).toBe(ACCOUNT);
+  expect(at(other, false).open(token)).toBeUndefined();
+  expect(at(other, true, false).open(token)).toBeUndefined();
+});

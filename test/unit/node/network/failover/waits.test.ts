@@ -1,0 +1,55 @@
+import { expect, it } from 'vitest';
+import { Detours } from '../../../../../node/network/failover/detours.js';
+import { GuestLeases } from '../../../../../node/network/failover/guest-leases.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { NodeKey } from '../../../../../protocol/trust/identity.js';
+import { drive } from '../../../../fixtures/node/network/drain/world.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+import { MemoryStore } from '../../../../support/memory-store.js';
+
+const signer = await NodeKey.fromSeed(new Uint8Array(32).fill(1));
+const never = () => new Promise<never>(() => {});
+const nothing = async () => undefined;
+
+/** No other node ever answers. */
+function world() {
+  const clock = new ManualClock();
+  const leases = { current: () => undefined, movedTo: () => undefined, onChange: () => () => {} };
+  const guests = new GuestLeases({ store: new MemoryStore(), held: leases });
+  const detours = new Detours({
+    ...{ self: signer.peerId, signer, coordinator: '', credential: '', leases, guests, clock, logger: silentLogger },
+    ...{ ask: never, hints: never, accountNamed: never, locate: never },
+    homes: { status: () => ({ at: 'elsewhere', home: undefined }), whenHere: never, leave: never },
+    log: { vector: async () => ({}), read: never, adopted: nothing, seal: nothing, unseal: () => {} },
+    courier: { pull: never, offerAccount: never },
+    uploads: { leave: nothing, stay: () => {}, hasUnused: () => false },
+    work: { resume: nothing, release: nothing },
+    holders: { list: () => [] },
+    registration: { registered: false, refusal: undefined },
+    livenessOf: () => undefined,
+    allReadGuests: () => true,
+    isLeaving: () => false,
+  });
+  return { clock, guests, detours };
+}
+
+it('a stand-in whose log has no gap does not wait for a member that hangs', async () => {
+  const { clock, guests, detours } = world();
+  const lease = { account: 'ada', epoch: 1, home: 'gone', token: 'lease' };
+  const began = clock.monotonic();
+  await drive(
+    clock,
+    detours.standIn.open('ada', [{ peer: 'slow', role: 'ready', lease }], new AbortController().signal),
+  );
+  expect(guests.isOpen('ada')).toBe(true);
+  expect(clock.monotonic() - began).toBeLessThan(10_000);
+});
+
+it('a request is refused in time while its way is still being looked for', async () => {
+  const { clock, detours } = world();
+  const began = clock.monotonic();
+  await expect(drive(clock, detours.wayTo({ login: 'ada' }, 'client'))).rejects.toMatchObject({
+    code: 'detour/no-way',
+  });
+  expect(clock.monotonic() - began).toBeLessThan(20_000);
+});

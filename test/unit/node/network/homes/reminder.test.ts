@@ -1,0 +1,77 @@
+import { describe, expect, it } from 'vitest';
+import { type ReminderDeps, remindDirectory } from '../../../../../node/network/homes/reminder.js';
+import { directoryErrors } from '../../../../../protocol/calls/directory-errors.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+
+/** A node with accounts at home under these epochs, others that went to `other`, and a directory that takes what it is told. */
+function world(held: Record<string, number>, gone: Record<string, number> = {}) {
+  const told: string[] = [];
+  const lease = (account: string) => ({ account, epoch: held[account] ?? -1, token: `lease ${held[account]}` });
+  const deps: ReminderDeps = {
+    self: 'me',
+    leases: {
+      accounts: () => Object.keys(held),
+      current: (account) => (account in held ? lease(account) : undefined),
+      movedTo: (account) => (account in gone ? { epoch: gone[account] ?? 0, home: 'other' } : undefined),
+    },
+    log: {
+      view: async (account) =>
+        ({
+          get: () => ({ email: `${account}@example.org`, username: account, passwordHash: 'hash' }),
+          list: (kind: string) => [{ hash: `${kind} of ${account}`, revoked: true }],
+        }) as never,
+    },
+    directory: {
+      restore: async ({ account, email, lease: token }) => {
+        if (account === 'taken') throw directoryErrors('email-taken');
+        told.push(`${email} ${token}`);
+        const home = account === 'outdated' ? 'other' : 'me';
+        return { account, email, username: account, passwordHash: 'hash', home, epoch: held[account] ?? 0 };
+      },
+      wentOn: async (account, { epoch, home }) => {
+        told.push(`${account} went to ${home} ${epoch}`);
+      },
+      putKey: async ({ hash, revoked }) => {
+        told.push(`${hash} ${revoked}`);
+      },
+    },
+    logger: silentLogger,
+  };
+  return { deps, told };
+}
+
+const listing = (all: Record<string, number>) =>
+  new Map(Object.entries(all).map(([account, epoch]) => [account, { epoch, token: `lease ${epoch}` }]));
+
+describe('reminding a restored directory', () => {
+  it('says nothing when it knows everything', async () => {
+    const { deps, told } = world({ a: 3 });
+    await remindDirectory(deps, listing({ a: 3 }), false);
+    expect(told).toEqual([]);
+  });
+
+  it('tells of accounts that it lacks or has under an older lease, and where others went', async () => {
+    const { deps, told } = world({ a: 3, b: 9, c: 4, outdated: 2 }, { d: 8 });
+    const listed = listing({ a: 3, b: 5, d: 7 });
+    await remindDirectory(deps, listed, false);
+    expect(told).toEqual([
+      'd went to other 8',
+      'b@example.org lease 9',
+      'key of b true',
+      'identity of b true',
+      'c@example.org lease 4',
+      'key of c true',
+      'identity of c true',
+      'outdated@example.org lease 2',
+      'key of outdated true',
+      'identity of outdated true',
+    ]);
+    expect(listed).toEqual(listing({ a: 3, b: 9, c: 4 }));
+  });
+
+  it('tells of all in a new term, and goes on past one whose address somebody else has', async () => {
+    const { deps, told } = world({ taken: 1, a: 3 });
+    await remindDirectory(deps, listing({ a: 3 }), true);
+    expect(told).toEqual(['a@example.org lease 3', 'key of a true', 'identity of a true']);
+  });
+});

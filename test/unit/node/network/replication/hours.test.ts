@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest';
+import { HOURS, isWithin } from '../../../../../node/network/replication/hours.js';
+
+it.each([
+  ['22:00-06:00', '21:59', false],
+  ['22:00-06:00', '22:00', true],
+  ['22:00-06:00', '05:59', true],
+  ['22:00-06:00', '06:00', false],
+  ['08:30-09:00', '08:29', false],
+  ['08:30-09:00', '08:45', true],
+  ['07:00-07:00', '12:00', true],
+])('the hours %s at %s: %s', (hours, time, expected) => {
+  expect(HOURS.test(hours)).toBe(true);
+  expect(isWithin(hours, new Date(`2026-12-23T${time}:00`))).toBe(expected);
+});
+
+it.each(['24:00-06:00', '22-6', '22:00', '22:00-06:60'])('%s are no hours', (text) => {
+  expect(HOURS.test(text)).toBe(false);
+});

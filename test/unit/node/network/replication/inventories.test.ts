@@ -1,0 +1,144 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
+import { Inventories, nextTurnAt } from '../../../../../node/network/replication/inventories.js';
+import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
+import { driveUntil, evenRandom as random } from '../../../../fixtures/node/network/drain/world.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+import { MemoryStore } from '../../../../support/memory-store.js';
+import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
+
+const HOUR_MS = 3_600_000;
+const DAY_MS = 24 * HOUR_MS;
+const running: { stop(): Promise<void> }[] = [];
+
+afterEach(async () => {
+  for (const part of running.splice(0)) await part.stop();
+});
+
+/** `held`: the holders, a letter each → the blobs that they have and have confirmed. */
+async function world(held: Record<string, string[]>) {
+  const clock = new ManualClock();
+  const store = new MemoryStore();
+  const ledger = new Ledger({ store, clock });
+  await ledger.start();
+  const holders = new FakeHolders([...'abc'].map((peer) => new FakeHolder(peer)));
+  for (const [peers, blobs] of Object.entries(held)) {
+    await ledger.track(blobs.map((blob) => ({ blob, size: 10 })));
+    for (const peer of peers) {
+      await ledger.confirmBlobs(peer, `store of ${peer}`, blobs);
+      for (const blob of blobs) holders.of(peer).blobs.add(blob);
+    }
+  }
+  const lane = new FakeLanes(holders);
+  const deps = { store, ledger, lane, holders, clock, logger };
+  const start = async () => {
+    const inventories = new Inventories(deps, { self: 'self', intervalMs: DAY_MS });
+    await inventories.start();
+    running.push(inventories);
+    return inventories;
+  };
+  const until = (holds: () => boolean | Promise<boolean>) => driveUntil(clock, holds, 300_000);
+  const pass = (ms: number, end = clock.monotonic() + ms) => until(() => clock.monotonic() >= end);
+  const askedOf = (peer: string) => lane.asked.filter((one) => one.peer === peer).flatMap(({ blobs }) => blobs);
+  const copies = async (blob: string) => (await ledger.blob(blob))?.confirmations.map(({ peer }) => peer).join('');
+  return { ...deps, start, until, pass, askedOf, copies };
+}
+
+describe('inventories', () => {
+  it('are compared once a day, each holder about what it has confirmed', async () => {
+    const { start, pass, askedOf } = await world({ ab: ['x'], ac: ['y'] });
+    const inventories = await start();
+    expect(inventories.endedAgoMs()).toBeNull();
+    await pass(2 * DAY_MS);
+    expect([...'abc'].map((peer) => askedOf(peer).join(''))).toEqual(['xyxy', 'xx', 'yy']);
+    expect(inventories.endedAgoMs()).toBeLessThan(DAY_MS);
+  });
+
+  it('have their times spread over the day', () => {
+    const hours = Array.from({ length: 1000 }, (_, n) => Math.floor(nextTurnAt(`peer ${n}`, 0, DAY_MS) / HOUR_MS));
+    expect([new Set(hours).size, Math.max(...hours)]).toEqual([24, 23]);
+  });
+
+  it('show what a holder has lost, which is copied again', async () => {
+    const { start, until, ...deps } = await world({ ab: ['x', 'y'] });
+    const replicator = new BlobReplicator(
+      { ...deps, blobs: { has: () => true }, random },
+      { copies: 2, maySendTo: null, pushDeadlineMs: DAY_MS, paused: false },
+    );
+    await replicator.start();
+    running.push(replicator);
+    deps.holders.of('b').blobs.delete('x');
+    await start();
+    await until(() => deps.lane.sent.length > 0);
+    expect(deps.lane.sent.flatMap(({ blobs }) => blobs)).toEqual(['x']);
+  });
+
+  it('go on after a restart where they stood', async () => {
+    const blobs = Array.from({ length: 1500 }, (_, n) => `blob ${n}`);
+    const { start, until, askedOf, lane, clock } = await world({ a: blobs });
+    const first = await start();
+    clock.advance(DAY_MS);
+    await driveUntil(clock, () => lane.asked.length > 0, 1);
+    await first.stop();
+    expect(askedOf('a')).toHaveLength(1000);
+    const second = await start();
+    const begun = clock.monotonic();
+    await until(() => second.endedAgoMs() !== null);
+    expect(askedOf('a').sort()).toEqual(blobs.sort());
+    expect(clock.monotonic() - begun).toBeLessThan(HOUR_MS);
+  });
+
+  it('are compared by a node that was off when it was time', async () => {
+    const { start, pass, askedOf, clock } = await world({ a: ['x'] });
+    await (await start()).stop();
+    clock.advance(DAY_MS);
+    await start();
+    await pass(600_000);
+    expect(askedOf('a')).toEqual(['x']);
+  });
+
+  it('let nothing lapse for silence, and are compared soon after the holder is back', async () => {
+    const { start, pass, holders, copies } = await world({ abc: ['x'] });
+    for (const holder of holders.all) holder.blobs.clear();
+    holders.of('a').connected = false;
+    holders.of('b').failing = true;
+    holders.of('c').hold = new Promise(() => {});
+    await start();
+    await pass(DAY_MS + HOUR_MS);
+    expect(await copies('x')).toBe('abc');
+    for (const holder of holders.all) Object.assign(holder, { connected: true, failing: false, hold: undefined });
+    await pass(HOUR_MS);
+    expect(await copies('x')).toBe('');
+  });
+
+  it('do not keep alive what nothing needs', async () => {
+    const { start, pass, askedOf, ledger } = await world({ a: ['needed', 'purged'] });
+    await ledger.release(['purged'], async () => false);
+    await start();
+    await pass(DAY_MS + HOUR_MS);
+    expect(new Set(askedOf('a'))).toEqual(new Set(['needed']));
+  });
+});
+
+describe('an answer', () => {
+  it('does not undo a confirmation or a release that came while it was on its way', async () => {
+    const { ledger, copies } = await world({ a: ['again', 'lost', 'purged'] });
+    await ledger.compare('a', ['again', 'lost', 'purged'], async () => {
+      await ledger.confirmBlobs('a', 'store of a', ['again']);
+      await ledger.release(['purged'], async () => false);
+      return { storeId: 'store of a', held: [] };
+    });
+    expect(await Promise.all(['again', 'lost', 'purged'].map(copies))).toEqual(['a', '', undefined]);
+  });
+
+  it('out of another store lets everything lapse, unless a newer store has confirmed meanwhile', async () => {
+    const { ledger, copies } = await world({ ab: ['x', 'y'] });
+    await ledger.compare('a', ['x'], async () => ({ storeId: 'new', held: ['x'] }));
+    await ledger.compare('b', ['x'], async () => {
+      await ledger.confirmBlobs('b', 'new', ['y']);
+      return { storeId: 'store of b', held: [] };
+    });
+    expect([await copies('x'), await copies('y')]).toEqual(['', 'b']);
+  });
+});

@@ -1,0 +1,101 @@
+/** What must not grow with the network, tried with some hundred members. */
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { isHeldElsewhere } from '../../../../../node/network/replication/blob-finder.js';
+import { BlobReplicator } from '../../../../../node/network/replication/blob-replicator.js';
+import { HolderWatch } from '../../../../../node/network/replication/holder-watch.js';
+import { servingDomains, withoutAway } from '../../../../../node/network/replication/holders.js';
+import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { likelyHolders } from '../../../../../node/network/replication/placement.js';
+import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
+import { driveUntil, evenRandom as random } from '../../../../fixtures/node/network/drain/world.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+import { MemoryStore } from '../../../../support/memory-store.js';
+import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
+
+const running: { stop(): Promise<void> }[] = [];
+
+afterEach(async () => {
+  for (const part of running.splice(0)) await part.stop();
+});
+
+async function world() {
+  const clock = new ManualClock();
+  const ledger = new Ledger({ store: new MemoryStore(), clock });
+  await ledger.start();
+  const nodes = Array.from({ length: 200 }, (_, n) => new FakeHolder(`node ${n}`));
+  const all = new FakeHolders([...nodes, new FakeHolder('repo', 'repository', 'repository')]);
+  const peers = Object.assign(all, {
+    get: (peer: string) => all.of(peer).holder,
+    liveness: (peer: string) => (all.of(peer).connected ? ('alive' as const) : ('dead' as const)),
+    status: () => undefined,
+  });
+  const holders = new HolderWatch({ peers, clock, log: logger }, { graceMs: 60_000 });
+  const lane = new FakeLanes(all);
+  const replicator = new BlobReplicator(
+    { blobs: { has: () => true }, ledger, lane, holders, clock, random, logger },
+    { copies: 2, maySendTo: null, pushDeadlineMs: 1e8, paused: false },
+  );
+  for (const part of [holders, replicator]) await part.start();
+  running.push(replicator, holders);
+  const track = (blobs: string[]) => ledger.track(blobs.map((blob) => ({ blob, size: 10 })));
+  const atRisk = () => ledger.count(2, servingDomains(holders)).atRisk.blobs;
+  const pass = (ms: number, end = clock.monotonic() + ms) => driveUntil(clock, () => clock.monotonic() >= end, 1000);
+  return { clock, ledger, nodes, peers, holders, lane, replicator, track, atRisk, pass };
+}
+
+const names = (count: number, prefix = 'blob') => Array.from({ length: count }, (_, n) => `${prefix} ${n}`);
+
+describe('with many members', () => {
+  it('nobody lists them each second, for a report or because one is missing', async () => {
+    const { clock, peers, holders, pass } = await world();
+    peers.of('node 1').connected = false;
+    peers.changed();
+    await pass(20_000);
+    const list = vi.spyOn(peers, 'list');
+    const get = vi.spyOn(peers, 'get');
+    await pass(10_000);
+    expect(get.mock.calls.length).toBeLessThanOrEqual(11);
+    for (const some of [holders, withoutAway(holders)]) {
+      expect(['node 1', 'node 2'].map(servingDomains(some))).toEqual([undefined, 'node 2']);
+    }
+    expect(list).not.toHaveBeenCalled();
+    await driveUntil(clock, () => holders.missing()[0]?.repairInMs === 0, 1000);
+  });
+});
+
+describe('a new home among many members', () => {
+  it('asks those with whom the blobs were placed, and sends nothing again', async () => {
+    const { clock, peers, holders, lane, replicator, track, atRisk } = await world();
+    const blobs = names(20);
+    for (const blob of blobs) {
+      peers.of('repo').blobs.add(blob);
+      for (const { peer } of likelyHolders(blob, peers.list(), 1)) peers.of(peer).blobs.add(blob);
+    }
+    replicator.survey(blobs);
+    await track(blobs);
+    await driveUntil(clock, () => atRisk() === 0, 1);
+    expect(lane.sent).toEqual([]);
+    expect(lane.asked.flatMap((one) => one.blobs)).toHaveLength(20 * 17);
+    peers.of('repo').blobs.clear();
+    const { signal } = new AbortController();
+    for (const blob of blobs) expect(await isHeldElsewhere({ lane, holders, clock }, blob, signal)).toBe(true);
+  });
+});
+
+describe('pushes to many members', () => {
+  it('are eight at a time, of which one is always free for the repository, and everybody has a turn', async () => {
+    const { clock, nodes, peers, lane, track, atRisk, pass } = await world();
+    let open = () => {};
+    const hold = new Promise<void>((resolve) => {
+      open = resolve;
+    });
+    for (const node of nodes) node.hold = hold;
+    await track(names(50));
+    await pass(5000);
+    expect(lane.sent).toHaveLength(8);
+    await track(['late']);
+    await driveUntil(clock, () => peers.of('repo').blobs.has('late'));
+    open();
+    await driveUntil(clock, () => atRisk() === 0);
+  });
+});

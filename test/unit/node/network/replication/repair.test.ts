@@ -1,0 +1,205 @@
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { BlobReplicator, type BlobReplicatorOptions } from '../../../../../node/network/replication/blob-replicator.js';
+import { HolderWatch } from '../../../../../node/network/replication/holder-watch.js';
+import { servingDomains } from '../../../../../node/network/replication/holders.js';
+import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import type { PeerStatus } from '../../../../../protocol/calls/register.js';
+import { silentLogger as logger } from '../../../../../protocol/runtime/logging/logger.js';
+import { driveUntil, evenRandom as random } from '../../../../fixtures/node/network/drain/world.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+import { MemoryStore } from '../../../../support/memory-store.js';
+import { FakeHolder, FakeHolders, FakeLanes } from './lanes.js';
+
+const MINUTE_MS = 60_000;
+const GRACE_MS = 30 * MINUTE_MS;
+const BYTES = 100_000;
+const running: { stop(): Promise<void> }[] = [];
+
+afterEach(async () => {
+  for (const part of running.splice(0)) await part.stop();
+});
+
+/** `held`: blob → the holders that have confirmed it, a letter each. Blobs called "far" are not here. */
+async function world(held: Record<string, string>, options: Partial<BlobReplicatorOptions> = {}, members = 'abc') {
+  const clock = new ManualClock();
+  const ledger = new Ledger({ store: new MemoryStore(), clock });
+  await ledger.start();
+  for (const [blob, by] of Object.entries(held)) {
+    await ledger.track([{ blob, size: BYTES }]);
+    for (const peer of by) await ledger.confirmBlobs(peer, `store of ${peer}`, [blob]);
+  }
+  const all = new FakeHolders([...members].map((peer) => new FakeHolder(peer)));
+  const said = new Map<string, Pick<PeerStatus, 'state' | 'awayUntil'>>();
+  const peers = Object.assign(all, {
+    liveness: (peer: string) => (all.of(peer).connected ? ('alive' as const) : ('dead' as const)),
+    status: (peer: string) => said.get(peer),
+  });
+  const holders = new HolderWatch({ peers, clock, log: logger }, { graceMs: GRACE_MS });
+  const lane = Object.assign(new FakeLanes(all), { blobBytes: BYTES });
+  const blobs = { has: (blob: string) => !blob.startsWith('far') || lane.fetched.includes(blob) };
+  const users = { areAsking: true };
+  const replicator = new BlobReplicator(
+    { blobs, ledger, lane, holders, clock, random, logger, isAsked: () => users.areAsking },
+    { copies: 2, maySendTo: null, pushDeadlineMs: 1e8, paused: false, repairBytesPerSecond: 1000, ...options },
+  );
+  for (const part of [holders, replicator]) await part.start();
+  running.push(replicator, holders);
+  const connect = (some: string, connected: boolean) => {
+    for (const peer of some) all.of(peer).connected = connected;
+    all.changed();
+  };
+  /** Resolves with the time that it took. */
+  const until = async (holds: () => boolean) => {
+    const begun = clock.monotonic();
+    await driveUntil(clock, holds, 1000);
+    return clock.monotonic() - begun;
+  };
+  const pass = (ms: number, end = clock.monotonic() + ms) => until(() => clock.monotonic() >= end);
+  const atRisk = (copies = options.copies ?? 2) => ledger.count(copies, servingDomains(holders)).atRisk.blobs;
+  return { clock, ledger, all, said, lane, replicator, users, connect, until, pass, atRisk };
+}
+
+describe('a holder that does not answer', () => {
+  it('leaves its copies at risk, and they are replaced after the grace period at the capped rate', async () => {
+    const { lane, replicator, connect, until, pass, atRisk } = await world({ x: 'ab', y: 'ab', z: 'ac' });
+    connect('b', false);
+    expect(await until(() => atRisk() === 2)).toBeLessThan(15_000);
+    await pass(GRACE_MS - MINUTE_MS);
+    expect(lane.sent).toEqual([]);
+    expect(replicator.repairCount()).toMatchObject({ awaited: { objects: 2, bytes: 2 * BYTES }, due: { objects: 0 } });
+    await until(() => lane.sent.length > 0);
+    expect(replicator.repairCount()).toMatchObject({ awaited: { objects: 0 }, due: { objects: 2 } });
+    expect((await until(() => atRisk() === 0)) / 1000).toBeCloseTo(200, -1);
+  });
+
+  it('costs no copy when it comes back in time, and counts while it is away as announced', async () => {
+    const { clock, all, said, lane, connect, pass, atRisk } = await world({ x: 'ab' });
+    said.set('b', { state: 'serving', awayUntil: clock.now() + 40 * MINUTE_MS });
+    connect('b', false);
+    await pass(39 * MINUTE_MS);
+    expect(atRisk()).toBe(0);
+    await pass(20 * MINUTE_MS);
+    expect(atRisk()).toBe(1);
+    for (const state of ['joining', 'serving'] as const) {
+      said.set('b', { state });
+      all.of('b').serving = state === 'serving';
+      connect('b', true);
+      await pass(2000);
+    }
+    expect([atRisk(), lane.sent]).toEqual([0, []]);
+  });
+
+  it('is not given up by a node that was cut off itself', async () => {
+    const { lane, connect, pass } = await world({ x: 'ab' });
+    connect('abc', false);
+    await pass(GRACE_MS + MINUTE_MS);
+    connect('ac', true);
+    await pass(MINUTE_MS);
+    expect(lane.sent).toEqual([]);
+  });
+
+  it.each(['missing', 'away'])('is not waited for by a drain when it is %s', async (absence) => {
+    const { clock, all, said, replicator, connect, until } = await world({ x: 'ab' });
+    if (absence === 'away') said.set('b', { state: 'serving', awayUntil: clock.now() + GRACE_MS });
+    connect('b', false);
+    replicator.setCopies(2, false, true);
+    expect(await until(() => all.of('c').blobs.has('x'))).toBeLessThan(15_000);
+  });
+});
+
+describe('repair', () => {
+  it('takes the rarest first', async () => {
+    const { lane, connect, until, atRisk } = await world({ common: 'abc', rare: 'acd' }, { copies: 3 }, 'abcde');
+    connect('cd', false);
+    await until(() => lane.sent.length > 0 && atRisk() === 0);
+    expect(lane.sent.filter(({ peer }) => peer === 'e').flatMap(({ blobs }) => blobs)).toEqual(['rare', 'common']);
+  });
+
+  it('holds up neither new data nor a blob whose last other copy goes meanwhile', async () => {
+    const { ledger, all, lane, connect, until } = await world({ x: 'ab' });
+    connect('b', false);
+    await until(() => lane.sent.length > 0);
+    await ledger.track([{ blob: 'new', size: BYTES }]);
+    expect(await until(() => all.of('c').blobs.has('new'))).toBeLessThan(5000);
+    connect('a', false);
+    expect(await until(() => all.of('c').blobs.has('x'))).toBeLessThan(15_000);
+  });
+
+  it('replaces a lapsed confirmation without the grace period, at the capped rate', async () => {
+    const { ledger, until, atRisk } = await world({ x: 'ab' });
+    await ledger.lapse('b', undefined, ['x']);
+    expect((await until(() => atRisk() === 0)) / 1000).toBeCloseTo(100, -1);
+  });
+
+  it('fetches what a lost home left at the capped rate, and never from a node that drains', async () => {
+    const { ledger, all, lane, until } = await world({});
+    const fetch = vi.spyOn(lane, 'fetch');
+    all.of('b').serving = false;
+    const far = ['far 1', 'far 2', 'far 3'];
+    for (const blob of far) all.of('a').blobs.add(blob);
+    await ledger.inherit(far.map((blob) => ({ blob, size: BYTES })));
+    expect((await until(() => lane.fetched.length === 3)) / 1000).toBeCloseTo(200, -1);
+    expect(fetch).toHaveBeenCalledWith('far 1', expect.anything(), undefined, new Set(['b']));
+  });
+});
+
+describe('caps and hours', () => {
+  it('hold in a drain, until it is urgent: then a push under way speeds up', async () => {
+    const { replicator, until, pass, atRisk } = await world({ x: '' }, { maxBytesPerSecond: 1000 });
+    replicator.setCopies(2, false, true);
+    await pass(MINUTE_MS);
+    expect(atRisk(1)).toBe(1);
+    replicator.setCopies(2, true);
+    expect(await until(() => atRisk() === 0)).toBeLessThan(5000);
+  });
+
+  it.each(['nobody asks any more', 'the node leaves'])('give way to users, until %s', async (end) => {
+    const { replicator, users, until, pass, atRisk } = await world({ x: '' }, { busyBytesPerSecond: 1000 });
+    await pass(MINUTE_MS);
+    expect(atRisk(1)).toBe(1);
+    if (end === 'the node leaves') replicator.setCopies(2, false, true);
+    else users.areAsking = false;
+    expect(await until(() => atRisk() === 0)).toBeLessThan(5000);
+  });
+
+  it('end a further copy that is under way when the hours end, also in a drain', async () => {
+    const at = (ms: number) => new Date(new ManualClock().now() + ms).toTimeString().slice(0, 5);
+    const hours = `${at(0)}-${at(MINUTE_MS)}`;
+    const { lane, replicator, pass, atRisk } = await world({ x: 'a' }, { maxBytesPerSecond: 1000, hours });
+    replicator.setCopies(2, false, true);
+    await pass(5 * MINUTE_MS);
+    expect([lane.sent.length, atRisk()]).toEqual([1, 1]);
+  });
+});
+
+describe('fetches for a repair', () => {
+  /** Each takes 100 s of the cap. */
+  async function inherited(count: number) {
+    const found = await world({});
+    const far = Array.from({ length: count }, (_, n) => `far ${n}`);
+    for (const blob of far) found.all.of('a').blobs.add(blob);
+    await found.ledger.inherit(far.map((blob) => ({ blob, size: BYTES })));
+    return found;
+  }
+
+  it('cost nothing of the cap when they fail', async () => {
+    const { lane, until } = await inherited(3);
+    lane.onFetch = () => Promise.reject(new Error('nobody has it'));
+    expect(await until(() => lane.fetched.length === 3)).toBeLessThan(20_000);
+  });
+
+  it('hold up no other fetch while they wait for the cap', async () => {
+    const { ledger, all, lane, until, pass } = await inherited(8);
+    await pass(10_000);
+    all.of('a').blobs.add('far and new');
+    await ledger.track([{ blob: 'far and new', size: BYTES }]);
+    expect(await until(() => lane.fetched.includes('far and new'))).toBeLessThan(20_000);
+  });
+
+  it('wait no longer once it is urgent', async () => {
+    const { lane, replicator, until, pass } = await inherited(8);
+    await pass(10_000);
+    replicator.setCopies(2, true, false);
+    expect(await until(() => lane.fetched.length === 8)).toBeLessThan(20_000);
+  });
+});

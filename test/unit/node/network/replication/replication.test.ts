@@ -1,0 +1,291 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { blobsNamedBy, Replication } from '../../../../../node/network/replication/replication.js';
+import { blobsNeededBy } from '../../../../../protocol/account/records.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { driveUntil } from '../../../../fixtures/node/network/drain/world.js';
+import {
+  ACCOUNT,
+  collect,
+  copy,
+  datasetCreated,
+  HISTORY,
+  historyCreated,
+  holding,
+  jobEnded,
+  jobSubmitted,
+  openTestLog,
+  removeTestLogs,
+} from '../../../../fixtures/protocol/log/fixture.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+import { MemoryStore } from '../../../../support/memory-store.js';
+import { FakeHolder, FakeHolders } from './lanes.js';
+
+afterEach(removeTestLogs);
+
+const content = (...blobs: string[]) => ({
+  content: {
+    state: 'ok',
+    extension: 'txt',
+    files: blobs.map((blob, index) => ({ role: index === 0 ? 'primary' : 'extra', path: `f${index}`, blob, size: 10 })),
+    size: 10,
+    peek: '',
+    blurb: '',
+    info: '',
+    metadata: {},
+  },
+});
+
+async function world() {
+  const clock = new ManualClock();
+  // Two stores, so that the ledger's can fail alone.
+  const store = new MemoryStore();
+  const mine = await openTestLog({ node: 'me', clock: Object.assign(clock, { ms: 0 }), wrap: () => new MemoryStore() });
+  const ledger = new Ledger({ store, clock });
+  await ledger.start();
+  const holders = new FakeHolders([new FakeHolder('repo', 'repository', 'repository'), new FakeHolder('b')]);
+  const foreign = { atRisk: 3, isSafe: true, uploadsLeft: 0 };
+  const make = (tracked = ledger, log = mine.log) =>
+    new Replication(
+      {
+        log,
+        ledger: tracked,
+        holders,
+        blobs: { size: () => 10 },
+        clock,
+        logger: silentLogger,
+        paused: () => false,
+        foreignAtRisk: () => foreign.atRisk,
+        isForeignSafe: () => foreign.isSafe,
+        uploadsLeft: () => foreign.uploadsLeft,
+      },
+      { copies: 2 },
+    );
+  /** Both holders have the journal up to here. */
+  const confirmLog = async (position: number, writer = mine.log.writer) => {
+    for (const peer of ['repo', 'b']) await ledger.confirmLog(writer, peer, position, 's');
+  };
+  return { clock, store, mine, ledger, holders, make, replication: make(), foreign, confirmLog };
+}
+
+describe('replication', () => {
+  it('is answerable for every blob that an entry of its own names, and shows when it is safe', async () => {
+    const { clock, mine, ledger, replication, confirmLog } = await world();
+    await replication.start();
+    await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, content('x', 'y'))]);
+    await driveUntil(clock, async () => (await ledger.blob('y')) !== undefined);
+    const view = await mine.log.view(ACCOUNT);
+    const dataset = view.items(HISTORY).datasets[0];
+    if (dataset === undefined) throw new Error('no dataset');
+    expect(await replication.durability(view, dataset)).toEqual({ state: 'at-risk', holders: [], copies: 2 });
+    await ledger.confirmBlobs('repo', 's', ['x', 'y']);
+    await ledger.confirmBlobs('b', 's', ['x']);
+    expect(await replication.durability(view, dataset)).toMatchObject({
+      state: 'at-risk',
+      holders: [{ peer: 'repo' }],
+    });
+    await ledger.confirmBlobs('b', 's', ['y']);
+    expect(replication.status()).toMatchObject({
+      safe: { blobs: 2, bytes: 20 },
+      atRisk: { blobs: 0 },
+      logAtRisk: 2 + 3,
+    });
+    await confirmLog(2);
+    expect(await replication.durability(view, dataset)).toMatchObject({
+      state: 'safe',
+      holders: [{ peer: 'repo' }, { peer: 'b' }],
+    });
+    await replication.stop();
+  });
+
+  it('counts no copy at another machine of this institution', async () => {
+    const { ledger, holders, replication } = await world();
+    holders.all.push(new FakeHolder('sister', 'own'));
+    await ledger.track([{ blob: 'x', size: 10 }]);
+    await ledger.confirmBlobs('sister', 's', ['x']);
+    expect(replication.onlyHere()).toMatchObject({ objects: 1 });
+    await ledger.confirmBlobs('b', 's', ['x']);
+    expect([replication.onlyHere().objects, replication.status().atRisk.blobs]).toEqual([0, 1]);
+    await ledger.confirmBlobs('repo', 's', ['x']);
+    expect(replication.status().atRisk.blobs).toBe(0);
+  });
+
+  it('never calls a file safe that was linked and not copied', async () => {
+    const { mine, replication, confirmLog } = await world();
+    await replication.start();
+    const linked = { node: 'here', nodeName: 'Uppsala', uri: 'gxfiles://runs/a', size: 1, changedAt: 1 };
+    const made = { content: { ...content().content, linked } };
+    await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, made)]);
+    await confirmLog(2);
+    const view = await mine.log.view(ACCOUNT);
+    const dataset = view.items(HISTORY).datasets[0];
+    expect(dataset && (await replication.durability(view, dataset))).toEqual({
+      state: 'at-risk',
+      holders: [],
+      copies: 2,
+    });
+    await replication.stop();
+  });
+
+  describe('calls a dataset safe only when the log that tells of it is', () => {
+    const [FIRST, SECOND] = ['00000000000000c1', '00000000000000c2'];
+
+    async function withOneSafe() {
+      const made = await world();
+      const { clock, mine, ledger, make, confirmLog } = made;
+      const replication = make();
+      await replication.start();
+      await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(FIRST, 1, content('x'))]);
+      await driveUntil(clock, async () => (await ledger.blob('x')) !== undefined);
+      for (const peer of ['repo', 'b']) await ledger.confirmBlobs(peer, 's', ['x']);
+      await confirmLog(2);
+      const word = async (id: string, by = replication) => {
+        const view = await mine.log.view(ACCOUNT);
+        return (await by.durability(view, view.get('dataset', id) as never)).state;
+      };
+      expect(await word(FIRST)).toBe('safe');
+      return { ...made, replication, word };
+    }
+
+    it('a copy of bytes that all have is at risk until its own entry is there, and what was safe stays so', async () => {
+      const { mine, confirmLog, replication, word } = await withOneSafe();
+      const asked: Promise<string>[] = [];
+      const copying = mine.log.append(ACCOUNT, () => {
+        // Others see it in memory before it is on the disk.
+        queueMicrotask(() => asked.push(word(SECOND)));
+        return [datasetCreated(SECOND, 2, content('x'))];
+      });
+      await copying;
+      expect(await Promise.all(asked)).toEqual(['at-risk']);
+      expect([await word(FIRST), await word(SECOND)]).toEqual(['safe', 'at-risk']);
+      expect(replication.status().logAtRisk).toBe(1 + 3);
+      await confirmLog(3);
+      expect(await word(SECOND)).toBe('safe');
+      await replication.stop();
+    });
+
+    it('a change of it is one of the things that must be there', async () => {
+      const { mine, confirmLog, replication, word } = await withOneSafe();
+      await mine.log.append(ACCOUNT, () => [{ type: 'dataset.updated', payload: { id: FIRST, name: 'new' } }]);
+      expect(await word(FIRST)).toBe('at-risk');
+      await confirmLog(3);
+      expect(await word(FIRST)).toBe('safe');
+      await replication.stop();
+    });
+
+    it('what others wrote for the account counts too', async () => {
+      const { foreign, replication, word } = await withOneSafe();
+      foreign.isSafe = false;
+      expect(await word(FIRST)).toBe('at-risk');
+      await replication.stop();
+    });
+
+    it('a former process left entries that nobody has', async () => {
+      const { mine, make, replication, ledger, word, confirmLog } = await withOneSafe();
+      await replication.stop();
+      await mine.log.append(ACCOUNT, () => [datasetCreated(SECOND, 2, content('x'))]);
+      const former = mine.log.writer;
+      const log = Object.assign(Object.create(mine.log), { writtenBy: () => ({ writer: 'next', position: 0 }) });
+      const again = make(ledger, log);
+      await again.start();
+      expect(await word(SECOND, again)).toBe('at-risk');
+      await confirmLog(3, former);
+      expect(await word(SECOND, again)).toBe('safe');
+      await again.stop();
+    });
+
+    it('a holder that leaves takes its word along', async () => {
+      const { holders, replication, word } = await withOneSafe();
+      holders.of('b').serving = false;
+      expect(await word(FIRST)).toBe('at-risk');
+      await replication.stop();
+    });
+  });
+
+  it('counts an accepted upload that is still a file of this node as at risk', async () => {
+    const { foreign, replication } = await world();
+    foreign.uploadsLeft = 2;
+    expect(replication.status().atRisk).toMatchObject({ blobs: 2 });
+  });
+
+  it('counts an entry whose bytes are not in the ledger yet as at risk', async () => {
+    const { store, mine, replication, ledger, confirmLog, clock } = await world();
+    await replication.start();
+    store.failure = new Error('no space left');
+    await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, content('x'))]);
+    store.failure = undefined;
+    await confirmLog(2);
+    expect([replication.status().atRisk.blobs, replication.status().logAtRisk]).toEqual([0, 2 + 3]);
+    await driveUntil(clock, async () => (await ledger.blob('x')) !== undefined);
+    expect([replication.status().atRisk.blobs, replication.status().logAtRisk]).toEqual([1, 3]);
+    await replication.stop();
+  });
+
+  it('goes on after its ledger could not be written for a while', async () => {
+    const { clock, store, mine, ledger, replication } = await world();
+    await replication.start();
+    store.failure = new Error('no space left');
+    await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, content('x'))]);
+    for (let i = 0; i < 20; i++) {
+      clock.advance(500);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    expect(await ledger.blob('x')).toBeUndefined();
+    store.failure = undefined;
+    await driveUntil(clock, async () => (await ledger.blob('x')) !== undefined);
+    await replication.stop();
+  });
+
+  it('finds at its start what was written before a crash and never noted', async () => {
+    const { mine, ledger, replication } = await world();
+    await mine.log.append(ACCOUNT, () => [historyCreated(), datasetCreated('00000000000000c1', 1, content('x'))]);
+    expect(await ledger.blob('x')).toBeUndefined();
+    await replication.start();
+    expect(await ledger.blob('x')).toMatchObject({ size: 10 });
+    await replication.stop();
+  });
+
+  it('is answerable for what others wrote once the account is at home here, and says what is new', async () => {
+    const { mine, replication } = await world();
+    const former = await openTestLog({ node: 'former', wrap: () => new MemoryStore() });
+    const build = { id: '00000000000000d1', createdAt: 1, key: 'mine', name: 'Mine', chromosomes: 1 };
+    await former.log.append(ACCOUNT, () => [
+      historyCreated(),
+      datasetCreated('00000000000000c1', 1, content('x', 'y')),
+      { type: 'genome_build.created', payload: { ...build, lengths: { blob: 'z', size: 3 } } },
+    ]);
+    await copy(former.log, mine.log);
+    const view = await mine.log.view(ACCOUNT);
+    const fresh = async () => (await collect(replication.adopt(blobsNeededBy(view)))).flat().sort();
+    expect(await fresh()).toEqual(['x', 'y', 'z']);
+    expect(await fresh()).toEqual([]);
+  });
+
+  it('takes the size of a file from its entry, also when the log of a job is the same bytes', async () => {
+    const { mine, ledger, replication } = await world();
+    const former = await openTestLog({ node: 'former', wrap: () => new MemoryStore() });
+    const [job, output] = ['00000000000000e1', '00000000000000c1'];
+    await former.log.append(ACCOUNT, () => [
+      historyCreated(),
+      datasetCreated(output, 1, { content: holding('x', 7) }),
+      jobSubmitted(job, output),
+      jobEnded(job, { stdoutBlob: 'x', stderrBlob: 'y' }),
+    ]);
+    await copy(former.log, mine.log);
+    await collect(replication.adopt(blobsNeededBy(await mine.log.view(ACCOUNT))));
+    expect([...(await ledger.find(['x', 'y'])).values()].map(({ size }) => size)).toEqual([7, 10]);
+  });
+
+  it('knows every place in which an entry names a blob', () => {
+    const files = content('x').content;
+    expect(blobsNamedBy({ type: 'dataset.created', payload: { content: files } })).toEqual([{ blob: 'x', size: 10 }]);
+    expect(
+      blobsNamedBy({ type: 'job.outcome', payload: { outputs: { out: files }, stdoutBlob: 'o', stderrBlob: 'e' } }),
+    ).toEqual([
+      { blob: 'x', size: 10 },
+      { blob: 'o', size: undefined },
+      { blob: 'e', size: undefined },
+    ]);
+    expect(blobsNamedBy({ type: 'history.updated', payload: { name: 'x' } })).toEqual([]);
+  });
+});

@@ -1,0 +1,39 @@
+import { afterEach, expect, it } from 'vitest';
+import { Ledger } from '../../../../../node/network/replication/ledger.js';
+import { RestoredHolders } from '../../../../../node/network/replication/restored-holders.js';
+import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+import { MemoryStore } from '../../../../support/memory-store.js';
+
+let stop: () => Promise<void> = async () => {};
+afterEach(() => stop());
+
+it('what a holder confirmed before it was restored counts no longer, and what the others confirmed does', async () => {
+  const ledger = new Ledger({ store: new MemoryStore(), clock: new ManualClock() });
+  await ledger.track([{ blob: 'b', size: 1 }]);
+  await ledger.confirmBlobs('restored', 'old', ['b']);
+  await ledger.confirmBlobs('other', 'same', ['b']);
+  await ledger.confirmLog('writer', 'restored', 7, 'old');
+  let tell: () => void = () => {};
+  const statuses = [{ peerId: 'restored', storeId: 'old' }, { peerId: 'other', storeId: 'same' }, { peerId: 'older' }];
+  const holders = new RestoredHolders({
+    holders: {
+      statuses: () => statuses,
+      onChange: (listener) => {
+        tell = listener;
+        return () => {};
+      },
+    },
+    ledger,
+    log: silentLogger,
+  });
+  stop = () => holders.stop();
+  await holders.start();
+  const lapsed = new Promise<void>((resolve) => ledger.onChange(() => resolve()));
+  tell();
+  statuses[0] = { peerId: 'restored', storeId: 'new' };
+  tell();
+  await lapsed;
+  expect((await ledger.blob('b'))?.confirmations.map(({ peer }) => peer)).toEqual(['other']);
+  expect(ledger.logConfirmation('writer', 'restored')).toBeUndefined();
+});

@@ -1,0 +1,165 @@
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { Contacts, type Dialled, dialOnDemand, type LostContact } from '../../../../node/peers/contacts.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import type { ByteStream, Host } from '../../../../protocol/runtime/p2p/host.js';
+import { orAborted } from '../../../../protocol/runtime/waiting/deadline.js';
+import { driveUntil, evenRandom } from '../../../fixtures/node/network/drain/world.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+const peers = Array.from({ length: 300 }, (_, index) => `peer${Math.imul(index + 1, 0x9e3779b1) >>> 0}`);
+
+class FakeHost implements Pick<Host, 'connect' | 'disconnect' | 'isConnected' | 'onPeer' | 'peerId' | 'openStream'> {
+  readonly peerId = 'self';
+  readonly connected = new Set<string>();
+  readonly dialled: string[] = [];
+  readonly down = new Set<string>();
+  /** Machines that are off: a dial ends by its deadline. */
+  readonly silent = new Set<string>();
+  private listener: (event: { peer: string; connected: boolean }) => void = () => {};
+
+  async connect(peer: string, _: readonly string[], signal: AbortSignal): Promise<void> {
+    this.dialled.push(peer);
+    if (this.silent.has(peer)) await orAborted(new Promise(() => {}), signal);
+    if (this.down.has(peer)) throw new Error('no way', { cause: Object.assign(new Error(), { code: 'ECONNREFUSED' }) });
+    this.turn(peer, true);
+  }
+
+  async disconnect(peer: string): Promise<void> {
+    this.turn(peer, false);
+  }
+
+  async openStream(peer: string): Promise<ByteStream> {
+    if (!this.connected.has(peer)) throw new Error('not connected');
+    return { closed: false } as ByteStream;
+  }
+
+  isConnected(peer: string): boolean {
+    return this.connected.has(peer);
+  }
+
+  onPeer(listener: (event: { peer: string; connected: boolean }) => void): () => void {
+    this.listener = listener;
+    return () => {};
+  }
+
+  turn(peer: string, connected: boolean): void {
+    if (connected) this.connected.add(peer);
+    else this.connected.delete(peer);
+    this.listener({ peer, connected });
+  }
+}
+
+describe('a node among three hundred', () => {
+  let host: FakeHost;
+  let clock: ManualClock;
+  let contacts: Contacts;
+  let changes = 0;
+  const signal = new AbortController().signal;
+  const members = (): Dialled[] =>
+    peers.map((peer) => ({ peer, domain: peer, isWell: true, addresses: ['/ip4/127.0.0.1/tcp/1'] }));
+  const stranger = () => peers.find((peer) => !contacts.contacts.has(peer)) as string;
+  const anyContact = () => [...contacts.contacts][0] as string;
+
+  beforeEach(async () => {
+    host = new FakeHost();
+    clock = new ManualClock();
+    contacts = new Contacts({
+      ...{
+        host,
+        clock,
+        members,
+        random: evenRandom,
+        log: silentLogger,
+        domain: () => 'own',
+        onChange: () => changes++,
+      },
+    });
+    await contacts.start();
+    await driveUntil(clock, () => host.connected.size === 50);
+  });
+  afterEach(() => contacts.stop());
+
+  it('keeps fifty connections, dials another member when something is sent there, and ends that when it is idle', async () => {
+    const other = stranger();
+    expect(contacts.canReach(other)).toBe(true);
+    const reaching = dialOnDemand(host as unknown as Host, () => contacts);
+    const stream = await reaching.openStream(other, '/galaxy/blob/1', signal);
+    expect(host.connected.has(other)).toBe(true);
+    clock.advance(600_000);
+    expect(host.connected.has(other), 'a transfer may take long').toBe(true);
+    Object.assign(stream, { closed: true });
+    while (host.connected.has(other)) clock.advance(10_000);
+    expect(host.connected.size).toBe(50);
+    // Made again by the other side, it is a contact's.
+    host.turn(other, true);
+    clock.advance(3_600_000);
+    expect(host.connected.has(other)).toBe(true);
+  });
+
+  it('counts on nobody whom it could not dial just now, and on him again later', async () => {
+    const other = stranger();
+    host.down.add(other);
+    await expect(contacts.reach(other, signal)).rejects.toThrow('no way');
+    expect(contacts.canReach(other)).toBe(false);
+    clock.advance(10_000);
+    expect(contacts.canReach(other)).toBe(true);
+  });
+
+  it('says once that a contact was lost, and whether somebody refused in its place', async () => {
+    const lost: LostContact[] = [];
+    contacts.onLost((one) => lost.push(one));
+    const contact = anyContact();
+    host.turn(contact, false);
+    await driveUntil(clock, () => host.connected.has(contact));
+    expect(lost).toEqual([]);
+    host.down.add(contact);
+    host.turn(contact, false);
+    const before = host.dialled.length;
+    await driveUntil(clock, () => host.dialled.length > before + 3);
+    expect(lost).toEqual([{ peer: contact, isRefused: true }]);
+    expect(contacts.canReach(contact)).toBe(false);
+    // Somebody else stands in for it.
+    expect(contacts.contacts.size).toBe(51);
+  });
+
+  it('counts on a member whose idle connection has ended, and ends the next one that it makes itself too', async () => {
+    const other = stranger();
+    for (let round = 0; round < 2; round++) {
+      await contacts.reach(other, signal);
+      for (let second = 0; second < 400 && host.connected.has(other); second++) clock.advance(1000);
+      expect(host.connected.has(other)).toBe(false);
+    }
+    host.turn(other, true);
+    host.turn(other, false);
+    expect(contacts.canReach(other)).toBe(true);
+  });
+
+  it('takes one failed dial for one, however many waited for it, and says when the next may be tried', async () => {
+    const other = stranger();
+    host.down.add(other);
+    await Promise.allSettled(Array.from({ length: 10 }, () => contacts.reach(other, signal)));
+    const before = changes;
+    clock.advance(2000);
+    expect(contacts.canReach(other)).toBe(true);
+    expect(changes).toBe(before + 1);
+  });
+
+  it('finds out that a machine is off although the caller did not wait for it', async () => {
+    const other = stranger();
+    host.silent.add(other);
+    await expect(contacts.reach(other, AbortSignal.abort(new Error('impatient')))).rejects.toThrow('impatient');
+    await driveUntil(clock, () => !contacts.canReach(other));
+  });
+
+  it('notices a death at once while thirty machines that are off are dialled', async () => {
+    const lost: LostContact[] = [];
+    contacts.onLost((one) => lost.push(one));
+    const all = [...contacts.contacts];
+    const dead = all.at(-1) as string;
+    host.down.add(dead);
+    for (const peer of all.slice(0, 30)) host.silent.add(peer);
+    for (const peer of [...host.silent, dead]) host.turn(peer, false);
+    await driveUntil(clock, () => lost.length > 0);
+    expect(lost).toEqual([{ peer: dead, isRefused: true }]);
+  });
+});

@@ -1,0 +1,66 @@
+/** A node's way to a large blob that it lacks, from the finder of replication down to the streams. */
+import { afterEach, expect, it } from 'vitest';
+import { BlobFinder } from '../../../../node/network/replication/blob-finder.js';
+import type { Holders } from '../../../../node/network/replication/holders.js';
+import { NetworkLanes } from '../../../../node/peers/lanes.js';
+import type { AccountLog } from '../../../../protocol/log/account-log.js';
+import { Background } from '../../../../protocol/runtime/lifecycle.js';
+import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
+import { systemRandom as random } from '../../../../protocol/runtime/random.js';
+import { content, MiB, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import { TransferFixture } from '../../../fixtures/protocol/blobs/transfer-fixture.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+/** It stands still: no hedge and no deadline helps the fetch. */
+const clock = new ManualClock();
+const net = new TransferFixture(clock);
+
+afterEach(() => net.remove());
+
+it('a large blob comes from all its holders at once, and one that stops does not hold it up', async () => {
+  const bytes = someBytes(13 * MiB);
+  const names = ['slow', 'b', 'c'];
+  const { host, blobs } = await net.node('here');
+  let id = '';
+  const giving = new Set<string>();
+  let allGive = () => {};
+  const together = new Promise<void>((resolve) => {
+    allGive = resolve;
+  });
+  for (const name of names) {
+    id = (await put((await net.node(name)).blobs, bytes, MiB)).blob;
+    // No chunk passes until each of them is sending one, and none of the first ever does.
+    net.network.onTheWire(name, 'here', async (packet) => {
+      if (packet.length < 10_000) return packet;
+      if (giving.add(name).size === names.length) allGive();
+      await (name === 'slow' ? new Promise(() => {}) : together);
+      return packet;
+    });
+  }
+  const lane = new NetworkLanes({
+    ...{ blobs, clock, log, accountLog: {} as AccountLog, mayStore: async () => undefined, isLarge: () => true },
+    host: { ...host, findProviders: async function* () {} },
+    likelyHolders: () => names.map((peer) => ({ peer })),
+  });
+  const background = new Background({ log });
+  await new Promise<void>((resolve) => {
+    const finder: BlobFinder = new BlobFinder(
+      {
+        ...{ blobs, lane, clock, random, logger: log, background, isWanted: () => true },
+        ledger: { confirmBlobs: async () => {} },
+        holders: { list: () => [] } as unknown as Holders,
+        allowance: { fetchInMs: () => 0, chargeFetch: () => () => {} },
+        onFound: () => (blobs.has(id) ? resolve() : find()),
+      },
+      { fetchDeadlineMs: 60_000 },
+    );
+    const find = () => {
+      finder.find(id);
+      finder.step();
+    };
+    find();
+  });
+  expect(Buffer.compare(await content(blobs.read(id)), bytes)).toBe(0);
+  await lane.stop();
+  await background.stop();
+});

@@ -1,0 +1,99 @@
+/** Fetching visualisations: each stands for itself, and only what is whole is offered. */
+import { createHash } from 'node:crypto';
+import { mkdtemp, readdir, rm, truncate, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { gzipSync } from 'node:zlib';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { Visualizations } from '../../../../node/data/visualizations/visualizations.js';
+import {
+  fetchVisualizations,
+  type VisualizationPin,
+  visualizationErrors,
+} from '../../../../node/remote/assets/visualization-assets.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+import { tar } from '../../../support/tar.js';
+
+const xml = (title: string, script = 'index.js') =>
+  `<visualization name="${title}"><data_sources><data_source><model_class>HistoryDatasetAssociation</model_class>
+  </data_source></data_sources><entry_point src="${script}"/></visualization>`;
+
+function pinned(id: string, text: string) {
+  const bytes = gzipSync(
+    tar([
+      { path: `package/static/${id}.xml`, text },
+      { path: 'package/static/index.js', text: 'draw()' },
+      { path: 'package/other.js', text: 'not kept' },
+    ]),
+  );
+  const integrity = `sha512-${createHash('sha512').update(bytes).digest('base64')}`;
+  const pin: VisualizationPin = { id, name: `@x/${id}`, version: '1.0.0', integrity };
+  return { pin, bytes };
+}
+
+const lines = pinned('lines', xml('Lines'));
+const bars = pinned('bars', xml('Bars', '../../lines/static/index.js'));
+const all = [lines, bars];
+const pins = all.map(({ pin }) => pin);
+
+let folder: string;
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'galaxy-visual-'));
+});
+afterEach(() => rm(folder, { recursive: true, force: true }));
+
+/** A registry with these alone; `asked` is what each run of npm was asked for. */
+function registry(there: readonly string[]) {
+  const asked: string[][] = [];
+  const pack = async (wanted: readonly VisualizationPin[], work: string) => {
+    asked.push(wanted.map(({ id }) => id));
+    if (wanted.some(({ id }) => !there.includes(id))) {
+      throw visualizationErrors('not-fetched', { reason: 'Not Found', code: 'E404' });
+    }
+    return Promise.all(
+      wanted.map(async ({ id }) => {
+        const file = join(work, `${id}.tgz`);
+        await writeFile(file, all.find(({ pin }) => pin.id === id)?.bytes ?? '');
+        return file;
+      }),
+    );
+  };
+  return { asked, pack };
+}
+
+async function offered(): Promise<string[]> {
+  const fetch = () => Promise.reject(visualizationErrors('not-fetched', { reason: 'no network' }));
+  const parts = new Visualizations({ clock: new ManualClock(), log: silentLogger, fetch }, { folders: [folder], pins });
+  await parts.start();
+  await parts.stop();
+  return parts.list().map(({ title }) => title);
+}
+
+it('fetches all in one run, keeps their static files alone, and does it once', async () => {
+  const { pack, asked } = registry(['lines', 'bars']);
+  expect(await fetchVisualizations({ folder, pins, pack })).toEqual({ fetched: 2 });
+  expect(await fetchVisualizations({ folder, pins, pack })).toEqual({ fetched: 0 });
+  expect(asked).toEqual([['lines', 'bars']]);
+  expect((await readdir(folder)).sort()).toEqual(['bars-1.0.0', 'lines-1.0.0']);
+  expect((await readdir(join(folder, 'lines-1.0.0', 'static'))).sort()).toEqual(['index.js', 'lines.xml']);
+  expect(await offered()).toEqual(['Bars', 'Lines']);
+});
+
+it('takes what a registry has, when it lacks some; what runs the script of one that is not there is not offered', async () => {
+  expect(await fetchVisualizations({ folder, pins, pack: registry(['bars']).pack })).toEqual({ fetched: 1 });
+  expect(await offered()).toEqual([]);
+  expect(await fetchVisualizations({ folder, pins, pack: registry(['lines']).pack })).toEqual({ fetched: 1 });
+  expect(await offered()).toEqual(['Bars', 'Lines']);
+});
+
+it('offers nothing that lost bytes, and nothing with another hash is kept', async () => {
+  await fetchVisualizations({ folder, pins, pack: registry(['lines', 'bars']).pack });
+  await truncate(join(folder, 'bars-1.0.0', 'static', 'index.js'), 1);
+  expect(await offered()).toEqual(['Lines']);
+  const changed = { ...lines.pin, version: '2.0.0', integrity: 'sha512-AAAA' };
+  await expect(fetchVisualizations({ folder, pins: [changed], pack: registry(['lines']).pack })).rejects.toMatchObject({
+    code: 'visualizations/wrong-hash',
+  });
+  expect((await readdir(folder)).sort()).toEqual(['bars-1.0.0', 'lines-1.0.0']);
+});

@@ -1,0 +1,300 @@
+/** Images of BioContainers and conda environments: their names, which one a tool gets, and how often they are listed. */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { listText, listTools } from '../../../../node/commands/tool-admin/tool-list.js';
+import { describeShown, shownText } from '../../../../node/commands/tool-admin/tool-show.js';
+import { openToolbox } from '../../../../node/commands/tool-admin/toolbox-offline.js';
+import { environmentName } from '../../../../node/toolbox/requirements/conda.js';
+import { ImageNames, wantedImage, wantedText } from '../../../../node/toolbox/requirements/image-names.js';
+import { ProgramStock } from '../../../../node/toolbox/requirements/program-stock.js';
+import {
+  type ContainerChoice,
+  condaPrefixes,
+  type RequirementOptions,
+  RequirementResolver,
+} from '../../../../node/toolbox/requirements/requirements.js';
+import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+let bin: string;
+
+beforeAll(() => {
+  bin = mkdtempSync(join(tmpdir(), 'galaxy-bin-'));
+  for (const name of ['apptainer', 'podman', 'bwrap', 'python3', 'seqtk'])
+    writeFileSync(join(bin, name), '', { mode: 0o755 });
+});
+
+afterAll(() => rmSync(bin, { recursive: true, force: true }));
+
+const packages = (...specs: string[]) =>
+  specs.map((spec) => ({ name: spec.split('=')[0] ?? '', version: spec.split('=')[1], type: 'package' }));
+const needs = (...specs: string[]) => ({ id: 'it', requirements: packages(...specs) });
+const naming = (image: string, ...specs: string[]) => ({
+  id: 'it',
+  requirements: [...packages(...specs), { name: image, version: undefined, type: 'docker' }],
+});
+const confine = 'sandbox' as const;
+const APPTAINER: ContainerChoice = {
+  engine: 'apptainer',
+  folder: '/all',
+  images: {},
+  readable: [],
+  network: true,
+  limits: true,
+};
+const PODMAN: ContainerChoice = { ...APPTAINER, engine: 'podman' };
+const BOTH = 'mulled-v2-fe8faa35dbf6dc65a0f7f5d4ea12e31a79f73e40';
+const VERSIONS = '4d0535c94ef45be8459f429561f0894c3fe0ebcf';
+
+function names(all: readonly string[] = []): ImageNames {
+  const held = new ImageNames();
+  for (const name of all) held.add(name);
+  return held;
+}
+
+function resolver(
+  options: Partial<RequirementOptions>,
+  has: { folder?: string[]; engine?: string[]; conda?: string[] },
+) {
+  const stock = {
+    inFolder: names(has.folder),
+    inEngine: names(has.engine),
+    environments: new Set(has.conda),
+    problems: [],
+  };
+  return new RequirementResolver(
+    { clock: { monotonic: () => 0 }, stock },
+    { path: bin, environment: null, container: null, ...options },
+  );
+}
+
+describe('the name of an image', () => {
+  it.each([
+    [['SAMtools=1.3.1'], 'samtools:1.3.1'],
+    [['samtools=1.3.1', 'bwa=0.7.13'], `${BOTH}:${VERSIONS}`],
+    [['samtools=1.3.1', 'bwa'], `${BOTH}:b0c847e4fb89c343b04036e33b2daa19c4152cf5`],
+    [['samtools', 'bwa'], BOTH],
+  ])('of %j is the one that BioContainers gives it', (specs, name) => {
+    expect(wantedText(wantedImage(packages(...specs)))).toBe(name);
+  });
+
+  it('is that of the highest build of the very version, in any order of the list', () => {
+    const all = [
+      'a:1.3',
+      'a:1.3--h9_2',
+      'a:1.3--r3.4_10',
+      'a:1.3--h9_11.part',
+      'a:1.3.1--99',
+      'a:1.10--0',
+      'a:latest',
+      'README',
+    ];
+    for (const held of [names(all), names(all.toReversed())]) {
+      const best = (spec: string) => held.best(wantedImage(packages(spec)));
+      expect(['a=1.3', 'a', 'a=1', 'b'].map(best)).toEqual(['a:1.3--r3.4_10', 'a:1.10--0', undefined, undefined]);
+    }
+  });
+});
+
+describe('the image of a tool', () => {
+  const folder = ['bwa:0.7.13--1', 'biopython:1.8--0', `${BOTH}:${VERSIONS}-0`, `${BOTH}:${VERSIONS}-1`];
+
+  it('is in the folder for all its packages, of which one that is named twice counts once', () => {
+    const one = resolver({ container: APPTAINER }, { folder });
+    expect(one.resolve(needs('samtools=1.3.1', 'bwa=0.7.13', 'bwa=0.7.13'))).toMatchObject({
+      imageFrom: 'folder',
+      container: { image: `/all/${BOTH}:${VERSIONS}-1`, pull: false },
+    });
+    expect(one.resolve(needs('bwa=9'))).toMatchObject({
+      missing: [{ name: 'bwa' }],
+      reasons: ['/all has no image bwa:9.'],
+    });
+  });
+
+  it('is the one that the wrapper names first, then that of the configuration', () => {
+    const one = resolver({ container: { ...APPTAINER, images: { bwa: '/bwa.sif' } } }, { folder });
+    const image = (name: string) => one.resolve(naming(name, 'bwa=0.7.13')).container?.image;
+    expect(image('example.org/own:1')).toBe('docker://example.org/own:1');
+    expect(image('quay.io/biocontainers/biopython:1.8--0')).toBe('/all/biopython:1.8--0');
+    expect(one.resolve(needs('bwa=0.7.13')).container?.image).toBe('/bwa.sif');
+  });
+
+  it('goes before PATH when the folder has it in that version', () => {
+    const one = resolver({ container: APPTAINER }, { folder: [...folder, 'seqtk:1--0'] });
+    const place = (spec: string) => one.refuse(needs(spec)).place;
+    expect(['biopython=1.8', 'biopython=9', 'seqtk=1'].map(place)).toEqual(['container', 'here', 'container']);
+  });
+
+  it('is one that podman has, and is fetched only where that is allowed and its build is known', () => {
+    const bwa = (container: ContainerChoice, has: Parameters<typeof resolver>[1]) =>
+      resolver({ container }, has).resolve(needs('bwa=0.7.13'));
+    const all = { ...PODMAN, pull: 'all' as const };
+    expect(bwa(all, { folder, engine: ['bwa:0.7.13--0'] }).container).toMatchObject({
+      image: 'quay.io/biocontainers/bwa:0.7.13--0',
+      pull: false,
+    });
+    expect(bwa(all, { folder }).container).toMatchObject({ image: 'quay.io/biocontainers/bwa:0.7.13--1', pull: true });
+    expect(bwa(PODMAN, { folder })).toMatchObject({
+      container: undefined,
+      reasons: [expect.stringContaining('pull: all')],
+    });
+    expect(bwa(all, {})).toMatchObject({
+      container: undefined,
+      reasons: [expect.stringContaining('build is unknown')],
+    });
+  });
+
+  it('is not fetched when the administrator says never, and the tool does not run bare instead', () => {
+    const own = naming('example.org/own:1');
+    expect(resolver({ container: { ...PODMAN, pull: 'never' } }, {}).resolve(own).container?.pull).toBe(false);
+    const one = resolver({ container: { ...APPTAINER, pull: 'never' } }, { folder });
+    expect(() => one.refuse(own)).toThrow('the image docker://example.org/own:1 is not installed');
+    expect(one.resolve(naming('example.org/own:1', 'bwa=0.7.13')).imageFrom).toBe('folder');
+  });
+
+  it('that runs confined is one that is listed: never fetched, and never a path of its choice', () => {
+    const one = resolver({ container: APPTAINER }, { folder });
+    const of = (name: string) => one.resolve({ ...naming(`quay.io/biocontainers/${name}`), confine });
+    expect(of('bwa:0.7.13--1').container).toMatchObject({ image: '/all/bwa:0.7.13--1', network: false });
+    expect([of('../other:1').place, of('bwa:9').place]).toEqual(['sandbox', 'sandbox']);
+    const podman = resolver({ container: { ...PODMAN, pull: 'all' } }, { folder });
+    expect(() => podman.refuse({ ...needs('bwa=0.7.13'), confine })).toThrow('is not installed');
+  });
+});
+
+describe('the conda environment of a tool', () => {
+  const MERGED = 'mulled-v1-ca195b12c14e35565e393a2d07f2deac7610d8126cc3460d217504efd11d4347';
+  const used = (conda: string[], ...specs: string[]) =>
+    condaPrefixes(resolver({ conda: '/c' }, { conda }).resolve(needs(...specs)).packages).map((one) =>
+      one.slice('/c/envs/'.length),
+    );
+
+  it('is named as Galaxy names it', () => {
+    expect(environmentName(packages('bedtools=2.30.0', 'samtools=1.9'))).toBe(MERGED);
+    expect(used(['__bwa@_uv_', '__bwa@1'], 'BWA=1')).toEqual(['__bwa@1']);
+    expect(used(['__BWA@1'], 'BWA=1')).toEqual(['__BWA@1']);
+    expect(used(['__bwa@_uv_', '__bwa@2'], 'bwa=1')).toEqual(['__bwa@_uv_']);
+  });
+
+  it('is one for all packages, else one for each, but not for each of two libraries', () => {
+    const apart = ['__bedtools@2.30.0', '__samtools@1.9'];
+    expect(used([...apart, MERGED], 'bedtools=2.30.0', 'samtools=1.9')).toEqual([MERGED]);
+    expect(used(apart, 'bedtools=2.30.0', 'samtools=1.9', 'seqtk=1')).toEqual(apart);
+    const python = ['__python@3', '__numpy@1', '__pysam@1'];
+    expect(used(python, 'numpy=1', 'python=3')).toEqual(['__python@3', '__numpy@1']);
+    expect(used(python, 'numpy=1', 'pysam=1')).toEqual([]);
+  });
+
+  it("comes after an image, and before the administrator's script", () => {
+    const has = { conda: ['__bwa@1'], folder: ['bwa:1--0'] };
+    expect(resolver({ conda: '/c', container: APPTAINER }, has).resolve(needs('bwa=1')).place).toBe('container');
+    const given = resolver({ conda: '/c', environment: 'load {name}' }, has).resolve(needs('bwa=1', 'star=2'));
+    expect(given.packages.map(({ by }) => by)).toEqual(['conda', 'environment']);
+    expect(given.setUp).toMatch(/__bwa@1.*\nload star\n/s);
+  });
+});
+
+describe('a folder of images', () => {
+  function open(listed: string[]) {
+    const clock = new ManualClock();
+    const seen = { stats: 0, reads: 0, mtimeMs: 1, trouble: undefined as (() => Promise<never>) | undefined };
+    const disk = {
+      async stat() {
+        seen.stats += 1;
+        return seen.trouble?.() ?? { mtimeMs: seen.mtimeMs, ino: 1 };
+      },
+      async readdir() {
+        seen.reads += 1;
+        return [...listed];
+      },
+    };
+    const options = { path: bin, environment: null, container: APPTAINER };
+    const stock = new ProgramStock({ clock, log: silentLogger, disk }, options);
+    const one = new RequirementResolver({ clock, stock }, options);
+    return { clock, seen, stock, has: (spec: string) => one.lacks(needs(spec)) === undefined };
+  }
+
+  it('of 100,000 names is listed once, in many turns, and again by itself when it has changed', async () => {
+    const listed = Array.from({ length: 100_000 }, (_, at) => `p${at % 10_000}:${Math.floor(at / 10_000)}--0`);
+    const { clock, seen, stock, has } = open(listed);
+    const starting = stock.start();
+    let turns = 0;
+    for (; stock.inFolder === undefined; turns += 1) await nextTurn();
+    await starting;
+    expect(turns).toBeGreaterThan(40);
+    for (let at = 0; at < 3000; at += 1) expect(has(`p${at}=9`)).toBe(true);
+    await stock.look();
+    expect(seen).toMatchObject({ stats: 2, reads: 1 });
+    listed.splice(0, Infinity, 'new:1--0');
+    seen.mtimeMs = 2;
+    clock.advance(5000);
+    while (!has('new=1')) await nextTurn();
+    expect([seen.reads, has('p0=9')]).toEqual([2, false]);
+    await stock.stop();
+    expect(clock.timersLeft).toBe(0);
+  });
+
+  it('that changed in the moment of its listing is listed once more', async () => {
+    const { clock, seen, stock } = open([]);
+    seen.mtimeMs = clock.now();
+    for (let looks = 0; looks < 3; looks += 1) {
+      await stock.look();
+      clock.advance(5000);
+    }
+    expect(seen.reads).toBe(2);
+  });
+
+  it('keeps its names while it cannot be read, and has none while it is gone', async () => {
+    const { seen, stock, has } = open(['a:1--0']);
+    const lookWith = async (code?: string) => {
+      seen.trouble = code === undefined ? undefined : () => Promise.reject(Object.assign(new Error(code), { code }));
+      await stock.look();
+      return [has('a=1'), ...stock.problems];
+    };
+    expect(await lookWith()).toEqual([true]);
+    expect(await lookWith('EIO')).toEqual([true, '/all cannot be listed (EIO).']);
+    expect(await lookWith('ENOENT')).toEqual([false, '/all cannot be listed (ENOENT).']);
+    expect(await lookWith()).toEqual([true]);
+  });
+
+  it('that hangs holds up neither the start nor the stop, and is not asked a second time', async () => {
+    const { clock, seen, stock } = open([]);
+    seen.trouble = () => new Promise(() => {});
+    const starting = stock.start();
+    clock.advance(60_000);
+    await starting;
+    clock.advance(5000);
+    await nextTurn();
+    await stock.stop();
+    expect([seen.stats, stock.problems]).toEqual([1, ['/all cannot be listed (no answer within 60000 ms).']]);
+  });
+});
+
+it('tool list and tool show say where programs come from, and where they were looked for', async () => {
+  const [tools, conda] = [join(bin, 'ours'), join(bin, 'conda')];
+  mkdirSync(join(conda, 'envs', '__galaxy-test-there@1'), { recursive: true });
+  mkdirSync(tools);
+  for (const id of ['there', 'absent']) {
+    writeFileSync(
+      join(tools, `${id}.xml`),
+      `<tool id="${id}" name="${id}" version="1"><requirements><requirement version="1">galaxy-test-${id}</requirement></requirements><command>true</command><inputs/></tool>`,
+    );
+  }
+  const container = { ...APPTAINER, folder: join(bin, 'none') };
+  const options = {
+    'tools.folders': [tools],
+    'tools.environment': null,
+    'tools.container': container,
+    'tools.conda': conda,
+  };
+  const offline = await openToolbox(options, bin, silentLogger);
+  const shown = (id: string) =>
+    [describeShown(offline, id, undefined)].flatMap((one) => (one ? shownText(one) : [])).join('\n');
+  expect(listText(listTools(offline)).join('\n')).toContain('there [configured; by conda]');
+  expect(shown('there')).toContain(`in the conda environment ${conda}/envs/__galaxy-test-there@1`);
+  expect(shown('absent')).toContain(`${conda}/envs has no environment __galaxy-test-absent@1.`);
+  expect(shown('absent')).toContain(`${container.folder} cannot be listed (ENOENT`);
+});

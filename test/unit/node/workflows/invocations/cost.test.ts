@@ -1,0 +1,61 @@
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import type { Toolbox } from '../../../../../node/toolbox/tool.js';
+import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
+import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../../fixtures/node/jobs/world.js';
+import { engineOf, step, toolStep, workflow } from '../../../../fixtures/node/workflows/invocations/workflows.js';
+
+let toolbox: Toolbox;
+beforeAll(async () => {
+  toolbox = await collectionTools();
+});
+afterAll(removeCollectionTools);
+afterEach(removeWorlds);
+
+it('an invocation of 200 jobs costs the log its jobs, what these make, and a few entries of its own', async () => {
+  const world = await World.create();
+  world.deps = { toolbox };
+  await world.open();
+  const engine = await engineOf(world, toolbox);
+  const [input, list] = [nextId(), nextId()];
+  const elements = Array.from({ length: 100 }, (_, at) => ({ identifier: `e${at}`, kind: 'dataset', id: input }));
+  const common = { history: HISTORY, createdAt: 1, name: 'x' };
+  await world.log.append(ANNA, () => [
+    { type: 'dataset.created', payload: { ...common, id: input, hid: 1, uuid: input, extension: 'txt' } },
+    { type: 'collection.created', payload: { ...common, id: list, hid: 2, collectionType: 'list', elements } },
+  ]);
+  const counts: Record<string, number> = {};
+  const stop = world.log.onApplied(({ entries }) => {
+    for (const { type } of entries) counts[type] = (counts[type] ?? 0) + 1;
+  });
+  const chain = workflow(
+    step('data_collection_input'),
+    toolStep('double', { one: [0, 'output'] }),
+    toolStep('double', { one: [1, 'out'] }),
+  );
+  await engine.ended(await engine.run(chain, { inputs: { 0: { kind: 'collection', id: list } } }));
+  stop();
+  await engine.scheduler.stop();
+  expect(counts).toEqual({
+    ...{ 'job.submitted': 200, 'dataset.created': 200, 'collection.created': 2, 'collection.elements': 2 },
+    ...{ 'invocation.created': 1, 'invocation.advanced': 2, 'invocation.ended': 1 },
+  });
+});
+
+it('a long workflow does not keep the node from stopping', async () => {
+  const world = await World.create();
+  world.deps = { toolbox };
+  await world.open();
+  const engine = await engineOf(world, toolbox);
+  const input = nextId();
+  const payload = { id: input, history: HISTORY, hid: 1, uuid: input, createdAt: 1, name: 'x', extension: 'txt' };
+  await world.log.append(ANNA, () => [{ type: 'dataset.created', payload }]);
+  const steps = Array.from({ length: 200 }, (_, at) => toolStep('double', { one: [at, at === 0 ? 'output' : 'out'] }));
+  const id = await engine.run(workflow(step('data_input'), ...steps), {
+    inputs: { 0: { kind: 'dataset', id: input } },
+  });
+  const jobs = async () => [...(await world.view()).list('job')].length;
+  await world.until(async () => (await jobs()) > 0 || undefined);
+  await engine.scheduler.stop();
+  expect(await jobs()).toBeLessThan(200);
+  expect((await world.view()).get('invocation', id)?.ended).toBeUndefined();
+});

@@ -1,0 +1,123 @@
+import { expect, it } from 'vitest';
+import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
+import type { PostJobAction } from '../../../../../node/workflows/definition.js';
+import { withActions } from '../../../../../node/workflows/invocations/actions.js';
+import { requestedRuns } from '../../../../../node/workflows/invocations/request.js';
+import { put } from '../../../../../node/workflows/invocations/step-state.js';
+import { runInput } from '../../../../../node/workflows/run-form.js';
+import type { JsonObject } from '../../../../../protocol/account/entry.js';
+import { step, toolStep, workflow } from '../../../../fixtures/node/workflows/invocations/workflows.js';
+
+const parameter = (state: JsonObject) => step('parameter_input', { label: 'n', uuid: 'u-1', state });
+const plain = workflow(step('data_input', { label: 'reads', uuid: 'u-0' }), toolStep('cut', {}, { uuid: 'u-2' }));
+
+it('reads parameters of steps in every form that clients have sent', () => {
+  const forms: JsonObject[] = [
+    { cut: { param: 'lines', value: 3 } },
+    { cut: { lines: 2 }, 1: { lines: 3 } },
+    { 1: { lines: 2 }, 'u-2': { lines: 3 } },
+  ];
+  for (const parameters of forms) {
+    const [run] = requestedRuns(plain, { inputs: { 'u-0': { src: 'hda', id: 'a' } }, parameters });
+    expect(run?.parameters).toEqual({ 1: { lines: 3 } });
+  }
+  const nested = { 1: { cond: { moo: 4, data: { src: 'hda', id: 'b' } } } };
+  const [run] = requestedRuns(plain, { inputs: { 0: 'x' }, parameters: nested });
+  expect(run?.parameters).toEqual({ 1: { 'cond|moo': 4, 'cond|data': { src: 'hda', id: 'b' } } });
+});
+
+it('names what is given for no step', () => {
+  const reads = { 0: 'x' };
+  const wrong = (request: JsonObject) => () => requestedRuns(plain, request);
+  expect(wrong({ inputs: { ...reads, 7: 'y' } })).toThrow('for "7", which is no step of it; its inputs are "reads"');
+  expect(wrong({ inputs: reads, parameters: { cutt: { lines: 3 } } })).toThrow('for "cutt", which is no step or tool');
+});
+
+it('takes values of a parameter as its type wants them, and its default where none is given', () => {
+  const given = (state: JsonObject, value?: string | number | boolean | null) =>
+    requestedRuns(workflow(parameter(state)), value === undefined ? {} : { inputs: { n: value }, inputsBy: 'name' })[0]
+      ?.inputs;
+  expect(given({ parameter_type: 'integer' }, '5')).toEqual({ 0: 5 });
+  expect(given({ parameter_type: 'boolean' }, 'False')).toEqual({ 0: false });
+  expect(given({ parameter_type: 'integer', default: 7, optional: true })).toEqual({});
+  expect(() => given({ parameter_type: 'integer' }, 'five')).toThrow('the input "n" must be a whole number');
+  expect(() => given({ parameter_type: 'text', restrictions: ['a', 'b'] }, 'c')).toThrow('possible are a, b');
+  expect(() => given({ parameter_type: 'text' })).toThrow('is not optional');
+});
+
+it('offers each value of a list as the one that it takes', () => {
+  const places = workflow(
+    parameter({ parameter_type: 'text', restrictions: ['chr1:1-100', 'a,b', { value: 'c', label: 'C' }] }),
+  );
+  const context = { dataset: () => undefined, collection: () => undefined, choices: () => [], historyId: '' };
+  const [model] = runInput(places, 0, { datatypes: createDatatypes(), context }, []);
+  const offered = model?.options as [label: string, value: string, selected: boolean][];
+  expect(offered.map(([label]) => label)).toEqual(['chr1:1-100', 'a,b', 'C']);
+  for (const [, value] of offered) {
+    expect(requestedRuns(places, { inputs: { 0: value } })[0]?.inputs).toEqual({ 0: value });
+  }
+});
+
+it('asks for the columns of a sample sheet, and offers the sheets of the history', () => {
+  const columns = [{ name: 'dose', type: 'int', optional: false }];
+  const state = { collection_type: 'sample_sheet', column_definitions: columns };
+  const one = { elements: [], collectionType: 'list', hid: 1 };
+  const collections = () => [
+    { ...one, id: 'plain', name: 'plain' },
+    { ...one, id: 'sheet', name: 'sheet', sheetType: 'sample_sheet' },
+  ];
+  const context = {
+    dataset: () => undefined,
+    collection: () => undefined,
+    choices: () => [],
+    collections,
+    historyId: '',
+  };
+  const deps = { datatypes: createDatatypes(), context };
+  const [model] = runInput(workflow(step('data_collection_input', { state })), 0, deps, []);
+  expect(model).toMatchObject({ column_definitions: columns, collection_types: ['sample_sheet'] });
+  expect(model?.options).toMatchObject({ hdca: [{ id: 'sheet' }] });
+});
+
+it('runs once for each pair of linked values, and for all combinations of the others', () => {
+  const two = workflow(step('data_input', { uuid: 'a' }), step('data_input', { uuid: 'b' }));
+  const batch = (values: string[], more = {}) => ({ batch: true, values, ...more });
+  const runs = (inputs: JsonObject) => requestedRuns(two, { inputs }).map((run) => Object.values(run.inputs).join(''));
+  expect(runs({ 0: batch(['1', '2']), 1: batch(['x', 'y']) })).toEqual(['1x', '2y']);
+  expect(runs({ 0: batch(['1', '2']), 1: batch(['x', 'y'], { product: true }) })).toEqual(['1x', '1y', '2x', '2y']);
+  expect(() => runs({ 0: batch(['1', '2']), 1: batch(['x']) })).toThrow('same number of values');
+});
+
+it('puts what is connected into the instance of a repeat that its path names', () => {
+  const state: JsonObject = { queries: [{ input2: null }], cond: { inner: 1 } };
+  put(state, 'queries_1|input2', 'second');
+  put(state, 'cond|inner', 2);
+  put(state, 'other_0|input', 3);
+  expect(state).toEqual({ queries: [{ input2: null }, { input2: 'second' }], cond: { inner: 2 }, 'other_0|input': 3 });
+});
+
+it('gives columns, another datatype and tags to what a step makes, and leaves other outputs alone', () => {
+  const output = { label: 'x', extension: 'txt', hidden: false };
+  const planned = { tool: 't', toolVersion: '1', history: 'h', state: {}, inputs: {} };
+  const submissions = [
+    {
+      ...planned,
+      outputs: [
+        { name: 'a', ...output },
+        { name: 'b', ...output },
+      ],
+    },
+  ];
+  const actions: PostJobAction[] = [
+    { type: 'ChangeDatatypeAction', output: 'a', arguments: { newtype: 'bed' } },
+    { type: 'ColumnSetAction', output: 'a', arguments: { chromCol: '1', startCol: '' } },
+    { type: 'TagDatasetAction', output: 'a', arguments: { tags: '#first, organ=liver,organ=lung' } },
+    { type: 'RemoveTagDatasetAction', output: 'a', arguments: { tags: 'organ=lung' } },
+  ];
+  const names = { replacements: {}, inputName: () => undefined };
+  const [made] = withActions({ submissions, implicit: [] }, actions, names).submissions;
+  expect(made?.outputs).toEqual([
+    { name: 'a', ...output, extension: 'bed', metadata: { chromCol: 1 }, tags: ['name:first', 'organ:liver'] },
+    { name: 'b', ...output },
+  ]);
+});

@@ -1,0 +1,40 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Toolbox, ToolContext } from '../../../../../node/toolbox/tool.js';
+import { checkParameters } from '../../../../../node/workflows/invocations/said-parameters.js';
+import type { JsonObject } from '../../../../../protocol/account/entry.js';
+import type { AccountView } from '../../../../../protocol/account/records.js';
+import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
+import { step, toolStep, workflow } from '../../../../fixtures/node/workflows/invocations/workflows.js';
+
+let toolbox: Toolbox;
+beforeAll(async () => {
+  toolbox = await collectionTools({ bundled: true });
+});
+afterAll(removeCollectionTools);
+
+const context: ToolContext = {
+  dataset: () => undefined,
+  collection: () => undefined,
+  choices: () => [],
+  historyId: '',
+};
+const view = { get: () => undefined, list: () => [] } as unknown as AccountView;
+const sort = toolStep('Show beginning1', { input: [0, 'output'] }, { label: 'top', state: { lineNum: 10 } });
+const one = workflow(step('data_input'), sort);
+const whole = workflow(step('data_input'), step('subworkflow', { subworkflow: one }));
+
+it.each([
+  ['a text for a number', one, { 1: { lineNum: 'many' } }],
+  ['the same in a workflow within', whole, { 1: { '1|lineNum': 'many' } }],
+])('refuses %s, naming the step', (_what, definition, parameters: { [step: string]: JsonObject }) => {
+  expect(() => checkParameters(toolbox, view, context, definition, parameters)).toThrow(
+    /step 2 \("top"\) does not take what was given for lineNum: .*many/,
+  );
+});
+
+it('leaves to the tool what data decides', () => {
+  const all: JsonObject[] = [{ lineNum: '3' }, { input: { src: 'hda', id: 'x' } }, { unheard: 1 }];
+  for (const said of all) {
+    expect(() => checkParameters(toolbox, view, context, one, { 1: said })).not.toThrow();
+  }
+});

@@ -1,0 +1,425 @@
+/**
+ * Random entries of every type. The record is complete by its type: an entry type without a generator does not compile.
+ * Ids, stamps and values come from small pools, because what has to be tested is what happens when entries meet.
+ */
+import fc from 'fast-check';
+import {
+  type Content,
+  ENTRY_VERSION,
+  type EntryPayload,
+  type EntryType,
+} from '../../../../protocol/account/entries.js';
+import type { Entry, JsonObject, JsonValue } from '../../../../protocol/account/entry.js';
+import { hybridTime } from '../../../../protocol/log/hybrid-clock.js';
+
+export const ACCOUNT = '00000000000000a1';
+
+const id = (kind: number) => fc.integer({ min: 1, max: 3 }).map((n) => (kind * 16 + n).toString(16).padStart(16, '0'));
+const account = fc.constant(ACCOUNT);
+const key = id(2);
+const history = id(3);
+const dataset = id(4);
+const collection = id(5);
+const job = id(6);
+const time = fc.integer({ min: 0, max: 5 });
+const name = fc.constantFrom('', 'a', 'b', 'ü');
+const hid = fc.integer({ min: 1, max: 6 });
+const json = fc.jsonValue({ maxDepth: 2 }) as fc.Arbitrary<JsonValue>;
+// Names that an object already has by birth are ordinary names here.
+const fieldName = fc.constantFrom('x', 'y', '__proto__', 'constructor', 'toString');
+const jsonObject = fc.dictionary(fieldName, fc.oneof(json, fc.constant(null)), {
+  maxKeys: 3,
+}) as fc.Arbitrary<JsonObject>;
+const tags = fc.array(name, { maxLength: 2 });
+const optional = <T>(arbitrary: fc.Arbitrary<T>) => fc.option(arbitrary, { nil: undefined });
+
+const run = { epoch: fc.integer({ min: 0, max: 2 }), attempt: fc.integer({ min: 0, max: 2 }) };
+const made = fc.record(run);
+const part = { part: fc.integer({ min: 0, max: 2 }), ...run };
+const files = fc.array(
+  fc.record({ role: fc.constantFrom('primary' as const, 'extra' as const), path: name, blob: name, size: time }),
+  { maxLength: 2 },
+);
+
+const content: fc.Arbitrary<Content> = fc.record({
+  state: fc.constantFrom('ok', 'empty', 'error', 'failed_metadata', 'discarded'),
+  extension: name,
+  files,
+  size: time,
+  peek: name,
+  blurb: name,
+  info: name,
+  metadata: jsonObject,
+  createdFrom: optional(name),
+});
+
+const elements = fc.array(
+  fc.oneof(
+    fc.record({ identifier: name, kind: fc.constant('dataset' as const), id: dataset }),
+    // Also itself and each other: nothing may go round for ever.
+    fc.record({ identifier: name, kind: fc.constant('collection' as const), id: collection }),
+  ),
+  { maxLength: 3 },
+);
+
+const datasetFields = {
+  name: optional(name),
+  extension: optional(name),
+  genomeBuild: optional(name),
+  info: optional(name),
+  annotation: optional(fc.option(name)),
+  tags: optional(tags),
+  deleted: optional(fc.boolean()),
+  visible: optional(fc.boolean()),
+  access: optional(fc.array(id(10), { maxLength: 2 })),
+  manage: optional(fc.array(id(10), { maxLength: 2 })),
+  modify: optional(fc.array(id(10), { maxLength: 2 })),
+  message: optional(name),
+};
+
+const historyFields = {
+  name: optional(name),
+  annotation: optional(fc.option(name)),
+  tags: optional(tags),
+  deleted: optional(fc.boolean()),
+  archived: optional(fc.boolean()),
+  published: optional(fc.boolean()),
+  importable: optional(fc.boolean()),
+  slug: optional(fc.option(name)),
+  genomeBuild: optional(name),
+  newAccess: optional(fc.array(id(10), { maxLength: 2 })),
+};
+
+const rights = {
+  add: optional(fc.array(id(10), { maxLength: 2 })),
+  modify: optional(fc.array(id(10), { maxLength: 2 })),
+  manage: optional(fc.array(id(10), { maxLength: 2 })),
+};
+
+const libraryFields = {
+  name: optional(name),
+  description: optional(name),
+  synopsis: optional(name),
+  deleted: optional(fc.boolean()),
+  access: optional(fc.array(id(10), { maxLength: 2 })),
+  ...rights,
+};
+
+const folderFields = {
+  name: optional(name),
+  description: optional(name),
+  deleted: optional(fc.boolean()),
+  ...rights,
+};
+
+const shownFields = {
+  annotation: optional(fc.option(name)),
+  tags: optional(tags),
+  deleted: optional(fc.boolean()),
+  published: optional(fc.boolean()),
+  importable: optional(fc.boolean()),
+  slug: optional(fc.option(name)),
+};
+
+const pageFields = { title: optional(name), ...shownFields };
+
+const workflowFields = {
+  name: optional(name),
+  ...shownFields,
+  hidden: optional(fc.boolean()),
+  showInToolPanel: optional(fc.boolean()),
+};
+
+const shared = (thing: fc.Arbitrary<string>) =>
+  fc.record({ id: thing, with: fc.dictionary(id(9), fc.option(name), { maxKeys: 2 }) });
+
+export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
+  'account.created': fc.record({ id: account, email: name, username: name, passwordHash: name, createdAt: time }),
+  'account.purged': fc.record({ id: account }),
+  'account.updated': fc.record({
+    id: account,
+    email: optional(name),
+    username: optional(name),
+    passwordHash: optional(name),
+    currentHistory: optional(fc.option(history)),
+    deleted: optional(fc.boolean()),
+    preferences: optional(jsonObject),
+    newAccess: optional(fc.array(id(10), { maxLength: 2 })),
+  }),
+  'key.created': fc.record({
+    id: key,
+    hash: fc.constantFrom('a'.repeat(64), 'b'.repeat(64)),
+    sealed: name,
+    createdAt: time,
+  }),
+  'key.revoked': fc.record({ id: key }),
+  'session.revoked': fc.record({ id: id(7), expiresAt: time }),
+  'history.created': fc.record({ id: history, createdAt: time, ...historyFields, name }),
+  'history.updated': fc.record({ id: history, ...historyFields }),
+  'history.shared': shared(history),
+  'history.purged': fc.record({ id: history }),
+  'dataset.created': fc.record({
+    id: dataset,
+    history,
+    hid,
+    uuid: name,
+    createdAt: time,
+    job: optional(job),
+    output: optional(fc.constantFrom('out', 'log')),
+    copiedFrom: optional(dataset),
+    content: optional(content),
+    made: optional(made),
+    ...datasetFields,
+    name,
+    extension: name,
+  }),
+  'dataset.files': fc.record({ id: dataset, ...part, files }),
+  'dataset.updated': fc.record({ id: dataset, ...datasetFields, metadata: optional(jsonObject) }),
+  'dataset.hashed': fc.record({ id: dataset, hashes: fc.dictionary(fc.constantFrom('md5 a', 'sha1 a'), name) }),
+  'dataset.purged': fc.record({ id: dataset }),
+  'collection.created': fc.record({
+    id: collection,
+    history,
+    hid,
+    name,
+    collectionType: fc.constantFrom('list', 'paired', 'list:paired'),
+    elements,
+    parent: optional(collection),
+    discovered: optional(fc.boolean()),
+    implicit: optional(fc.boolean()),
+    job: optional(job),
+    output: optional(name),
+    createdAt: time,
+    visible: optional(fc.boolean()),
+    tags: optional(tags),
+  }),
+  'collection.elements': fc.record({ id: collection, ...part, elements }),
+  'collection.updated': fc.record({
+    id: collection,
+    name: optional(name),
+    tags: optional(tags),
+    deleted: optional(fc.boolean()),
+    visible: optional(fc.boolean()),
+  }),
+  'tool_request.created': fc.record({ id: id(9), history, createdAt: time, request: jsonObject }),
+  'tool_request.jobs': fc.record({ id: id(9), ...part, jobs: fc.array(job, { maxLength: 2 }) }),
+  'landing.claimed': fc.record({
+    id: id(17),
+    uuid: fc.constant('5b0e4c1c-7f0e-4c8e-9d0a-0a4b5c6d7e8f'),
+    claimedAt: time,
+    runs: fc.constantFrom('tool', 'workflow'),
+    target: name,
+    state: jsonObject,
+  }),
+  'notice.asked': fc.record({ id: id(12), jobs: fc.array(job, { minLength: 1, maxLength: 2 }), createdAt: time }),
+  'notice.sent': fc.record({ id: id(12) }),
+  'impersonation.begun': fc.record({ id: id(13), by: id(9), byEmail: name, createdAt: time }),
+  'impersonation.ended': fc.record({ id: id(13), endedAt: time }),
+  'invocation.created': fc.record({
+    id: id(16),
+    createdAt: time,
+    workflow: id(9),
+    version: id(9),
+    history,
+    inputs: fc.dictionary(
+      fc.constantFrom('0', '2'),
+      fc.oneof(
+        fc.record({ kind: fc.constant('dataset' as const), id: dataset }),
+        fc.record({ kind: fc.constant('value' as const), value: fc.constantFrom(1, 'a', [true]) }),
+      ),
+    ),
+    parameters: optional(fc.constant({ '1': { 'queries_0|lines': 3 } })),
+    replacements: optional(fc.dictionary(name, name, { maxKeys: 2 })),
+    useCached: optional(fc.boolean()),
+    parent: optional(fc.record({ invocation: id(16), step: fc.nat(9) })),
+  }),
+  'invocation.advanced': fc.record({
+    id: id(16),
+    steps: fc.dictionary(fc.constantFrom('1', '2'), fc.record({ jobs: fc.nat(9), implicit: fc.constant(['out']) })),
+  }),
+  'invocation.reviewed': fc.record({ id: id(16), reviews: fc.dictionary(fc.constantFrom('1', '2'), fc.boolean()) }),
+  'invocation.tidied': fc.record({ id: id(16) }),
+  'invocation.ended': fc.record({
+    id: id(16),
+    state: fc.constantFrom('scheduled' as const, 'failed' as const, 'cancelled' as const),
+    endedAt: time,
+    messages: optional(fc.constant([{ reason: 'user_request' }])),
+  }),
+  'notification.received': fc.record({
+    id: id(21),
+    source: name,
+    variant: fc.constantFrom('info' as const, 'urgent' as const),
+    category: fc.constant('message'),
+    content: jsonObject,
+    createdAt: time,
+    publishedAt: time,
+    expiresAt: fc.option(time),
+  }),
+  'notification.updated': fc.record({
+    id: id(21),
+    seenAt: optional(fc.option(time)),
+    deleted: optional(fc.boolean()),
+  }),
+  'identity.linked': fc.record({
+    id: id(20),
+    provider: name,
+    issuer: name,
+    hash: fc.constantFrom('c'.repeat(64), 'd'.repeat(64)),
+    email: name,
+    createdAt: time,
+  }),
+  'identity.unlinked': fc.record({ id: id(20) }),
+  'page.created': fc.record({ id: id(10), createdAt: time, ...pageFields, title: name }),
+  'page.updated': fc.record({ id: id(10), ...pageFields }),
+  'page.shared': shared(id(10)),
+  'page.revised': fc.record({
+    id: id(11),
+    page: id(10),
+    createdAt: time,
+    title: name,
+    format: fc.constantFrom('markdown' as const, 'html' as const),
+    source: optional(name),
+    parts: fc.integer({ min: 0, max: 3 }),
+  }),
+  'page.text': fc.record({ id: id(11), ...part, text: name }),
+  'visualization.created': fc.record({
+    id: id(12),
+    createdAt: time,
+    type: name,
+    ...pageFields,
+    title: name,
+    genomeBuild: optional(fc.option(name)),
+  }),
+  'visualization.updated': fc.record({ id: id(12), ...pageFields, genomeBuild: optional(fc.option(name)) }),
+  'visualization.shared': shared(id(12)),
+  'genome_build.created': fc.record({
+    id: id(13),
+    createdAt: time,
+    key: fc.constantFrom('own', 'other'),
+    name,
+    lengths: fc.record({ blob: name, size: time }),
+    chromosomes: time,
+    fasta: optional(dataset),
+  }),
+  'genome_build.deleted': fc.record({ id: id(13) }),
+  'visualization.revised': fc.record({
+    id: id(13),
+    visualization: id(12),
+    createdAt: time,
+    title: name,
+    genomeBuild: optional(fc.option(name)),
+    config: jsonObject,
+  }),
+  'workflow.created': fc.record({ id: id(16), createdAt: time, ...workflowFields, name, source: optional(name) }),
+  'workflow.updated': fc.record({ id: id(16), ...workflowFields }),
+  'workflow.shared': shared(id(16)),
+  'workflow.revised': fc.record({
+    id: id(17),
+    workflow: id(16),
+    createdAt: time,
+    steps: fc.integer({ min: 0, max: 3 }),
+    parts: fc.integer({ min: 1, max: 3 }),
+    uuids: optional(fc.array(fc.uuid(), { minLength: 1, maxLength: 3 })),
+  }),
+  'workflow.definition': fc.record({ id: id(17), ...part, definition: fc.constantFrom('H4sI', 'AAAA') }),
+  'library.created': fc.record({ id: id(14), createdAt: time, root: id(15), ...libraryFields, name }),
+  'library.updated': fc.record({ id: id(14), ...libraryFields }),
+  'library_folder.created': fc.record({
+    id: id(15),
+    createdAt: time,
+    library: id(14),
+    parent: optional(id(15)),
+    ...folderFields,
+    name,
+  }),
+  'library_folder.updated': fc.record({ id: id(15), ...folderFields }),
+  'user_tool.created': fc.record({
+    id: id(8),
+    createdAt: time,
+    representation: jsonObject,
+    active: fc.boolean(),
+    hidden: fc.boolean(),
+  }),
+  'user_tool.updated': fc.record({ id: id(8), active: optional(fc.boolean()), hidden: optional(fc.boolean()) }),
+  'role.created': fc.record({ id: id(10), createdAt: time, name, users: fc.array(id(9), { maxLength: 2 }) }),
+  'upload.carried': fc.record({
+    id: fc.constantFrom('a'.repeat(32), 'b'.repeat(32)),
+    file: fc.option(fc.record({ blob: optional(name), offset: time, metadata: fc.constant({}), carriedAt: time })),
+  }),
+  'item.hid': fc.oneof(
+    fc.record({ kind: fc.constant('dataset' as const), id: dataset, hid }),
+    fc.record({ kind: fc.constant('collection' as const), id: collection, hid }),
+  ),
+  'job.submitted': fc.record({
+    id: job,
+    tool: name,
+    toolVersion: name,
+    history,
+    params: jsonObject,
+    inputs: fc.dictionary(
+      fieldName,
+      fc.array(fc.record({ kind: fc.constantFrom('dataset' as const, 'collection' as const), id: dataset }), {
+        maxLength: 2,
+      }),
+      { maxKeys: 2 },
+    ),
+    outputs: fc.dictionary(fieldName, dataset, { maxKeys: 2 }),
+    outputCollections: optional(fc.dictionary(fieldName, collection, { maxKeys: 1 })),
+    createdAt: time,
+  }),
+  'job.started': fc.record({ id: job, attempt: fc.integer({ min: 1, max: 3 }), executor: name, startedAt: time }),
+  'job.cancelled': fc.record({ id: job, reason: optional(name) }),
+  'job.outcome': fc.record({
+    id: job,
+    epoch: fc.integer({ min: 0, max: 2 }),
+    attempt: fc.integer({ min: 1, max: 2 }),
+    state: fc.constantFrom('ok', 'error', 'deleted', 'failed', 'stopped', 'skipped'),
+    executor: name,
+    exitCode: fc.option(time),
+    message: optional(name),
+    unable: optional(fc.constant(true)),
+    commandLine: name,
+    stdout: name,
+    stderr: name,
+    stdoutBlob: optional(name),
+    stderrBlob: optional(name),
+    startedAt: fc.option(time),
+    endedAt: time,
+    outputs: fc.dictionary(fc.constantFrom('out', 'log'), content, { maxKeys: 2 }),
+    inputBlobs: optional(fc.dictionary(fieldName, name, { maxKeys: 2 })),
+    metrics: optional(jsonObject),
+  }),
+};
+
+export type FreeEntry = Pick<Entry, 'type' | 'version' | 'payload'>;
+
+/** Type and payload, as it reads after a journey as JSON. */
+export const freeEntry: fc.Arbitrary<FreeEntry> = fc.oneof(
+  ...(Object.keys(payloads) as EntryType[]).map((type) =>
+    (payloads[type] as fc.Arbitrary<object>).map((payload) => ({
+      type,
+      version: ENTRY_VERSION,
+      payload: JSON.parse(JSON.stringify(payload)) as JsonObject,
+    })),
+  ),
+  fc.record({ type: fc.constant('of.tomorrow'), version: fc.constant(2), payload: jsonObject }),
+);
+
+const WRITERS = ['1111111111111111', '2222222222222222', '3333333333333333'];
+
+/** Entries of a few segments of one account: in each, seqs without gaps and times that rise; between them, times meet. */
+export const segments: fc.Arbitrary<Entry[][]> = fc
+  .array(fc.array(fc.record({ step: fc.integer({ min: 1, max: 3 }), entry: freeEntry }), { maxLength: 12 }), {
+    minLength: 1,
+    maxLength: WRITERS.length,
+  })
+  .map((lists) =>
+    lists.map((list, index) => {
+      let counter = 0;
+      return list.map(({ step, entry }, position) => {
+        counter += step;
+        const writer = WRITERS[index] as string;
+        return { account: ACCOUNT, epoch: index, writer, seq: position + 1, time: hybridTime(1000, counter), ...entry };
+      });
+    }),
+  );

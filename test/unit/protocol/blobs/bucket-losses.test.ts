@@ -1,0 +1,63 @@
+/** A bucket that answers, and has lost objects. */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { eventually } from '../../../fixtures/coordinator/support.js';
+import { BlobFixture, content, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+
+let fixture: BlobFixture;
+let objects: Map<string, Uint8Array>;
+let isFailing: boolean;
+let [first, second] = ['', ''];
+
+const compared = () => eventually(() => !fixture.blobs.comparison?.().isUnderWay);
+
+beforeEach(async () => {
+  fixture = await BlobFixture.create();
+  [objects, isFailing] = [new Map(), false];
+  fixture.bucket = {
+    put: async (name, file) => void objects.set(name, await readFile(file)),
+    read: async (name, { start, end }) => {
+      const bytes = objects.get(name)?.subarray(start, end);
+      if (isFailing || bytes?.length !== end - start) throw new Error('it was not answered as asked');
+      return bytes;
+    },
+    remove: async (name) => void objects.delete(name),
+    has: async (name) => objects.has(name),
+    size: async (name) => objects.get(name)?.length ?? 0,
+    async *list() {
+      for (const name of [...objects.keys()].sort()) yield { name, size: objects.get(name)?.length ?? 0 };
+    },
+  };
+  const blobs = await fixture.open();
+  [first, second] = [(await put(blobs, someBytes(100, 1))).blob, (await put(blobs, someBytes(100, 2))).blob];
+  await eventually(() => !existsSync(blobs.path(first)) && !existsSync(blobs.path(second)));
+});
+
+afterEach(() => fixture.remove());
+
+it.each([
+  ['missing', () => objects.delete(first)],
+  ['cut short', () => objects.set(first, new Uint8Array(10))],
+])('an object that is %s is damage and no outage, and can be brought again', async (_, harm) => {
+  const { blobs } = fixture;
+  harm();
+  await expect(content(blobs.read(first))).rejects.toMatchObject({ code: 'blobs/damaged' });
+  await compared();
+  expect([blobs.damaged().map(({ id }) => id), blobs.problem?.()]).toEqual([[first], null]);
+  await put(blobs, someBytes(100, 1));
+  expect([blobs.damaged(), objects.get(first)?.length]).toEqual([[], 100]);
+});
+
+it('one missing object leads to the others', async () => {
+  objects.clear();
+  await expect(content(fixture.blobs.read(first))).rejects.toMatchObject({ code: 'blobs/damaged' });
+  await compared();
+  expect([fixture.blobs.has(second), fixture.blobs.comparison?.().missing]).toEqual([false, 1]);
+});
+
+it('a read that fails while the object is there condemns nothing', async () => {
+  isFailing = true;
+  await expect(content(fixture.blobs.read(first))).rejects.toMatchObject({ code: 'blobs/bucket-away' });
+  expect(fixture.blobs.damaged()).toEqual([]);
+});

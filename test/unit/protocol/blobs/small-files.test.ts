@@ -1,0 +1,58 @@
+import { mkdtemp, readFile, rm, stat, symlink } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { SmallFiles } from '../../../../protocol/blobs/small-files.js';
+
+function world() {
+  const time = { ms: 0 };
+  const files = new SmallFiles({ monotonic: () => time.ms });
+  /** A call that takes so long when it is made directly. */
+  const call = (ms: number) =>
+    files.either(
+      () => {
+        time.ms += ms;
+        return 'directly';
+      },
+      async () => 'in a thread',
+    );
+  return { time, files, call };
+}
+
+describe('the file calls of small blobs', () => {
+  it('let everything else run after 5 ms', async () => {
+    const { time, call } = world();
+    const nextTurnAt = new Promise((resolve) => setImmediate(() => resolve(time.ms)));
+    const ways = await Promise.all(Array.from({ length: 100 }, () => call(0.5)));
+    expect(new Set(ways)).toEqual(new Set(['directly']));
+    expect(await nextTurnAt).toBe(5);
+  });
+
+  it('go through threads when the disk has kept one waiting, until that is made up for', async () => {
+    const { time, call } = world();
+    await call(100);
+    expect(await call(100)).toBe('in a thread');
+    time.ms = 1000;
+    expect(await call(0)).toBe('directly');
+  });
+
+  it.each([0, 100])('do the same either way, after a wait of %d ms', async (waitedMs) => {
+    const { files, call } = world();
+    const folder = await mkdtemp(join(tmpdir(), 'galaxy-small-'));
+    const umask = process.umask(0o077);
+    onTestFinished(async () => {
+      process.umask(umask);
+      await rm(folder, { recursive: true });
+    });
+    const [file, link] = [join(folder, 'file'), join(folder, 'link')];
+    await call(waitedMs);
+    await files.create(file, Buffer.from('bytes'));
+    await expect(files.create(file, Buffer.from('other'))).rejects.toMatchObject({ code: 'EEXIST' });
+    expect([await readFile(file, 'utf8'), (await stat(file)).mode & 0o777]).toEqual(['bytes', 0o444]);
+    expect(String(await files.read(file, 100))).toBe('bytes');
+    await symlink(file, link);
+    await expect(files.read(link, 100)).rejects.toMatchObject({ code: 'ELOOP' });
+    await files.unlink(file);
+    await expect(files.lstat(file)).rejects.toMatchObject({ code: 'ENOENT' });
+  });
+});

@@ -1,0 +1,67 @@
+import { afterEach, describe, expect, it } from 'vitest';
+import { Deletion } from '../../../../protocol/deletion/deletion.js';
+import { deletionText } from '../../../../protocol/deletion/deletion-text.js';
+import { DAY_MS, type Verdict } from '../../../../protocol/deletion/verdict.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+const running: Deletion[] = [];
+afterEach(async () => {
+  for (const one of running.splice(0)) await one.stop();
+});
+
+function world(verdicts: Record<string, Verdict>) {
+  const clock = new ManualClock();
+  const looks: number[] = [];
+  const blobs = {
+    async *list() {
+      looks.push(clock.now());
+      for (const blob of Object.keys(verdicts)) yield { blob, size: 1000, keptAt: 1 };
+    },
+    remove: async () => true,
+  };
+  const judges = {
+    judge: async (some: readonly { blob: string }[]) => some.map(({ blob }) => verdicts[blob] as Verdict),
+    mayGo: async () => true,
+  };
+  const deletion = new Deletion({ blobs, judges, clock, log: silentLogger }, { graceMs: 30 * DAY_MS });
+  running.push(deletion);
+  /** Time passes, and what became due is done. */
+  const pass = async (ms: number) => {
+    clock.advance(ms);
+    for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve));
+  };
+  return { deletion, looks, pass, verdicts };
+}
+
+const late: Verdict = { may: 'stay', because: 'reports', of: ['Oslo', 'Uppsala'] };
+
+describe('the passes over all blobs', () => {
+  it('come once a day; sooner while somebody holds deletions up, and less and less often', async () => {
+    const { deletion, looks, pass, verdicts } = world({ a: late });
+    await deletion.start();
+    for (let minute = 0; minute < 60; minute++) await pass(60_000);
+    expect(looks.length).toBeGreaterThan(2);
+    expect(looks.length).toBeLessThan(7);
+    verdicts.a = { may: 'stay', because: 'needed' };
+    await pass(DAY_MS);
+    const before = looks.length;
+    await pass(DAY_MS / 2);
+    expect(looks.length).toBe(before);
+    await pass(DAY_MS / 2);
+    expect(looks.length).toBe(before + 1);
+  });
+
+  it('tell the operator how much waits, and for whom', async () => {
+    const grace: Verdict = { may: 'stay', because: 'grace', until: 5 };
+    const { deletion } = world({ a: late, b: grace, c: { may: 'stay', because: 'needed' }, d: { may: 'go' } });
+    await deletion.look();
+    const status = deletion.status();
+    expect(status).toMatchObject({ waiting: { objects: 2, bytes: 2000 }, deleted: { objects: 1, bytes: 1000 } });
+    expect(deletionText(status)).toEqual([
+      'To be deleted: 2 files, 2.0 kB that nothing refers to any more, each after its grace period',
+      'Held up by Oslo: 1 file, 1.0 kB; it has not reported its changes since',
+      'Held up by Uppsala: 1 file, 1.0 kB; it has not reported its changes since',
+    ]);
+  });
+});

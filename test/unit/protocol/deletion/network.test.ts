@@ -1,0 +1,260 @@
+/**
+ * Deletion over several holders, under a partition: real logs, real blob stores and the coordinator's own judges, with a clock
+ * that the test moves. A member that is cut off neither reports nor hears anything, and may refer to what others purge.
+ */
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { DeletionJudges } from '../../../../coordinator/repository/deletion-judges.js';
+import { Reports } from '../../../../coordinator/repository/reports.js';
+import { NodeJudges } from '../../../../node/network/deletion/node-judges.js';
+import { WrittenUntil } from '../../../../node/network/deletion/written-until.js';
+import { Ledger } from '../../../../node/network/replication/ledger.js';
+import type { Draft } from '../../../../protocol/account/entry.js';
+import { Deletion } from '../../../../protocol/deletion/deletion.js';
+import { DAY_MS } from '../../../../protocol/deletion/verdict.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { BlobFixture, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import {
+  copy,
+  datasetCreated,
+  hex,
+  historyCreated,
+  type ManualClock,
+  manualClock,
+  openTestLog,
+  removeTestLogs,
+  type TestLog,
+} from '../../../fixtures/protocol/log/fixture.js';
+
+const graceMs = 30 * DAY_MS;
+const STORE = 'a'.repeat(32);
+const COORDINATOR = 'coordinator';
+
+let clock: ManualClock;
+let repository: TestLog;
+let reports: Reports;
+let states: Map<string, string>;
+let stores: BlobFixture[];
+
+beforeEach(async () => {
+  clock = manualClock();
+  repository = await openTestLog({ node: COORDINATOR, clock });
+  repository.leases.epoch = undefined;
+  states = new Map();
+  stores = [];
+  const rows = () => [...states].map(([peerId, state]) => ({ peerId, name: peerId, state })) as never;
+  reports = new Reports({ registry: { rows }, storeId: () => STORE });
+});
+
+afterEach(async () => {
+  await removeTestLogs();
+  for (const store of stores) await store.remove();
+});
+
+/** A node with one account at home there. */
+async function member(name: string, account: string) {
+  const test = await openTestLog({ node: name, clock });
+  const fixture = await BlobFixture.create();
+  stores.push(fixture);
+  fixture.clock = clock;
+  const blobs = await fixture.open();
+  const ledger = new Ledger({ store: test.store, clock });
+  await ledger.start();
+  states.set(name, 'serving');
+  let isCutOff = false;
+  let busySince: number | undefined;
+  let lookUps = 0;
+  const coordinator = new DeletionJudges({ accounts: () => repository.log, reports, clock }, { graceMs });
+  const judges = new NodeJudges(
+    {
+      log: {
+        needs: {
+          of: (blob) => {
+            lookUps += 1;
+            return test.log.needs.of(blob);
+          },
+          all: () => test.log.needs.all(),
+          onNeeded: (listener) => test.log.needs.onNeeded(listener),
+        },
+      },
+      leases: { current: (of) => (of === account ? test.leases.current(of) : undefined) },
+      ledger,
+      jobs: { busySince: () => busySince },
+      clock,
+      others: (asked, holder) =>
+        isCutOff ? Promise.reject(new Error('the coordinator is away')) : coordinator.judgeFor(asked, holder),
+    },
+    { graceMs },
+  );
+  test.log.needs.onNeeded((named) => blobs.refer(named));
+  const deletion = new Deletion({ blobs, judges, clock, log: silentLogger }, { graceMs });
+  const written = new WrittenUntil({
+    log: test.log,
+    ledger,
+    repository: () => ({ peer: COORDINATOR, storeId: STORE }),
+    hasForeign: () => true,
+    releasedAt: () => judges.releasedAt,
+    clock,
+    logger: silentLogger,
+  });
+  await test.log.append(account, () => [historyCreated()]);
+  return {
+    name,
+    /** How often it looked up who needs a blob. */
+    lookUps: () => lookUps,
+    blobs,
+    ledger,
+    deletion,
+    append: (...drafts: Draft[]) => test.log.append(account, () => drafts),
+    cutOff: (now: boolean) => {
+      isCutOff = now;
+    },
+    busy: (since: number | undefined) => {
+      busySince = since;
+    },
+    /** One day of its life: it looks, brings what it wrote, and says so. */
+    async day() {
+      await deletion.look();
+      if (isCutOff) return;
+      await copy(test.log, repository.log, account);
+      for (const { writer, last } of await test.log.writers())
+        await ledger.confirmLog(writer, COORDINATOR, last, STORE);
+      await written.look();
+      reports.observe(name, written.written);
+    },
+  };
+}
+
+type Member = Awaited<ReturnType<typeof member>>;
+
+/** So many days pass; what is said on one is known on the next, so the first and the last ones are lived one by one. */
+async function days(count: number, ...members: Member[]): Promise<void> {
+  for (const step of count > 3 ? [1, count - 3, 1, 1] : Array<number>(count).fill(1)) {
+    clock.ms += step * DAY_MS;
+    for (const one of members) await one.day();
+  }
+}
+
+const showing = (id: string, { blob, size }: { blob: string; size: number }): Draft =>
+  datasetCreated(id, 1, {
+    content: {
+      state: 'ok',
+      extension: 'txt',
+      files: [{ role: 'primary', path: '', blob, size }],
+      size,
+      peek: '',
+      blurb: '',
+      info: '',
+      metadata: {},
+    },
+  });
+const purged = (id: string): Draft => ({ type: 'dataset.purged', payload: { id } });
+
+describe('bytes in a network', () => {
+  it('go from every holder once everybody has reported, and not before', async () => {
+    const [home, holder] = [await member('Uppsala', hex(1)), await member('Freiburg', hex(2))];
+    const bytes = someBytes(5000);
+    const ref = await put(home.blobs, bytes);
+    await put(holder.blobs, bytes);
+    await home.append(showing(hex(10), ref));
+    await days(40, home, holder);
+    expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([true, true]);
+    await home.append(purged(hex(10)));
+    await days(29, home, holder);
+    expect(holder.deletion.status().waiting).toEqual({ objects: 1, bytes: ref.size });
+    await days(3, home, holder);
+    expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([false, false]);
+    expect(holder.deletion.status()).toMatchObject({
+      waiting: { objects: 0 },
+      deleted: { objects: 1, bytes: ref.size },
+    });
+  });
+
+  it('that are needed are looked up once in each pass', async () => {
+    const home = await member('Uppsala', hex(1));
+    const refs = [await put(home.blobs, someBytes(100)), await put(home.blobs, someBytes(200))];
+    await home.append(...refs.map((ref, n) => showing(hex(10 + n), ref)));
+    await home.ledger.track(refs);
+    for (const passes of [1, 2]) {
+      await home.deletion.look();
+      expect(home.lookUps()).toBe(passes * refs.length);
+    }
+    await home.append(purged(hex(10)));
+    await home.deletion.look();
+    expect(home.deletion.status().waiting.objects).toBe(1);
+  });
+
+  it('stay while a member is cut off, who is named, and for as long as what it copied meanwhile refers to them', async () => {
+    const [home, holder] = [await member('Uppsala', hex(1)), await member('Freiburg', hex(2))];
+    const cut = await member('Oslo', hex(3));
+    const bytes = someBytes(5000);
+    const ref = await put(home.blobs, bytes);
+    await put(holder.blobs, bytes);
+    await home.append(showing(hex(10), ref));
+    await days(1, home, holder, cut);
+    cut.cutOff(true);
+    // A copy of the shared dataset: an entry, and no bytes.
+    await cut.append(showing(hex(30), ref));
+    await home.append(purged(hex(10)));
+    await days(90, home, holder, cut);
+    expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([true, true]);
+    const byOslo = { name: 'Oslo', objects: 1, bytes: ref.size };
+    expect(holder.deletion.status().heldUp).toEqual({ objects: 1, bytes: ref.size, by: [byOslo] });
+    cut.cutOff(false);
+    await days(40, home, holder, cut);
+    expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([true, true]);
+    expect(holder.deletion.status().waiting.objects).toBe(0);
+    await cut.append(purged(hex(30)));
+    await days(32, home, holder, cut);
+    expect([home.blobs.has(ref.blob), holder.blobs.has(ref.blob)]).toEqual([false, false]);
+  });
+
+  it('do not wait for a member that was revoked, or that left with a receipt', async () => {
+    const [home, gone] = [await member('Uppsala', hex(1)), await member('Oslo', hex(3))];
+    const ref = await put(home.blobs, someBytes(100));
+    await days(40, home);
+    expect(home.blobs.has(ref.blob)).toBe(true);
+    states.set(gone.name, 'drained');
+    await days(1, home);
+    expect(home.blobs.has(ref.blob)).toBe(false);
+  });
+
+  it('uploaded again while others delete them are counted on nowhere but here, until they are copied anew', async () => {
+    const [home, holder] = [await member('Uppsala', hex(1)), await member('Freiburg', hex(2))];
+    const bytes = someBytes(5000);
+    const ref = await put(home.blobs, bytes);
+    await put(holder.blobs, bytes);
+    await home.append(showing(hex(10), ref));
+    await home.ledger.track([ref]);
+    await home.ledger.confirmBlobs('Freiburg', STORE, [ref.blob]);
+    await home.append(purged(hex(10)));
+    await days(29, home, holder);
+    await put(home.blobs, bytes);
+    await home.append(showing(hex(11), ref));
+    expect(await home.ledger.track([ref])).toEqual([ref.blob]);
+    expect((await home.ledger.blob(ref.blob))?.confirmations).toEqual([]);
+    await days(60, home, holder);
+    expect(home.blobs.has(ref.blob)).toBe(true);
+    // Its entry has come to the repository.
+    expect(holder.blobs.has(ref.blob)).toBe(true);
+  });
+
+  it('that a run here may read, or has made, wait for it', async () => {
+    const home = await member('Uppsala', hex(1));
+    const ref = await put(home.blobs, someBytes(100));
+    home.busy(clock.ms);
+    await days(40, home);
+    expect(home.blobs.has(ref.blob)).toBe(true);
+    home.busy(undefined);
+    await days(1, home);
+    expect(home.blobs.has(ref.blob)).toBe(false);
+  });
+
+  it('stay while the coordinator cannot be asked, and the operator reads why', async () => {
+    const home = await member('Uppsala', hex(1));
+    const ref = await put(home.blobs, someBytes(100));
+    home.cutOff(true);
+    await days(40, home);
+    expect(home.blobs.has(ref.blob)).toBe(true);
+    expect(home.deletion.status().problem).toContain('the coordinator is away');
+  });
+});

@@ -1,0 +1,116 @@
+/** The log knows which blobs its accounts need, whatever the order in which entries come, and after a version that did not. */
+import { afterEach, describe, expect, it } from 'vitest';
+import type { Draft } from '../../../../protocol/account/entry.js';
+import type { EntryDefinition } from '../../../../protocol/account/kind.js';
+import { KINDS } from '../../../../protocol/account/kinds.js';
+import { unreadBlobs } from '../../../../protocol/log/blob-needs.js';
+import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
+import {
+  ACCOUNT,
+  collect,
+  copy,
+  datasetCreated,
+  hex,
+  historyCreated,
+  holding,
+  jobEnded,
+  jobSubmitted,
+  openTestLog,
+  removeTestLogs,
+} from '../../../fixtures/protocol/log/fixture.js';
+
+afterEach(removeTestLogs);
+
+const blob = (letter: string) => `bafkr4i${letter.repeat(52)}`;
+const purged = (id: string): Draft => ({ type: 'dataset.purged', payload: { id } });
+
+describe('the blobs that an account needs', () => {
+  it('are those of datasets that are not purged, and since when one is not needed is told', async () => {
+    const { log, clock } = await openTestLog();
+    const copies = [hex(1), hex(2)];
+    await log.append(ACCOUNT, () => [
+      historyCreated(),
+      ...copies.map((id, index) => datasetCreated(id, index + 1, { content: holding(blob('a')) })),
+    ]);
+    expect(await log.needs.of(blob('a'))).toEqual({ neededBy: new Set([ACCOUNT]), endedAt: undefined });
+    await log.append(ACCOUNT, () => [purged(hex(1))]);
+    expect((await log.needs.of(blob('a'))).neededBy.size).toBe(1);
+    clock.ms += 1000;
+    await log.append(ACCOUNT, () => [purged(hex(2))]);
+    expect(await log.needs.of(blob('a'))).toEqual({ neededBy: new Set(), endedAt: clock.ms });
+    expect(await log.needs.of(blob('b'))).toEqual({ neededBy: new Set(), endedAt: undefined });
+  });
+
+  it('follow a job: what its dataset shows, and its logs; not what a run made that lost', async () => {
+    const { log } = await openTestLog();
+    const [job, output] = [hex(8), hex(9)];
+    await log.append(ACCOUNT, () => [
+      historyCreated(),
+      datasetCreated(output, 1, { job, output: 'out' }),
+      jobSubmitted(job, output),
+    ]);
+    await log.append(ACCOUNT, () => [jobEnded(job, { outputs: { out: holding(blob('a')) }, stdoutBlob: blob('c') })]);
+    expect((await log.needs.of(blob('a'))).neededBy.size).toBe(1);
+    await log.append(ACCOUNT, () => [
+      jobEnded(job, { attempt: 2, outputs: { out: holding(blob('b')) }, stdoutBlob: blob('c') }),
+    ]);
+    const needed = async () => {
+      const names: string[] = [];
+      for (const name of ['a', 'b', 'c']) if ((await log.needs.of(blob(name))).neededBy.size > 0) names.push(name);
+      return names;
+    };
+    expect(await needed()).toEqual(['b', 'c']);
+    await log.append(ACCOUNT, () => [purged(output)]);
+    expect(await needed()).toEqual(['c']);
+  });
+
+  it('are told of in the step that makes them needed, and to a holder of the log as well', async () => {
+    const from = await openTestLog();
+    const to = await openTestLog({ node: 'node-b' });
+    const told: string[] = [];
+    to.log.needs.onNeeded((blobs) => told.push(...blobs));
+    await from.log.append(ACCOUNT, () => [
+      historyCreated(),
+      datasetCreated(hex(1), 1, { content: holding(blob('a')) }),
+    ]);
+    await copy(from.log, to.log);
+    expect(told).toEqual([blob('a')]);
+    expect((await to.log.needs.of(blob('a'))).neededBy).toEqual(new Set([ACCOUNT]));
+    await from.log.append(ACCOUNT, () => [purged(hex(1))]);
+    await copy(from.log, to.log);
+    expect((await to.log.needs.of(blob('a'))).neededBy.size).toBe(0);
+  });
+
+  it('are found in an account that an older version folded, which wrote no such rows', async () => {
+    const first = await openTestLog();
+    await first.log.append(ACCOUNT, () => [
+      historyCreated(),
+      datasetCreated(hex(1), 1, { content: holding(blob('a')) }),
+    ]);
+    const rows = await collect(first.store.iterate(LOG_NAMESPACE.blob));
+    const row = await first.store.get(LOG_NAMESPACE.account, ACCOUNT);
+    const old = { ...JSON.parse(Buffer.from(row ?? []).toString()), reducer: 7 };
+    await first.store.commit([
+      ...rows.map(([key]) => ({ ns: LOG_NAMESPACE.blob, key, delete: true as const })),
+      { ns: LOG_NAMESPACE.account, key: ACCOUNT, value: JSON.stringify(old) },
+    ]);
+    await first.close();
+    const { log } = await openTestLog({ folder: first.folder });
+    expect((await log.needs.of(blob('a'))).neededBy).toEqual(new Set([ACCOUNT]));
+  });
+
+  it('are asked of every kind of record whose entries name one', () => {
+    const naming = Object.entries(KINDS).filter(([, { entries }]) =>
+      Object.values<EntryDefinition>(entries).some(({ blobs }) => blobs !== 'none'),
+    );
+    expect(naming.map(([kind]) => kind)).toContain('dataset');
+    expect(naming.filter(([, kind]) => !('needs' in kind)).map(([kind]) => kind)).toEqual([]);
+  });
+
+  it('include every blob whose id stands in what this version cannot read', () => {
+    const stone = { stone: { blob: blob('s') } };
+    expect(unreadBlobs({ type: 'sculpture.created', payload: stone })).toEqual([blob('s')]);
+    expect(unreadBlobs({ type: 'dataset.purged', payload: { id: hex(1), ...stone } })).toEqual([blob('s')]);
+    expect(unreadBlobs({ type: 'upload.carried', payload: { id: 'f'.repeat(32), file: null } })).toEqual([]);
+  });
+});

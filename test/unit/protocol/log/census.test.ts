@@ -1,0 +1,145 @@
+/** The totals in each account's row: they are right however the entries came, and a row without them hides no job. */
+import { afterEach, expect, it } from 'vitest';
+import type { Draft } from '../../../../protocol/account/entry.js';
+import type { AccountView } from '../../../../protocol/account/records.js';
+import { LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
+import type { Tally } from '../../../../protocol/log/tally.js';
+import { readJson } from '../../../../protocol/runtime/store/store.js';
+import {
+  ACCOUNT,
+  collect,
+  copy,
+  datasetCreated,
+  HISTORY,
+  hex,
+  historyCreated,
+  holding,
+  jobEnded,
+  jobSubmitted,
+  openTestLog,
+  removeTestLogs,
+  runsFor,
+} from '../../../fixtures/protocol/log/fixture.js';
+import { LoadCount } from '../../../support/load-count.js';
+
+afterEach(removeTestLogs);
+
+const blob = (letter: string) => `bafkr4i${letter.repeat(52)}`;
+const invoked = (id: string, more: Draft['payload'] = {}): Draft => ({
+  type: 'invocation.created',
+  payload: { id, createdAt: 1, workflow: hex(90), version: hex(91), history: HISTORY, inputs: {}, ...more },
+});
+const scheduled = (id: string): Draft => ({
+  type: 'invocation.ended',
+  payload: { id, state: 'scheduled', endedAt: 2 },
+});
+const job = (number: number): Draft[] => [
+  jobSubmitted(hex(number), hex(number + 100)),
+  datasetCreated(hex(number + 100), number, { job: hex(number), output: 'out' }),
+];
+
+const STEPS: Draft[][] = [
+  [historyCreated(), historyCreated(hex(50)), ...job(1), ...job(2), ...job(3)],
+  [jobEnded(hex(1), { outputs: { out: holding(blob('a'), 700) } }), invoked(hex(60)), invoked(hex(61), { told: true })],
+  [jobEnded(hex(2), { outputs: { out: holding(blob('b'), 30) } }), scheduled(hex(60)), scheduled(hex(61))],
+  [jobEnded(hex(2), { attempt: 2, outputs: { out: holding(blob('c'), 40) } })],
+  [
+    { type: 'dataset.purged', payload: { id: hex(101) } },
+    { type: 'history.purged', payload: { id: hex(50) } },
+  ],
+];
+const AT_THE_END: Tally = {
+  ...{ jobs: 3, openJobs: 1, invocations: 2, openInvocations: 1 },
+  ...{ histories: 1, datasets: 3, bytes: 40 },
+};
+
+function countedIn(view: AccountView): Partial<Tally> {
+  return {
+    jobs: [...view.list('job')].length,
+    openJobs: view.openJobs().length,
+    histories: [...view.list('history')].filter(({ purged }) => !purged).length,
+    bytes: view.usage().bytes,
+  };
+}
+
+it('holds the totals after each append, at the writer and at a node that is given the entries', async () => {
+  const [home, partner] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
+  for (const drafts of STEPS) {
+    const { view } = await home.log.append(ACCOUNT, () => drafts);
+    await copy(home.log, partner.log);
+    for (const { log } of [home, partner]) expect((await log.census.of(ACCOUNT)).tally).toMatchObject(countedIn(view));
+  }
+  await partner.log.adopted(ACCOUNT);
+  for (const { log } of [home, partner]) expect((await log.census.of(ACCOUNT)).tally).toEqual(AT_THE_END);
+});
+
+it('counts no job as open whose outcome arrives before its submission', async () => {
+  const [first, second] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
+  await first.log.append(ACCOUNT, () => [historyCreated(), ...job(1), ...job(2)]);
+  second.leases.epoch = 2;
+  await second.log.append(ACCOUNT, () => [jobEnded(hex(1), {})]);
+  expect((await second.log.census.of(ACCOUNT)).tally).toMatchObject({ jobs: 0, openJobs: 0 });
+  for (const run of await runsFor(first.log, second.log, ACCOUNT)) await second.log.receive(run);
+  expect((await second.log.census.of(ACCOUNT)).tally).toMatchObject({ jobs: 2, openJobs: 1 });
+});
+
+it('names the accounts in which others have written', async () => {
+  const [home, other] = [await openTestLog(), await openTestLog({ node: 'node-b' })];
+  for (const account of [hex(1), hex(2)]) await home.log.append(account, () => [historyCreated()]);
+  for (const epoch of [2, 3]) {
+    other.leases.epoch = epoch;
+    await other.log.append(hex(2), () => [historyCreated(hex(epoch))]);
+  }
+  await copy(other.log, home.log, hex(2));
+  expect(await collect(home.log.census.writtenByOthers(new Set([home.log.writer])))).toEqual([hex(2)]);
+});
+
+it.each([
+  ['lacks its totals', { tally: undefined }],
+  ['has totals that make no sense', { tally: { ...AT_THE_END, openJobs: -1 } }],
+  ['was folded by another version', { reducer: 0, tally: { ...AT_THE_END, openJobs: 0 } }],
+])('names an account whose row %s, and counts it anew when it is read', async (_name, change) => {
+  const first = await openTestLog();
+  await first.log.append(ACCOUNT, () => STEPS.flat());
+  await first.log.append(hex(7), () => [historyCreated(hex(8))]);
+  const row = readJson<object>(await first.store.get(LOG_NAMESPACE.account, ACCOUNT));
+  await first.store.commit([{ ns: LOG_NAMESPACE.account, key: ACCOUNT, value: JSON.stringify({ ...row, ...change }) }]);
+  await first.close();
+
+  const second = await openTestLog({ folder: first.folder });
+  expect(await collect(second.log.census.where(({ openJobs }) => openJobs > 0))).toEqual([ACCOUNT]);
+  await second.log.view(ACCOUNT);
+  await second.close();
+
+  const third = await openTestLog({ folder: first.folder });
+  expect((await third.log.census.of(ACCOUNT)).tally).toEqual(AT_THE_END);
+});
+
+it('folds an account anew whose row is gone, so that its totals do not begin at nothing', async () => {
+  const first = await openTestLog();
+  await first.log.append(ACCOUNT, () => STEPS.flat());
+  await first.store.commit([{ ns: LOG_NAMESPACE.account, key: ACCOUNT, delete: true }]);
+  await first.close();
+  const { log } = await openTestLog({ folder: first.folder });
+  await log.view(ACCOUNT);
+  expect((await log.census.of(ACCOUNT)).tally).toEqual(AT_THE_END);
+});
+
+it('names an account whose row cannot be read, and goes on to the others', async () => {
+  const { log, store } = await openTestLog();
+  for (const account of [hex(1), hex(2)]) await log.append(account, () => [historyCreated(), ...job(1)]);
+  await store.commit([{ ns: LOG_NAMESPACE.account, key: hex(1), value: '{"redu' }]);
+  expect(await collect(log.census.where(({ openJobs }) => openJobs > 0))).toEqual([hex(1), hex(2)]);
+});
+
+it('finds the owner of an id without a pass over the accounts, and that of none after one pass', async () => {
+  const first = await openTestLog();
+  await first.log.append(ACCOUNT, () => [historyCreated()]);
+  await first.close();
+  const count = new LoadCount();
+  const { log } = await openTestLog({ folder: first.folder, wrap: count.wrap });
+  expect([await log.ownerOf(HISTORY), count.passes]).toEqual([ACCOUNT, 0]);
+  await collect(log.census.all());
+  expect([await log.ownerOf(hex(404)), await log.needs.of(blob('a'))]).toMatchObject([undefined, {}]);
+  expect([count.passes, count.take()]).toEqual([1, []]);
+});

@@ -1,0 +1,65 @@
+/** A view with more records than it may keep in memory forgets those that are on the disk, and only those. */
+import { describe, expect, it } from 'vitest';
+import type { StoredRecord } from '../../../../protocol/account/patch.js';
+import { Outlines } from '../../../../protocol/log/outline.js';
+import { FoldedView } from '../../../../protocol/log/view.js';
+import { ACCOUNT, hex } from '../../../fixtures/protocol/log/fixture.js';
+
+const RECORDS_MAX = 3;
+const OLD = [1, 2, 3, 4, 5, 6, 7, 8, 9, 10];
+
+/** A view of ten saved histories, over a disk that takes a batch when the test says so. */
+function smallView() {
+  const disk = new Map<string, StoredRecord>();
+  const read = (_kind: string, id: string) => disk.get(id) ?? expect.unreachable(`${id} is not on the disk`);
+  const view = FoldedView.stored(ACCOUNT, { outlines: new Outlines(), times: new Map(), read }, RECORDS_MAX);
+  const changed: StoredRecord[] = [];
+  let time = 0;
+  const rename = (number: number, name: string) => {
+    time += 1;
+    const record = view.apply({ kind: 'history', id: hex(number), creates: true, last: { name } }, hex(time), time);
+    if (record) changed.push(record);
+  };
+  const beginCommit = () => {
+    const batch = changed.splice(0);
+    view.takeNews();
+    return () => {
+      for (const record of batch) disk.set(record.id, record);
+      view.saved();
+    };
+  };
+  const names = () => [...view.list('history')].map(({ name }) => name);
+  for (const number of OLD) rename(number, 'old');
+  beginCommit()();
+  return { view, rename, beginCommit, names };
+}
+
+describe('a view that is full', () => {
+  it('keeps what the batch in the making has changed', () => {
+    const { rename, names } = smallView();
+    for (const number of [11, ...OLD]) rename(number, 'new');
+    expect(names()).toEqual(Array(11).fill('new'));
+  });
+
+  it('keeps what a later batch has changed when an earlier one is saved', () => {
+    const { rename, beginCommit, names } = smallView();
+    for (const number of OLD) rename(number, 'first');
+    const endFirst = beginCommit();
+    for (const number of OLD) rename(number, 'second');
+    beginCommit();
+    endFirst();
+    expect(names()).toEqual(Array(10).fill('second'));
+  });
+
+  it('stays small although some batch is always on its way', () => {
+    const { view, rename, beginCommit } = smallView();
+    let endLast = beginCommit();
+    for (const number of OLD) {
+      rename(number, 'new');
+      const end = beginCommit();
+      endLast();
+      endLast = end;
+      expect(view.weight).toBeLessThanOrEqual(RECORDS_MAX + 1);
+    }
+  });
+});

@@ -1,0 +1,84 @@
+import { describe, expect, it } from 'vitest';
+import { type Candidate, CONTACTS, chooseContacts } from '../../../../protocol/membership/contacts.js';
+
+/** Names as random as PeerIds are. */
+function members(count: number, change: (index: number) => Partial<Candidate> = () => ({})): Candidate[] {
+  let seed = 7;
+  const letter = () => {
+    seed = (Math.imul(seed, 1_103_515_245) + 12_345) & 0x7fffffff;
+    return String.fromCharCode(97 + ((seed >> 16) % 26));
+  };
+  return Array.from({ length: count }, (_, index) => ({
+    peer: `12D3KooW${Array.from({ length: 20 }, letter).join('')}${index}`,
+    domain: `institution ${index}`,
+    isWell: true,
+    ...change(index),
+  }));
+}
+
+const chosenBy = (all: readonly Candidate[]) =>
+  new Map(all.map((member) => [member.peer, new Set(chooseContacts(member, all))]));
+
+describe('contacts', () => {
+  it('are everybody in a network of up to fifty others, well or not', () => {
+    const all = members(CONTACTS + 1, (index) => ({ isWell: index % 2 === 0 }));
+    for (const [peer, contacts] of chosenBy(all)) {
+      expect(contacts.size).toBe(CONTACTS);
+      expect(contacts.has(peer)).toBe(false);
+    }
+  });
+
+  it('are fifty in a thousand, mostly mutual, nobody is taken by a crowd, and news reaches all in three steps', () => {
+    const all = members(1000);
+    const chosen = chosenBy(all);
+    const takenBy = new Map(all.map(({ peer }) => [peer, 0]));
+    let mutual = 0;
+    for (const [peer, contacts] of chosen) {
+      expect(contacts.size).toBe(CONTACTS);
+      for (const contact of contacts) {
+        takenBy.set(contact, (takenBy.get(contact) ?? 0) + 1);
+        if (chosen.get(contact)?.has(peer)) mutual += 1;
+      }
+    }
+    expect(mutual).toBeGreaterThan(0.8 * 1000 * CONTACTS);
+    expect(Math.max(...takenBy.values())).toBeLessThan(2 * CONTACTS);
+    expect(Math.min(...takenBy.values())).toBeGreaterThan(CONTACTS / 3);
+    let reached = new Set([all[0]?.peer as string]);
+    for (let step = 0; step < 3; step++) {
+      reached = new Set([...reached].flatMap((peer) => [peer, ...(chosen.get(peer) ?? [])]));
+    }
+    expect(reached.size).toBe(1000);
+  });
+
+  it('stay where they are when somebody comes or goes', () => {
+    const all = members(400);
+    for (const self of all.slice(0, 50)) {
+      const after = new Set(chooseContacts(self, all));
+      const lost = chooseContacts(self, all.slice(0, 399)).filter((contact) => !after.has(contact));
+      expect(lost.length).toBeLessThanOrEqual(1);
+    }
+  });
+
+  it('that are not well are still tried, and others stand in for them', () => {
+    const all = members(400);
+    const self = all[0] as Candidate;
+    const before = chooseContacts(self, all);
+    const [silent] = before;
+    const after = chooseContacts(
+      self,
+      all.map((member) => (member.peer === silent ? { ...member, isWell: false } : member)),
+    );
+    expect(after.slice(0, CONTACTS)).toEqual(before);
+    expect(after).toHaveLength(CONTACTS + 1);
+    // Of a network in ruins not everybody is dialled all the time.
+    const ruins = all.map((member) => ({ ...member, isWell: false }));
+    expect(chooseContacts(self, ruins)).toHaveLength(2 * CONTACTS);
+  });
+
+  it('are not all of one institution, however many nodes it has', () => {
+    const all = members(1000, (index) => ({ domain: index < 980 ? 'Uppsala' : `institution ${index}` }));
+    const domains = new Map(all.map(({ peer, domain }) => [peer, domain]));
+    const outside = chooseContacts(all[0] as Candidate, all).filter((peer) => domains.get(peer) !== 'Uppsala');
+    expect(outside.length).toBeGreaterThanOrEqual(10);
+  });
+});

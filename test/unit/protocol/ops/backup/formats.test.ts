@@ -1,0 +1,67 @@
+/** Backups of folders that have an older format, or are between two formats. */
+import { readdirSync, rmSync } from 'node:fs';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { NODE_MIGRATIONS } from '../../../../../node/app/migrations.js';
+import { systemClock } from '../../../../../protocol/runtime/clock.js';
+import { ControlServer } from '../../../../../protocol/runtime/control.js';
+import { DataFolder } from '../../../../../protocol/runtime/data-folder.js';
+import { silentLogger as log } from '../../../../../protocol/runtime/logging/logger.js';
+import { formatsOf, writeStoreFormat } from '../../../../../protocol/runtime/store/migrations/store-format.js';
+import { upgradeFolder } from '../../../../../protocol/runtime/store/migrations/upgrade.js';
+import { levelStores as stores } from '../../../../../protocol/runtime/store/store.js';
+import { Site } from '../../../../fixtures/protocol/ops/backup/fixture.js';
+import { rowsOf, unpackFolder } from '../../../../support/upgrade/stored-folder.js';
+
+const open = (path: string) => DataFolder.open(path, 'node');
+const upgrade = (path: string) =>
+  upgradeFolder({ folder: open(path), migrations: NODE_MIGRATIONS, stores, clock: systemClock, log });
+
+async function oldSite() {
+  const site = new Site();
+  rmSync(site.data, { recursive: true });
+  return { site, stored: await unpackFolder(site.data) };
+}
+
+describe('a backup', () => {
+  it('of format 1 is restored as it was, with its files, and can be upgraded', async () => {
+    const { site, stored } = await oldSite();
+    const { snapshot, lacking } = await site.backup();
+    expect([snapshot.blobs.files > 0, lacking]).toEqual([true, []]);
+    await site.restore();
+    expect(await upgrade(site.restored)).toEqual({ from: 1, to: 2 });
+    expect(await rowsOf(`${site.restored}/upgrade/format-1`)).toMatchObject(stored.rows);
+  });
+
+  it('remembers that an upgrade had not ended', async () => {
+    const { site } = await oldSite();
+    writeStoreFormat(`${site.data}/store`, 1);
+    open(site.data).setFormat(2);
+    await site.backup();
+    await site.restore();
+    expect(formatsOf(open(site.restored))).toEqual({ folder: 2, store: 1 });
+  });
+
+  it('leaves out the copies of an upgrade and the usage tables, and keeps what a Tool Shed brought', async () => {
+    const { site } = await oldSite();
+    await upgrade(site.data);
+    for (const path of ['usage/state.json', 'tools/.shed/a', 'tool-data/managed/b']) site.write(path, 'x');
+    await site.backup();
+    await site.restore();
+    const names = readdirSync(site.restored, { recursive: true, encoding: 'utf8' });
+    expect(names).toEqual(expect.arrayContaining(['store/FORMAT', 'tools/.shed/a', 'tool-data/managed/b']));
+    expect(names.filter((name) => /^(usage|upgrade)/.test(name))).toEqual([]);
+  });
+
+  it('refuses a store that is newer or half there, and a process that cannot be backed up', async () => {
+    const site = new Site();
+    writeStoreFormat(`${site.data}/store`, 99);
+    await expect(site.backup()).rejects.toMatchObject({ code: 'folder/newer' });
+    writeStoreFormat(`${site.data}/store`, 2);
+    const control = new ControlServer({ folder: open(site.data).lock(''), log }, {});
+    await control.start();
+    onTestFinished(() => control.stop());
+    await expect(site.backup()).rejects.toMatchObject({ code: 'backup/older-process' });
+    site.write('upgrade/putting-back', '1');
+    await expect(site.backup()).rejects.toMatchObject({ code: 'backup/half-a-store' });
+  });
+});

@@ -1,0 +1,38 @@
+/** What the node's page and `status --watch` call a problem. */
+import { expect, it } from 'vitest';
+import { concernsOf, type HealthFacts } from '../../../../../node/status/health.js';
+
+const HOUR_MS = 3_600_000;
+const WELL: HealthFacts = {
+  ...{ unready: [], roomBytes: 1e12, minFreeBytes: 5e8, unloadedTools: 0 },
+  ...{ areJobsLocked: false, hasHours: false, lagMs: 0 },
+};
+
+function said(facts: Partial<HealthFacts>, atRiskMs: number): string {
+  const none = { objects: 0, bytes: 0 };
+  const atRisk = { objects: Number(atRiskMs > 0), bytes: 1000, oldestAgeMs: atRiskMs };
+  const report = {
+    network: { name: 'test', url: '', registered: true, heardAgoMs: 0, problem: null, reachable: null },
+    copies: { wanted: 2, paused: false, accepted: none, safe: none, atRisk, logEntriesAtRisk: 0 },
+    scrub: null,
+    peers: [],
+  };
+  return concernsOf(report, { ...WELL, ...facts })
+    .map(({ level, what }) => `${level}: ${what}`)
+    .join(' ');
+}
+
+it.each<[Partial<HealthFacts>, number, RegExp]>([
+  [{}, 0, /^$/],
+  [{ unready: ['disk-full'], roomBytes: 0 }, 0, /^problem: The disk is full[^:]*$/],
+  [{ roomBytes: 1e8 }, 0, /^notice: The disk has room for only 100/],
+  [{ unready: ['store-not-writable'] }, 0, /^problem: The last write to the store failed/],
+  [{ unready: ['store-stalled'] }, 0, /^problem: A write to the store hangs/],
+  [{ areJobsLocked: true }, 0, /^notice: Jobs are locked/],
+  [{}, HOUR_MS, /^problem: .* too few copies/],
+  [{ hasHours: true }, HOUR_MS, /^$/],
+  [{ hasHours: true, lagMs: HOUR_MS }, HOUR_MS, /^problem: .* too few copies/],
+  [{ hasHours: true }, 25 * HOUR_MS, /^problem: .* too few copies/],
+])('with %j and a file at risk for %i ms, it says %s', (facts, atRiskMs, wanted) => {
+  expect(said(facts, atRiskMs)).toMatch(wanted);
+});

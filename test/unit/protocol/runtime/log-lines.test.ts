@@ -1,0 +1,135 @@
+import { describe, expect, it } from 'vitest';
+import { asError, describeError } from '../../../../protocol/runtime/errors.js';
+import { settleRequestId } from '../../../../protocol/runtime/http/request-id.js';
+import { FOLDING, LogFolding } from '../../../../protocol/runtime/logging/log-folding.js';
+import { createLogger, type LogLevel, redactUrl } from '../../../../protocol/runtime/logging/logger.js';
+import { systemRandom } from '../../../../protocol/runtime/random.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+function logger(level: LogLevel = 'info') {
+  const lines: string[] = [];
+  return { lines, log: createLogger({ level, name: 'test', output: { write: (line) => lines.push(line) } }) };
+}
+
+const blobOf = (index: number) => `bafk${String(index).padStart(55, 'a')}`;
+const unfetched = (index: number, why = 'nobody has it') => ({
+  blob: blobOf(index),
+  reason: `The blob ${blobOf(index)} did not come within ${index} ms: ${why}.`,
+  failures: index,
+});
+
+describe('repeated lines', () => {
+  function folding() {
+    const clock = new ManualClock();
+    const lines: Record<string, unknown>[] = [];
+    return { clock, lines, folds: new LogFolding({ clock, write: (_level, fields) => lines.push(fields) }) };
+  }
+
+  it('are counted after the first few, and the count is told once a minute', () => {
+    const { clock, lines, folds } = folding();
+    for (let index = 0; index < 500; index++) folds.take('warn', unfetched(index), 'a blob could not be fetched');
+    expect(lines).toHaveLength(3);
+    clock.advance(FOLDING.windowMs);
+    const some = Array.from({ length: FOLDING.idsMax }, (_, index) => blobOf(index + 3));
+    expect(lines.slice(3)).toEqual([{ ...unfetched(499), repeated: { times: 497, withinMs: 60_000, blob: some } }]);
+    clock.advance(FOLDING.windowMs);
+    folds.take('warn', unfetched(1), 'a blob could not be fetched');
+    expect(lines.slice(4)).toEqual([unfetched(1)]);
+  });
+
+  it('never hide another reason or peer, an error about another thing, or what was done', () => {
+    const { lines, folds } = folding();
+    for (let index = 0; index < 10; index++) {
+      folds.take('warn', unfetched(index, `status ${400 + index}`), 'a blob could not be fetched');
+      folds.take('warn', { peer: blobOf(index) }, 'a join was refused');
+      folds.take('error', { blob: blobOf(index) }, 'a damaged blob was moved aside');
+      folds.take('info', { account: 'the same' }, 'password changed');
+    }
+    expect(lines).toHaveLength(40);
+  });
+
+  it('are written when there are too many kinds to remember', () => {
+    const { lines, folds } = folding();
+    for (let index = 0; index < FOLDING.kindsMax; index++) folds.take('warn', {}, `kind ${index}`);
+    for (let index = 0; index < 10; index++) folds.take('warn', {}, 'one more');
+    expect(lines).toHaveLength(FOLDING.kindsMax + 10);
+  });
+
+  it('are told at the end, and not folded at the level debug, which a child follows', () => {
+    const { log, lines } = logger();
+    const child = log.child({ part: 'one' });
+    for (let index = 0; index < 10; index++) child.warn(unfetched(index), 'a blob could not be fetched');
+    child.debug({}, 'not yet');
+    log.flush?.();
+    expect(lines.map((line) => JSON.parse(line).repeated?.times)).toEqual([undefined, undefined, undefined, 7]);
+    log.setLevel?.('debug');
+    for (let index = 0; index < 10; index++) child.warn(unfetched(index), 'a blob could not be fetched');
+    child.debug({}, 'from here on');
+    expect(lines).toHaveLength(15);
+  });
+});
+
+describe('a line', () => {
+  it('has no key twice', () => {
+    const { log, lines } = logger();
+    log.child({ peer: 'a' }).info({ peer: 'b', name: 'Uppsala', time: 1, level: 'x', msg: 'y', pid: 2 }, 'joined');
+    const keys = [...(lines[0] ?? '').matchAll(/"(\w+)":/g)].map(([, key]) => key);
+    expect(keys).toEqual([...new Set(keys)]);
+    expect(JSON.parse(lines[0] ?? '')).toMatchObject({ name: 'test', itsName: 'Uppsala', peer: 'b', msg: 'joined' });
+  });
+
+  it('says what an error is under whatever key, and carries none of its secrets', () => {
+    const { log, lines } = logger('debug');
+    const error = Object.assign(new Error('https://ada:sesame@example.org/x?X-Amz-Signature=sesame&limit=5 failed'), {
+      rawPacket: Buffer.from('cookie: sesame'),
+      request: { headers: { 'x-api-key': 'sesame', 'set-cookie': ['sesame'] }, body: { client_secret: 'sesame' } },
+    });
+    Object.assign(error.request, { itself: error.request });
+    log.warn({ error, said: ['galaxy-invite:sesame', 'Bearer sesamesesamesesame', 'eyJhbGciOiJF.sesame.sesame'] }, 'x');
+    expect(JSON.parse(lines[0] ?? '').error.message).toBe(
+      'https://[redacted]@example.org/x?X-Amz-Signature=[redacted]&limit=5 failed',
+    );
+    expect(lines[0]).not.toMatch(/sesame|115,101,115/);
+  });
+
+  it('stays short when the parts of a value refer to each other, and writes a thing as its toJSON says', () => {
+    const { log, lines } = logger();
+    const socket: Record<string, unknown> = {};
+    for (let index = 0; index < 8; index++) socket[index] = socket;
+    log.warn({ socket, address: { inner: 1, toJSON: () => 'https://example.org/?code=sesame' } }, 'x');
+    expect(lines[0]?.length).toBeLessThan(100_000);
+    expect(JSON.parse(lines[0] ?? '').address).toBe('https://example.org/?code=[redacted]');
+  });
+});
+
+it('whatever is thrown becomes a reason in words', async () => {
+  const controller = new AbortController();
+  const aborted = new Promise((resolve) => controller.signal.addEventListener('abort', resolve));
+  controller.abort(new Error('no answer within 5 s'));
+  const reasons = new Map<unknown, string>([
+    [await aborted, 'no answer within 5 s'],
+    [new Event('abort'), 'it was broken off'],
+    [
+      new AggregateError([new Error('refused'), new Error('refused'), new Event('close')]),
+      'refused; it ended with "close"',
+    ],
+    [{ code: 'ECONNRESET' }, 'ECONNRESET'],
+    [{}, 'no reason was given'],
+    [new Error(`dial: ${new Event('abort')}`), 'dial: no reason was given'],
+  ]);
+  for (const [thrown, reason] of reasons) {
+    expect([describeError(thrown), describeError(asError(thrown))]).toEqual([reason, reason]);
+  }
+});
+
+it("a caller's request id is kept only when it is well formed", () => {
+  const settled = (id: string) => settleRequestId({ 'x-request-id': id }, systemRandom);
+  expect(settled('7f3c9a2e-1b4d-4e8f-9a6b-2c5d8e1f4a7b')).toBe('7f3c9a2e-1b4d-4e8f-9a6b-2c5d8e1f4a7b');
+  for (const bad of ['', 'short', 'a'.repeat(65), 'two words here', '<b>bold</b>', 'one-of-two, two-of-two']) {
+    expect(settled(bad), bad).toMatch(/^[0-9a-f]{12}$/);
+  }
+});
+
+it('redactUrl keeps the parameters that are no secrets', () => {
+  expect(redactUrl('/api/histories?q=name&key=sesame')).toBe('/api/histories?q=name&key=[redacted]');
+});

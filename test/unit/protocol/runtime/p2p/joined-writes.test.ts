@@ -1,0 +1,67 @@
+import { Socket } from 'node:net';
+import { Writable } from 'node:stream';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { nextTurn } from '../../../../../protocol/runtime/clock.js';
+import { joinWrites } from '../../../../../protocol/runtime/p2p/joined-writes.js';
+import { connect, Hosts, soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
+
+/** `calls` has the bytes of each system call. */
+function connection() {
+  const calls: (number | 'reset')[] = [];
+  const socket = new Writable({
+    writev(pieces, done) {
+      calls.push(pieces.reduce((sum, { chunk }) => sum + chunk.length, 0));
+      done();
+    },
+  });
+  const tcp = {
+    socket,
+    sendData: ({ byteLength }: { byteLength: number }) => socket.write(Buffer.alloc(byteLength)),
+    sendReset: () => void calls.push('reset'),
+  };
+  joinWrites(tcp);
+  return { tcp, calls, send: (...sizes: number[]) => sizes.map((byteLength) => tcp.sendData({ byteLength })) };
+}
+
+describe('what is sent to a peer', () => {
+  const hosts = new Hosts();
+  afterEach(() => hosts.stop().finally(() => vi.restoreAllMocks()));
+
+  it('in one go leaves together, and never makes its sender wait', async () => {
+    const { calls, send } = connection();
+    expect(send(2, 100, 2, 300, 5000, 5000, 5000, 5000)).not.toContain(false);
+    await nextTurn();
+    expect(calls).toEqual([5404, 5000, 5000, 5000]);
+  });
+
+  it('leaves before what is large, and before a reset', () => {
+    const { tcp, calls, send } = connection();
+    send(2, 65_000, 7);
+    tcp.sendReset();
+    expect(calls).toEqual([2, 65_000, 7, 'reset']);
+  });
+
+  it('is joined at both ends of a connection of libp2p', async () => {
+    const cork = vi.spyOn(Socket.prototype, 'cork');
+    await connect(await hosts.start(), await hosts.start());
+    expect(new Set(cork.mock.contexts).size).toBe(2);
+  });
+
+  it('needs no answer of the muxer for each small message, and goes on far beyond one window', async () => {
+    const [a, b] = [await hosts.start(), await hosts.start()];
+    await connect(a, b);
+    await b.handle('/galaxy/test/1', { inboundStreamsMax: 1, outboundStreamsMax: 1 }, async (stream) => {
+      for await (const bytes of stream.source()) await stream.write(bytes);
+    });
+    const stream = await a.openStream(b.peerId, '/galaxy/test/1', soon());
+    const echoes = stream.source();
+    // Both ends are of this class. Without the saving they would take 300 updates.
+    const { stream: muxed } = stream as unknown as { stream: object };
+    const updates = vi.spyOn(Object.getPrototypeOf(muxed), 'handleWindowUpdate');
+    for (let message = 0; message < 150; message++) {
+      await stream.write(new Uint8Array(4096));
+      expect((await echoes.next()).value).toHaveLength(4096);
+    }
+    expect(updates.mock.calls.length).toBeLessThan(100);
+  });
+});

@@ -1,0 +1,155 @@
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
+import { nextTurn } from '../../../../../protocol/runtime/clock.js';
+import { laneAddress } from '../../../../../protocol/runtime/p2p/lane-address.js';
+import { LaneSockets, UNPROVEN_MAX, UNPROVEN_MS } from '../../../../../protocol/runtime/p2p/lane-sockets.js';
+import { createNode } from '../../../../../protocol/runtime/p2p/libp2p-node.js';
+import { openGate } from '../../../../../protocol/trust/gater.js';
+import { NodeKey } from '../../../../../protocol/trust/identity.js';
+import { FrameReader } from '../../../../../protocol/wire/bulk.js';
+import { MiB, someBytes } from '../../../../fixtures/protocol/blobs/fixture.js';
+import { soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+
+const PASS = { name: 'a name', key: someBytes(32) };
+
+let clock: ManualClock;
+let server: Server;
+let port: number;
+let here: LaneSockets;
+let there: LaneSockets;
+
+beforeEach(async () => {
+  clock = new ManualClock();
+  const connectionsTo = () => [{ address: `/ip4/127.0.0.1/tcp/${port}`, isOutbound: true }];
+  [here, there] = [new LaneSockets({ clock, connectionsTo }), new LaneSockets({ clock, connectionsTo })];
+  server = createServer((socket) => here.sort(socket, (other) => other.pipe(other)));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  ({ port } = server.address() as AddressInfo);
+});
+
+afterEach(() => {
+  here.stop();
+  there.stop();
+  server.close();
+});
+
+const dial = (pass = PASS) => there.dial('here', 'test', { ...pass, addresses: [] }, soon());
+const closed = (socket: Socket) => new Promise((resolve) => socket.on('error', () => {}).on('close', resolve));
+
+describe('the port of a host', () => {
+  it('lets in who has the key, once, whoever has tried before', async () => {
+    const { arrived } = here.expect('there', 'test', PASS);
+    await expect(dial({ ...PASS, key: someBytes(32, 2) })).rejects.toThrow();
+    await expect(dial({ ...PASS, name: 'another' })).rejects.toThrow();
+    await closed(connectTls({ port, host: '127.0.0.1', rejectUnauthorized: false }));
+    expect(here.counts.opened.accepted).toBe(0);
+    await dial();
+    expect((await arrived).remotePeer).toBe('there');
+    here.expect('somebody else', 'test', { name: 'another', key: someBytes(32, 3) });
+    await expect(dial()).rejects.toThrow();
+    expect(here.counts).toMatchObject({ opened: { accepted: 1 }, refused: 4 });
+  });
+
+  it('does not take a key that was withdrawn', async () => {
+    here.expect('there', 'test', PASS).withdraw();
+    await expect(dial()).rejects.toThrow();
+  });
+
+  it('passes on whole what is not TLS', async () => {
+    const socket = connect(port, '127.0.0.1');
+    socket.write('\u0013/multistream');
+    expect(String(await once(socket, 'data'))).toBe('\u0013/multistream');
+    socket.destroy();
+  });
+
+  it('drops a connection whose first byte comes when libp2p listens no more', async () => {
+    const waiting: { socket: Socket; handOn: (socket: Socket) => void }[] = [];
+    const node = await createNode(
+      { key: await NodeKey.generate(), gate: openGate },
+      { listen: ['/ip4/127.0.0.1/tcp/0'], announce: [], gossip: false, dht: false },
+      (socket, handOn) => waiting.push({ socket, handOn }),
+    );
+    await node.start();
+    const ended = closed(connect(Number(String(node.getMultiaddrs()[0]).split('/')[4]), '127.0.0.1'));
+    await vi.waitFor(() => expect(waiting).toHaveLength(1), 20_000);
+    for (const { socket } of waiting) socket.destroy();
+    await Promise.all([ended, node.stop()]);
+    for (const { socket, handOn } of waiting) expect(() => handOn(socket)).not.toThrow();
+  });
+
+  it('keeps only so many who have proved nothing, and only so long; a lane stays', async () => {
+    const silent: Promise<unknown>[] = [];
+    for (let count = 0; count < UNPROVEN_MAX; count++) {
+      silent.push(closed(connect(port, '127.0.0.1')));
+      await once(server, 'connection');
+    }
+    const { arrived } = here.expect('there', 'test', PASS);
+    const lane = await dial();
+    await silent[0];
+    const reader = new FrameReader(await arrived);
+    clock.advance(UNPROVEN_MS);
+    await Promise.all(silent);
+    await lane.write(Uint8Array.of(7));
+    expect([...(await reader.readExactly(1))]).toEqual([7]);
+  });
+});
+
+describe.each(['dialled', 'accepted'])('a lane that was %s', (side) => {
+  async function ends() {
+    const { arrived } = here.expect('there', 'test', PASS);
+    const [dialled, accepted] = [await dial(), await arrived];
+    return side === 'dialled'
+      ? { reading: dialled, writing: accepted, counts: there.counts }
+      : { reading: accepted, writing: dialled, counts: here.counts };
+  }
+
+  it('holds little for a reader who waits, and fills only memory again that was given back', async () => {
+    const { reading, writing, counts } = await ends();
+    const bytes = someBytes(12 * MiB);
+    const written = writing.write(bytes).then(() => writing.closeWrite());
+    await vi.waitFor(() => expect(counts.bytes.received).toBeGreaterThanOrEqual(2 * MiB), 20_000);
+    for (let turn = 0; turn < 100; turn++) await nextTurn();
+    expect(counts.bytes.received).toBeLessThan(3 * MiB);
+    const reader = new FrameReader(reading);
+    const kept = await reader.readExactly(100);
+    const memory = new Set<ArrayBufferLike>();
+    let at = kept.length;
+    for await (const part of reader.rest()) {
+      expect(Buffer.compare(part, bytes.subarray(at, at + part.length))).toBe(0);
+      at += part.length;
+      memory.add(part.buffer);
+      reader.giveBack([part]);
+    }
+    await written;
+    expect([at, Buffer.compare(kept, bytes.subarray(0, 100))]).toEqual([bytes.length, 0]);
+    expect(memory.size).toBeLessThan(8);
+    // The other direction is still open.
+    await reading.write(Uint8Array.of(7));
+    await reading.closeWrite();
+    expect([...(await new FrameReader(writing).readExactly(1))]).toEqual([7]);
+    expect(await Promise.all([reading.ended, writing.ended])).toEqual([undefined, undefined]);
+  });
+});
+
+describe('where a lane is dialled', () => {
+  const inbound = [{ address: '/ip4/192.0.2.1/tcp/50000/p2p/Peer', isOutbound: false }];
+
+  it('is the very address that was dialled before, whatever the peer tells', () => {
+    const connections = [...inbound, { address: '/dns4/a.example/tcp/4070/p2p/Peer', isOutbound: true }];
+    expect(laneAddress(connections, ['/ip4/192.0.2.1/tcp/22'])).toEqual({ host: 'a.example', port: 4070 });
+  });
+
+  it('is the machine that a connection came from, at the port that it announces for it', () => {
+    const told = ['/ip4/192.0.2.2/tcp/1', '/ip4/192.0.2.1/tcp/4072/p2p/Peer'];
+    expect(laneAddress(inbound, told)).toEqual({ host: '192.0.2.1', port: 4072 });
+  });
+
+  it('is nowhere else', () => {
+    const told = ['/ip4/192.0.2.2/tcp/1', '/dns4/a.example/tcp/1', '/ip4/192.0.2.1/tcp/65536', '/unix/a', ''];
+    expect(laneAddress(inbound, told)).toBeUndefined();
+    expect(laneAddress([], ['/ip4/192.0.2.1/tcp/4072'])).toBeUndefined();
+  });
+});

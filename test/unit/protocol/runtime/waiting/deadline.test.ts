@@ -1,0 +1,72 @@
+import { expect, it } from 'vitest';
+import { orAborted, startDeadline, waitAtMost, within } from '../../../../../protocol/runtime/waiting/deadline.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+
+/** Ends with the signal's reason, as everything that takes one does. */
+const untilAborted = (signal: AbortSignal) =>
+  new Promise<never>((_, reject) => signal.addEventListener('abort', () => reject(signal.reason), { once: true }));
+
+it('work ends by the injected clock, and not before', async () => {
+  const clock = new ManualClock();
+  let given: AbortSignal | undefined;
+  const waits = within(clock, 1000, undefined, (limit) => {
+    given = limit;
+    return untilAborted(limit);
+  });
+  clock.advance(999);
+  expect(given?.aborted).toBe(false);
+  clock.advance(1);
+  await expect(waits).rejects.toMatchObject({ name: 'TimeoutError', message: 'no answer within 1000 ms' });
+});
+
+it('a signal that was given ends the work with its own reason, also one that is over already', async () => {
+  const clock = new ManualClock();
+  const given = new AbortController();
+  const waits = within(clock, 1000, given.signal, untilAborted);
+  const reason = new Error('the client went away');
+  given.abort(reason);
+  await expect(waits).rejects.toBe(reason);
+  await expect(within(clock, 1000, given.signal, async (limit) => limit.throwIfAborted())).rejects.toBe(reason);
+});
+
+it('nothing of the watch stays behind, however the work ends', async () => {
+  const clock = new ManualClock();
+  const limits: AbortSignal[] = [];
+  expect(await within(clock, 1000, undefined, async (limit) => limits.push(limit))).toBe(1);
+  await expect(
+    within(clock, 1000, undefined, async (limit) => {
+      limits.push(limit);
+      throw new Error('refused');
+    }),
+  ).rejects.toThrow('refused');
+  const ended = startDeadline(clock, 1000);
+  ended.cancel();
+  expect(clock.timersLeft).toBe(0);
+  clock.advance(5000);
+  expect([...limits, ended.signal].map(({ aborted }) => aborted)).toEqual([false, false, false]);
+});
+
+it('work that does not listen is waited for until the signal, and goes on', async () => {
+  const end = new AbortController();
+  let finish = (_: string) => {};
+  const work = new Promise<string>((resolve) => {
+    finish = resolve;
+  });
+  expect(await orAborted(Promise.resolve('soon'), end.signal)).toBe('soon');
+  const waits = orAborted(work, end.signal);
+  end.abort(new Error('stopping'));
+  await expect(waits).rejects.toThrow('stopping');
+  await expect(orAborted(work, end.signal, () => new Error('in other words'))).rejects.toThrow('in other words');
+  finish('late');
+  expect(await work).toBe('late');
+});
+
+it('a wait for somebody else’s work is over when that is, or the time', async () => {
+  const clock = new ManualClock();
+  await waitAtMost(clock, 1000, Promise.resolve());
+  await expect(waitAtMost(clock, 1000, Promise.reject(new Error('refused')))).rejects.toThrow('refused');
+  expect(clock.timersLeft).toBe(0);
+  const waits = waitAtMost(clock, 1000, new Promise(() => {}));
+  clock.advance(1000);
+  await waits;
+});

@@ -1,0 +1,62 @@
+import { describe, expect, it } from 'vitest';
+import { backoffMs, pauseAfter } from '../../../../../protocol/runtime/waiting/backoff.js';
+import { Wakeup } from '../../../../../protocol/runtime/waiting/wakeup.js';
+import { ManualClock } from '../../../../support/manual-clock.js';
+
+const never = new AbortController().signal;
+
+async function isSettled(promise: Promise<void>): Promise<boolean> {
+  let settled = false;
+  void promise.then(() => {
+    settled = true;
+  });
+  await new Promise((resolve) => setImmediate(resolve));
+  return settled;
+}
+
+describe('a loop that sleeps', () => {
+  it('misses no change that came between two waits, and takes several for one', async () => {
+    const wakeup = new Wakeup(new ManualClock());
+    wakeup.wake();
+    wakeup.wake();
+    expect(await isSettled(wakeup.wait(never))).toBe(true);
+    const waiting = wakeup.wait(never);
+    expect(await isSettled(waiting)).toBe(false);
+    wakeup.wake();
+    expect(await isSettled(waiting)).toBe(true);
+  });
+
+  it('wakes by itself after a delay, and when it is to end', async () => {
+    const clock = new ManualClock();
+    const wakeup = new Wakeup(clock);
+    const waiting = wakeup.wait(never, 100);
+    clock.advance(99);
+    expect(await isSettled(waiting)).toBe(false);
+    clock.advance(1);
+    expect(await isSettled(waiting)).toBe(true);
+    const end = new AbortController();
+    const last = wakeup.wait(end.signal);
+    end.abort();
+    expect(await isSettled(last)).toBe(true);
+    expect(await isSettled(wakeup.wait(end.signal))).toBe(true);
+  });
+});
+
+describe('a pause between tries', () => {
+  it('pauses longer at each failure, up to a quarter of a minute, never in step with others', () => {
+    const least = Array.from({ length: 20 }, (_, failures) => backoffMs(failures, 0));
+    const most = Array.from({ length: 20 }, (_, failures) => backoffMs(failures, 1));
+    expect(most[0]).toBe(250);
+    expect(most.at(-1)).toBe(15_000);
+    expect([...most].sort((a, b) => a - b)).toEqual(most);
+    expect(least.every((ms, index) => ms === Math.round((most[index] as number) / 2))).toBe(true);
+  });
+
+  it('has bounds of its own where it needs them, however often something failed', () => {
+    const bounds = { firstMs: 100, mostMs: 1000 };
+    expect([0, 1, 2, 3, 4, 5000].map((failures) => pauseAfter(failures, bounds))).toEqual([
+      100, 200, 400, 800, 1000, 1000,
+    ]);
+    expect(pauseAfter(5000, { firstMs: 0, mostMs: 1000 })).toBe(0);
+  });
+});

@@ -1,0 +1,37 @@
+import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { NodeKey } from '../../../../protocol/trust/identity.js';
+import { OpenedTokens } from '../../../../protocol/trust/opened-tokens.js';
+import { signToken } from '../../../../protocol/trust/signed.js';
+
+async function setUp() {
+  const key = await NodeKey.fromSeed(new Uint8Array(32).fill(1));
+  const counts = { opened: 0 };
+  const tokens = new OpenedTokens(
+    'test',
+    z.object({ n: z.number() }).refine(() => ++counts.opened > 0),
+  );
+  return { tokens, counts, sign: (n: number) => signToken(key, 'test', { n }) };
+}
+
+describe('a token that comes again', () => {
+  it('is opened once, and judged each time', async () => {
+    const { tokens, counts, sign } = await setUp();
+    const verdicts = [true, true, false, true].map((holds) => tokens.open(sign(1), () => holds));
+    expect(verdicts).toEqual([{ n: 1 }, { n: 1 }, undefined, { n: 1 }]);
+    expect(counts.opened).toBe(1);
+  });
+
+  it('is not remembered when it was refused', async () => {
+    const { tokens, counts, sign } = await setUp();
+    for (let time = 0; time < 3; time++) tokens.open(sign(1), () => false);
+    expect(counts.opened).toBe(3);
+  });
+
+  it('lends its signature to no other content', async () => {
+    const { tokens, sign } = await setUp();
+    tokens.open(sign(1), () => true);
+    const mixed = [...sign(2).split('.').slice(0, 2), sign(1).split('.')[2]].join('.');
+    expect(() => tokens.open(mixed, () => true)).toThrow(expect.objectContaining({ code: 'trust/bad-signature' }));
+  });
+});

@@ -1,6 +1,0 @@
-import { expect, it } from 'vitest';
-import { logPartners } from '../../../node/app/member-services.js';
-
-it('so many nodes follow a log that what has enough copies can be called safe without the repository', () => {
-  expect([1, 2, 3, 5].map(logPartners)).toEqual([2, 2, 3, 5]);
-});
