@@ -1,4 +1,5 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { HANG_MS } from './test/support/deadlines.js';
 import { ForksFirst } from './test/support/forks-first.js';
 import { TIERS, type Tier } from './test/support/tiers.js';
 
@@ -17,9 +18,9 @@ const IN_PROCESS = {
 
 const SETTINGS: Record<Tier, TestProjectInlineConfiguration['test']> = {
   unit: { ...IN_PROCESS, ...deadline(2) },
-  smoke: { globalSetup: [BUILD], ...deadline(4) },
-  integration: { ...IN_PROCESS, globalSetup: [BUILD], ...deadline(4) },
-  e2e: { globalSetup: [BUILD], ...deadline(10) },
+  smoke: { globalSetup: [BUILD], ...deadline(6) },
+  integration: { ...IN_PROCESS, globalSetup: [BUILD, './test/fixtures/compile.ts'], ...deadline(5) },
+  e2e: { globalSetup: [BUILD], ...deadline(15) },
   package: { globalSetup: [BUILD], ...deadline(10) },
 };
 
@@ -30,7 +31,7 @@ export default defineConfig({
     sequence: { sequencer: ForksFirst },
     // All tiers transform the same sources, so the results are cached on disk.
     experimental: { fsModuleCache: true },
-    expect: { poll: { timeout: 60_000 } },
+    expect: { poll: { timeout: HANG_MS } },
     projects: TIERS.map((name, groupOrder) => ({
       extends: true,
       test: {

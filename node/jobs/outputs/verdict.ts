@@ -36,12 +36,13 @@ const MATCH_CHARS_MAX = 256;
 
 export const OUT_OF_MEMORY = 'The tool ran out of memory.';
 
-export function judge(ended: Ended, rules: readonly FailureRule[]): Verdict {
+/** @param baseSteps the part of a pattern's step budget that does not grow with the output. */
+export function judge(ended: Ended, rules: readonly FailureRule[], baseSteps = STEPS_MAX): Verdict {
   if (ended.exitCode === null) {
     const because = ended.signal === 'SIGKILL' ? ' It may have used too much memory.' : '';
     return { state: 'error', message: `The tool was ended by signal ${ended.signal ?? 'unknown'}.${because}` };
   }
-  const said = new Said(ended);
+  const said = new Said(ended, baseSteps);
   const found: { level: FailureRule['level']; text: string }[] = [];
   // Exit codes first, as Galaxy has it; once the memory was too little nothing more is asked.
   for (const rule of [...rules].sort((a, b) => Number(a.when === 'output') - Number(b.when === 'output'))) {
@@ -78,8 +79,11 @@ class Said {
   private readonly effort: Effort;
   private readonly inputs = new Map<'stdout' | 'stderr', Input>();
 
-  constructor(private readonly ended: Pick<Ended, 'stdout' | 'stderr'>) {
-    this.effort = new Effort(SHARE * stepsFor(ended.stdout.length + ended.stderr.length));
+  constructor(
+    private readonly ended: Pick<Ended, 'stdout' | 'stderr'>,
+    private readonly baseSteps: number,
+  ) {
+    this.effort = new Effort(SHARE * stepsFor(ended.stdout.length + ended.stderr.length, baseSteps));
   }
 
   /** What there is to say of a pattern that is in what the tool wrote. */
@@ -109,10 +113,10 @@ class Said {
     const text = this.ended[name];
     const input = this.inputs.get(name) ?? new Input(text);
     this.inputs.set(name, input);
-    return pattern.search(input, new Effort(stepsFor(text.length), this.effort));
+    return pattern.search(input, new Effort(stepsFor(text.length, this.baseSteps), this.effort));
   }
 }
 
-function stepsFor(characters: number): number {
-  return STEPS_MAX + Math.ceil(characters * STEPS_OF_CHARACTER);
+function stepsFor(characters: number, baseSteps: number): number {
+  return baseSteps + Math.ceil(characters * STEPS_OF_CHARACTER);
 }

@@ -1,13 +1,12 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { afterAll, expect, it } from 'vitest';
+import { expect, it } from 'vitest';
 import { compileEntry } from '../../fixtures/compile.js';
 
-const compiled = compileEntry('test/integration/bin/long-answer.ts');
-afterAll(() => compiled.remove());
-
 it('a long answer comes whole to a reader that is in no hurry, and then the exit code', async () => {
-  const child = spawn(process.execPath, [compiled.entry], { stdio: ['ignore', 'pipe', 'pipe'] });
+  const child = spawn(process.execPath, [compileEntry('test/integration/bin/long-answer.ts')], {
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   const exited = once(child, 'exit');
   // Nobody reads until all of it was handed over.
   await once(child.stderr, 'data');

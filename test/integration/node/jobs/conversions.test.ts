@@ -17,7 +17,7 @@ import { type DatasetRecord, hidOf, type JobRecord } from '../../../../protocol/
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
-import { type RealHandlers, realHandlers } from './real-handlers.js';
+import { createHandlerPool } from './real-handlers.js';
 
 const READS = '@r\nACGT\n+\nIIII\n';
 const FASTA = '>one\nACGT\n';
@@ -53,14 +53,12 @@ const WRAPPERS = {
   alignments: wrapper('alignments', "cat '$i' > '$o'", '<param name="i" type="data" format="bam"/>'),
 };
 
-let handlers: RealHandlers;
 let folder: string;
 let toolbox: Toolbox;
 let world: World;
 let pool: HandlerPool;
 
 beforeAll(async () => {
-  handlers = realHandlers();
   folder = mkdtempSync(join(tmpdir(), 'galaxy-conversions-'));
   for (const [name, text] of Object.entries(WRAPPERS)) writeFileSync(join(folder, `${name}.xml`), text);
   toolbox = await createToolbox({ datatypes: createDatatypes(), log: silentLogger }, { folders: [folder] });
@@ -68,7 +66,6 @@ beforeAll(async () => {
 });
 
 afterAll(() => {
-  handlers.remove();
   rmSync(folder, { recursive: true, force: true });
 });
 
@@ -84,7 +81,7 @@ afterEach(async () => {
 });
 
 async function begin(): Promise<void> {
-  pool = handlers.pool();
+  pool = createHandlerPool();
   world.executor = pool;
   world.deps = { toolbox, ...world.deps };
   await pool.start();

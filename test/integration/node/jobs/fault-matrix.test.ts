@@ -1,11 +1,11 @@
 /** Whatever dies at whichever step, a job ends once; and its tool runs once unless the tool's own processes died. */
 import { existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { cp } from 'node:fs/promises';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { processesOf } from '../../../../node/jobs/handler/process-sweep.js';
 import { readMarks, stateFile } from '../../../../node/jobs/handler/run-state.js';
 import type { DiscoverRule } from '../../../../node/toolbox/tool.js';
-import { type Compiled, compileEntry } from '../../../fixtures/compile.js';
+import { compileEntry } from '../../../fixtures/compile.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
 import { gone, isGone } from '../../../fixtures/node/jobs/processes.js';
 import { ANNA, World } from '../../../fixtures/node/jobs/world.js';
@@ -17,18 +17,11 @@ const FOUND: DiscoverRule = {
   fromProvidedMetadata: false,
 };
 
-let compiled: Compiled;
 let node: Running;
 let world: World;
 
-beforeAll(() => {
-  compiled = compileEntry('test/integration/node/jobs/handler-entry.ts');
-});
-
-afterAll(() => compiled.remove());
-
 beforeEach(async () => {
-  node = await Running.create(compiled.entry);
+  node = await Running.create(compileEntry('test/integration/node/jobs/handler-entry.ts'));
   world = node.world;
   world.options = { killGraceMs: 200 };
 });
@@ -188,7 +181,10 @@ describe('a node', () => {
     await looked(() => processesOf(node.folderOf(job.job)).length === 0);
     const file = stateFile(node.folderOf(job.job), 'run.json');
     writeFileSync(file, JSON.stringify({ ...JSON.parse(readFileSync(file, 'utf8')), machineBoot: 'an earlier one' }));
-    await gone(Number(readFileSync(stateFile(node.folderOf(job.job), 'id'), 'utf8').split(':')[0]));
+    // The supervisor dies first: if it outlived its handler, it would sync the outputs.
+    const pid = supervisor(job.job);
+    if (!isGone(pid)) process.kill(pid, 'SIGKILL');
+    await gone(pid);
     node.killHandler();
     await endsOnce(job, 2);
   });

@@ -1,26 +1,19 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { HandlerPool, type HandlerPoolOptions } from '../../../../node/jobs/handler/handler-pool.js';
 import { processesOf } from '../../../../node/jobs/handler/process-sweep.js';
 import type { FetchItem } from '../../../../node/jobs/job.js';
 import { contentOf } from '../../../../protocol/account/records.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
-import { type Compiled, compileEntry } from '../../../fixtures/compile.js';
+import { compileEntry } from '../../../fixtures/compile.js';
 import { gone, isGone } from '../../../fixtures/node/jobs/processes.js';
 import { ANNA, HISTORY, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
 
-let compiled: Compiled;
 let world: World;
 let pool: HandlerPool;
-
-beforeAll(() => {
-  compiled = compileEntry('test/integration/node/jobs/handler-entry.ts');
-});
-
-afterAll(() => compiled.remove());
 
 beforeEach(async () => {
   world = await World.create();
@@ -46,7 +39,7 @@ async function openWithHandlers(options: Partial<HandlerPoolOptions> = {}): Prom
       restartMaxMs: 50,
       stopMs: 10_000,
       logLevel: 'silent',
-      entry: compiled.entry,
+      entry: compileEntry('test/integration/node/jobs/handler-entry.ts'),
       ...options,
     },
   );

@@ -19,29 +19,26 @@ import {
   TABLE_CONFIGURATION,
 } from '../../../fixtures/node/api/collection-tools.js';
 import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
-import { type RealHandlers, realHandlers } from './real-handlers.js';
+import { createHandlerPool } from './real-handlers.js';
 
 const FASTA = '>one\nACGT\n>two\nTTTT\n';
 
-let handlers: RealHandlers;
 let world: World;
 let pool: HandlerPool;
 let toolbox: Toolbox;
 let tables: DataTables;
 
 beforeAll(async () => {
-  handlers = realHandlers();
   toolbox = await collectionTools({ bundled: true });
 });
 
 afterAll(() => {
-  handlers.remove();
   removeCollectionTools();
 });
 
 beforeEach(async () => {
   world = await World.create();
-  pool = handlers.pool();
+  pool = createHandlerPool();
   world.executor = pool;
   tables = createDataTables({ folder: join(world.folder, 'tool-data') });
   world.deps = { toolbox, tables };

@@ -2,7 +2,7 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { join } from 'node:path';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
+import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../node/formats/datatypes/datatype-registry.js';
 import type { HandlerPool } from '../../../../node/jobs/handler/handler-pool.js';
 import { processesOf } from '../../../../node/jobs/handler/process-sweep.js';
@@ -20,23 +20,16 @@ import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { ANNA, HISTORY, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
 import { IMAGE, openPodman, type TestPodman, unpackImage } from '../../../support/podman.js';
 import { itWith } from '../../../support/programs.js';
-import { type RealHandlers, realHandlers } from './real-handlers.js';
+import { createHandlerPool } from './real-handlers.js';
 
-let handlers: RealHandlers;
 let world: World;
 let pool: HandlerPool;
 let now: number;
 
-beforeAll(() => {
-  handlers = realHandlers();
-});
-
-afterAll(() => handlers.remove());
-
 beforeEach(async () => {
   now = 0;
   world = await World.create();
-  pool = handlers.pool();
+  pool = createHandlerPool();
   world.executor = pool;
   await pool.start();
 });

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
 import { loadRouting } from '../../../../node/jobs/routing/load.js';
 import { Slurm, sbatchArguments } from '../../../../node/jobs/runners/slurm.js';
-import { type Compiled, compileEntry } from '../../../fixtures/compile.js';
+import { compileEntry } from '../../../fixtures/compile.js';
 import { gone } from '../../../fixtures/node/jobs/processes.js';
 import { ANNA, type World } from '../../../fixtures/node/jobs/world.js';
 import { canRunSlurm, OneMachineSlurm } from '../../../support/slurm.js';
@@ -11,12 +11,10 @@ import { looked, Running } from './running.js';
 
 describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', () => {
   let slurm: OneMachineSlurm;
-  let compiled: Compiled;
   let node: Running;
   let world: World;
 
   beforeAll(async () => {
-    compiled = compileEntry('test/integration/node/jobs/handler-entry.ts');
     slurm = new OneMachineSlurm();
     await slurm.start();
     vi.stubEnv('SLURM_CONF', slurm.conf);
@@ -24,12 +22,11 @@ describe.skipIf(process.env.CI !== 'true' && !canRunSlurm())('a job in Slurm', (
 
   afterAll(async () => {
     vi.unstubAllEnvs();
-    compiled.remove();
     await slurm.stop();
   });
 
   beforeEach(async () => {
-    node = await Running.create(compiled.entry);
+    node = await Running.create(compileEntry('test/integration/node/jobs/handler-entry.ts'));
     world = node.world;
   });
 

@@ -18,6 +18,8 @@ const output = (
   level: FailureRule['level'] = 'fatal',
 ): FailureRule => ({ when: 'output', source, pattern, level, description: '' });
 
+/** A twentieth of the real budget, for tests that scale their texts down by the same factor or use the budget up. */
+const SMALL_BUDGET = 50_000;
 const EVERY = Number.MAX_SAFE_INTEGER;
 
 describe('whether a run succeeded', () => {
@@ -100,20 +102,26 @@ describe('whether a run succeeded', () => {
 
   it('has so much time for all patterns together', () => {
     const rules = Array.from({ length: 40 }, (_, index) => output('stderr', `(\\w+,?)+${index}$`));
-    const { message } = judge(ended({ stderr: 'a'.repeat(60) }), rules);
+    const { message } = judge(ended({ stderr: 'a'.repeat(60) }), rules, SMALL_BUDGET);
     expect(message?.split('\n')).toHaveLength(40);
   });
 
+  it('finds a pattern at the end of megabytes within the real budget', () => {
+    const stderr = `${'INFO read 12345 of sample_1.fastq.gz\n'.repeat(80_000)}ValueError`;
+    expect(judge(ended({ stderr }), [output('stderr', '\\w+Error')]).state).toBe('error');
+  });
+
   it.each(['error:', '.*Error', '[\\s\\S]*error', '(.*): error', 'error|exception|failed', '\\w+Error', '(?m)^error'])(
-    'looks for %s through megabytes, line by line or in one line',
+    'looks for %s through a long output, line by line or in one line',
     (pattern) => {
       for (const end of ['\n', '\r']) {
-        const text = `INFO read 12345 of sample_1.fastq.gz${end}`.repeat(80_000);
-        expect(judge(ended({ stderr: text }), [output('stderr', pattern)])).toEqual({ state: 'ok' });
+        const text = `INFO read 12345 of sample_1.fastq.gz${end}`.repeat(4000);
+        expect(judge(ended({ stderr: text }), [output('stderr', pattern)], SMALL_BUDGET)).toEqual({ state: 'ok' });
         const message = `\nx: errorError: error: y`;
-        expect(judge(ended({ stderr: text + message }), [output('stderr', pattern.replace('^', '^x: '))]).state).toBe(
-          'error',
-        );
+        expect(
+          judge(ended({ stderr: text + message }), [output('stderr', pattern.replace('^', '^x: '))], SMALL_BUDGET)
+            .state,
+        ).toBe('error');
       }
     },
   );

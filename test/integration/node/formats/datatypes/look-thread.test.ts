@@ -5,18 +5,15 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
 import { lookInThread } from '../../../../../node/formats/datatypes/look-thread.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
-import { type Compiled, compileEntry } from '../../../../fixtures/compile.js';
+import { compileEntry } from '../../../../fixtures/compile.js';
 import { temporaryFolder } from '../../../../fixtures/node/toolbox/run-tool.js';
 
 describe('looking at files while requests wait', () => {
-  let compiled: Compiled;
   let folder: Awaited<ReturnType<typeof temporaryFolder>>;
   beforeAll(async () => {
-    compiled = compileEntry('node/formats/datatypes/look-main.ts');
     folder = await temporaryFolder();
   });
   afterAll(async () => {
-    compiled.remove();
     await folder.remove();
   });
   const file = (name: string, content: string | Buffer) => {
@@ -39,7 +36,13 @@ describe('looking at files while requests wait', () => {
         return own.inspect(path, ...more);
       },
     };
-    return { here, ...lookInThread({ datatypes, clock: systemClock }, { entry: compiled.entry, ...options }) };
+    return {
+      here,
+      ...lookInThread(
+        { datatypes, clock: systemClock },
+        { entry: compileEntry('node/formats/datatypes/look-main.ts'), ...options },
+      ),
+    };
   };
 
   it('leaves what takes long to a thread, packed or not, and sees the same', async () => {

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import {
   type EvaluationRequest,
   type EvaluationResult,
@@ -6,7 +6,7 @@ import {
 } from '../../../../../node/toolbox/user-tool/evaluation.js';
 import { ThreadIsolate } from '../../../../../node/toolbox/user-tool/isolate.js';
 import { systemClock } from '../../../../../protocol/runtime/clock.js';
-import { type Compiled, compileEntry } from '../../../../fixtures/compile.js';
+import { compileEntry } from '../../../../fixtures/compile.js';
 import { hereIsolate } from '../../../../fixtures/node/toolbox/user-tool/here-isolate.js';
 
 const here = hereIsolate();
@@ -140,13 +140,11 @@ describe('the engine', () => {
 });
 
 describe('the isolate', () => {
-  let compiled: Compiled;
-  beforeAll(() => {
-    compiled = compileEntry('node/toolbox/user-tool/isolate-main.ts');
-  });
-  afterAll(() => compiled.remove());
   const isolate = (wallMs: number = LIMITS.wallMs) =>
-    new ThreadIsolate({ clock: systemClock }, { entry: compiled.entry, wallMs });
+    new ThreadIsolate(
+      { clock: systemClock },
+      { entry: compileEntry('node/toolbox/user-tool/isolate-main.ts'), wallMs },
+    );
 
   it('answers requests in order, and again after it had nothing to do', async () => {
     const one = isolate();

@@ -21,7 +21,8 @@ function script(template: string, value: string): { script: string; shown: strin
 }
 
 function run(text: string, shell = 'sh'): string {
-  return execFileSync(shell, ['-c', text], { encoding: 'utf8', timeout: 10_000 });
+  // With a socket as its standard input, bash would read the user's ~/.bashrc at each of these hundreds of starts.
+  return execFileSync(shell, ['-c', text], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: 10_000 });
 }
 
 const NASTY = [

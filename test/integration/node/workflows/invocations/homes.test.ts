@@ -19,20 +19,17 @@ import {
   workflow,
 } from '../../../../fixtures/node/workflows/invocations/workflows.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
-import { type RealHandlers, realHandlers } from '../../jobs/real-handlers.js';
+import { createHandlerPool } from '../../jobs/real-handlers.js';
 
-let handlers: RealHandlers;
 let toolbox: Toolbox;
 const nodes: Home[] = [];
 let epoch = 1;
 
 beforeAll(async () => {
-  handlers = realHandlers();
   toolbox = await collectionTools({ bundled: true });
 });
 
 afterAll(() => {
-  handlers.remove();
   removeCollectionTools();
 });
 
@@ -83,7 +80,7 @@ class Home {
   static async start(name: string, isHome = false): Promise<Home> {
     const world = await World.create(name);
     if (!isHome) world.leases.set(ANNA, undefined);
-    const pool = handlers.pool();
+    const pool = createHandlerPool();
     const runs = new HeldExecutor(pool);
     const bringBlob = (_: string, blob: string) => bring(world, blob);
     const home = () => nodes.find((node) => node.world.leases.current(ANNA)?.epoch === epoch)?.world.jobs.across;

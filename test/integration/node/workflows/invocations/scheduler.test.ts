@@ -18,27 +18,24 @@ import {
   uploaded,
   workflow,
 } from '../../../../fixtures/node/workflows/invocations/workflows.js';
-import { type RealHandlers, realHandlers } from '../../jobs/real-handlers.js';
+import { createHandlerPool } from '../../jobs/real-handlers.js';
 
-let handlers: RealHandlers;
 let toolbox: Toolbox;
 let world: World;
 let pool: HandlerPool;
 let engine: Engine;
 
 beforeAll(async () => {
-  handlers = realHandlers();
   toolbox = await collectionTools({ bundled: true });
 });
 
 afterAll(() => {
-  handlers.remove();
   removeCollectionTools();
 });
 
 beforeEach(async () => {
   world = await World.create();
-  pool = handlers.pool();
+  pool = createHandlerPool();
   world.executor = pool;
   world.deps = { toolbox };
   await pool.start();

@@ -15,7 +15,7 @@ import { itWith } from '../../../../support/programs.js';
 import { eventually } from '../../../../support/stand-alone.js';
 
 const scratch = scratchFolder();
-const handler = compileEntry('node/jobs/handler/handler-main.ts');
+const entry = compileEntry('node/jobs/handler/handler-main.ts');
 const BEARER = { authorization: `Bearer ${TOKEN}` };
 const TEXT = 'one line\nand another\n';
 
@@ -47,7 +47,7 @@ beforeAll(async () => {
   await core.close();
   node = await createNode(options, DataFolder.open(options.dataFolder, 'node'), {
     ...QUIET,
-    createExecutor: (deps, given) => new HandlerPool(deps, { ...given, bounds: 'none', entry: handler.entry }),
+    createExecutor: (deps, given) => new HandlerPool(deps, { ...given, bounds: 'none', entry }),
     // A member makes its host after its usual port has begun to listen, and before it has opened.
     createHost: async (...given) => {
       const { url, metricsUrl = '' } = node.describe();
@@ -80,7 +80,6 @@ beforeAll(async () => {
 afterAll(async () => {
   await node?.stop();
   await coordinator?.stop();
-  handler.remove();
   scratch.remove();
 });
 
