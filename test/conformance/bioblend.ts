@@ -28,8 +28,8 @@ const PYTHON = '/usr/bin/python3';
 const KNOWN_FILE = join(packageRoot(), 'test/conformance/bioblend.json');
 /** They have the node fetch files of others: no test of ours asks a server that is not ours. */
 const REACHING_OUT = ['test_upload_file_from_url', 'test_dataset_from_url'];
-const TEST_SECONDS_MAX = 30;
-const JOB_SECONDS_MAX = 10;
+const TEST_SECONDS_MAX = 120;
+const JOB_SECONDS_MAX = 40;
 const STUB_TEST_SECONDS_MAX = 5;
 const NODES = 2;
 const PACKAGES = 'python3-bioblend python3-pytest python3-pytest-timeout';

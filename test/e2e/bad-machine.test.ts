@@ -17,13 +17,13 @@ import { parseInvitation } from '../../protocol/trust/invitation.js';
 import { FrameReader, writeFrame } from '../../protocol/wire/bulk.js';
 import { LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
 import { call } from '../../protocol/wire/rpc.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { endAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
 import { eventually, newVisitor, startArguments, startStandAlone } from '../support/stand-alone.js';
 import { fetchUpload, tusCreate, tusOffset, tusSend } from '../support/tus.js';
 
 const ADDRESS = '127.0.3.4';
 const MiB = 2 ** 20;
-const CALL_MS = 20_000;
 
 const scratch = scratchFolder();
 const mounted = new Set<string>();
@@ -148,8 +148,8 @@ describe('a message over its limit', () => {
     );
     await host.start();
     try {
-      await host.connect(coordinator, ready.lobby as string[], deadline(CALL_MS));
-      const stream = await host.openStream(coordinator, PROTOCOLS.join, deadline(CALL_MS));
+      await host.connect(coordinator, ready.lobby as string[], deadline(PROCESS_HANG_MS));
+      const stream = await host.openStream(coordinator, PROTOCOLS.join, deadline(PROCESS_HANG_MS));
       const reader = new FrameReader(stream);
       await writeFrame(stream, new Uint8Array(LIMITS.join.messageBytesMax + 1)).catch(() => {});
       const said = Buffer.from((await reader.readFrame(LIMITS.join.messageBytesMax)) ?? []).toString('utf8');
@@ -162,7 +162,7 @@ describe('a message over its limit', () => {
         addresses: [],
         publicUrl: null,
       };
-      await expect(call(host, coordinator, joinCall, request, deadline(CALL_MS))).rejects.toMatchObject({
+      await expect(call(host, coordinator, joinCall, request, deadline(PROCESS_HANG_MS))).rejects.toMatchObject({
         code: 'join/unknown-invitation',
       });
     } finally {

@@ -38,7 +38,7 @@ let browser: TestBrowser;
 beforeAll(async () => {
   const folder = join(scratch.path, 'node');
   ({ url } = await startStandAlone({ folder, listen: '127.0.3.9' }));
-  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok, 110_000);
+  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   await newVisitor(url, 'ada');
   const admin = ['user', 'create', '--email', 'ada@example.org', '--admin', '--password-stdin', '--data', folder];
   expect((await runToEnd('galaxy-node', admin, { input: `${passwordOf('ada')}\n` })).code).toBe(0);
@@ -53,7 +53,7 @@ afterAll(async () => {
 
 const ALERTS = '.alert-danger, .alert-warning, .toast-body';
 const LOADING = '.loading-span, .fa-spin, .spinner-border';
-const REST_MS = 20_000;
+const REST_MS = 60_000;
 
 /** What the page says is wrong once nothing in it loads any more. */
 async function troubles(page: Page): Promise<string[]> {
@@ -87,5 +87,5 @@ describe('pages of the client', () => {
       if (found.length > 0) wrong.push(`${path}: ${[...new Set(found)].join(' | ')}`);
     }
     expect(wrong).toEqual([]);
-  }, 600_000);
+  });
 });

@@ -64,7 +64,7 @@ function it(name: string, work: () => unknown): void {
 beforeAll(async () => {
   ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.1' }));
   // A fresh checkout without the client fetches it now.
-  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok, 110_000);
+  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   browser = await TestBrowser.open('client');
 });
 

@@ -3,13 +3,14 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect } from 'vitest';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { runToEnd, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 
 const scratch = scratchFolder();
 const cwd = join(scratch.path, 'here');
 const env = { PATH: `${scratch.path}/bin:${process.env.PATH}`, HOME: scratch.path, TERM: 'xterm', LC_ALL: 'C.UTF-8' };
-const options = { cwd, env, encoding: 'utf8', timeout: 60_000 } as const;
+const options = { cwd, env, encoding: 'utf8', timeout: PROCESS_HANG_MS } as const;
 
 /** What is typed before Tab, and what stands there after it. */
 const LINES = [

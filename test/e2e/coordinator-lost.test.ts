@@ -55,7 +55,7 @@ beforeAll(async () => {
       return accepted.objects > 0 && atRisk.objects === 0 && logEntriesAtRisk === 0;
     });
   }
-}, 400_000);
+});
 
 afterAll(async () => {
   await endAllPrograms();
@@ -104,7 +104,7 @@ describe('a coordinator of which only the key is left, in a network that lost a 
   });
 
   it('gets everybody and everything back from the other nodes', async () => {
-    await eventually('the repository is whole', isWhole, 120_000);
+    await eventually('the repository is whole', isWhole);
     for (const { name, key, account, dataset, sha256 } of users) {
       const visitor = new Visitor(network.networkUrl);
       // The account of the dead node gets a home when she asks for one.

@@ -65,7 +65,7 @@ beforeAll(async () => {
     listen: '127.0.3.20',
     more: more.flatMap((one) => ['--set', one]),
   }));
-  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok, 110_000);
+  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   await newVisitor(url, 'ada');
   browser = await TestBrowser.open('data-in');
 });

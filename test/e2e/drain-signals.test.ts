@@ -80,7 +80,7 @@ beforeAll(async () => {
     expect((await visitor.waitForDataset(id)).state).toBe('ok');
     datasets.set(id, (await visitor.download(id)).sha256);
   }
-}, 180_000);
+});
 
 afterAll(async () => {
   await endAllPrograms();

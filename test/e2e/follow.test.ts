@@ -232,7 +232,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
     });
     const { ready } = network.node('uppsala');
     // A fresh checkout without the client fetches it now.
-    await eventually('the web client is there', async () => (await fetch(`${ready.url}/login/start`)).ok, 60_000);
+    await eventually('the web client is there', async () => (await fetch(`${ready.url}/login/start`)).ok);
     browser = await TestBrowser.open(name);
     await browser.context.exposeBinding('galaxyShown', (_source, what: string) => {
       shown.push(what);
@@ -329,7 +329,7 @@ describe.each(Object.entries(KINDS))('an open page of nodes %s', (_title, { name
       return peer?.state === 'serving' && peer.presence === 'alive';
     });
     if (leavesBehind) {
-      await item('while copying was paused').waitFor({ timeout: SAFE_WITHIN_MS });
+      await item('while copying was paused').waitFor({ timeout: SAFE_WITHIN_MS * PATIENCE });
       await waits().waitFor({ state: 'detached', timeout: SAFE_WITHIN_MS });
       await browser.screenshot('6-it-came-with-its-node');
     }

@@ -34,7 +34,7 @@ beforeAll(async () => {
   const { id } = await visitor.whoAmI();
   script = new Visitor(url);
   script.apiKey = await visitor.api(`/api/users/${id}/api_key`, { method: 'POST', headers: { origin: visitor.base } });
-}, 180_000);
+});
 
 afterAll(async () => {
   await endAllPrograms();
@@ -72,4 +72,4 @@ it('uploads that no job has taken go with her when her node drains, whole or hal
     expect((await script.waitForDataset(id)).state).toBe('ok');
     expect((await script.download(id)).sha256).toBe(createHash('sha256').update(bytes).digest('hex'));
   }
-}, 180_000);
+});

@@ -12,10 +12,9 @@ import { openGate } from '../../protocol/trust/gater.js';
 import { NodeKey } from '../../protocol/trust/identity.js';
 import { issueInvitation, parseInvitation } from '../../protocol/trust/invitation.js';
 import { call } from '../../protocol/wire/rpc.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { endAllPrograms, scratchFolder } from '../support/processes.js';
 import { eventually } from '../support/stand-alone.js';
-
-const CALL_MS = 20_000;
 
 interface Listed {
   name: string;
@@ -102,7 +101,7 @@ describe('a network of one, two and three nodes', () => {
     const before = new Map(await Promise.all(names.map(async (name) => [name, await listed(name)] as const)));
     for (const name of names) {
       const last = before.get(name)?.lastHeardMs ?? Number.POSITIVE_INFINITY;
-      await eventually(`${name} is heard again`, async () => ((await listed(name)).lastHeardMs ?? 0) > last, 20_000);
+      await eventually(`${name} is heard again`, async () => ((await listed(name)).lastHeardMs ?? 0) > last);
     }
     expect(new Set([...before.values()].map(({ peerId }) => peerId)).size).toBe(3);
   });
@@ -212,7 +211,7 @@ describe('those who are kept out', () => {
     );
     await host.start();
     try {
-      await host.connect(coordinator, addresses.lobby, deadline(CALL_MS));
+      await host.connect(coordinator, addresses.lobby, deadline(PROCESS_HANG_MS));
       const request = {
         network: 'demo',
         secret: randomBytes(32).toString('hex'),
@@ -220,15 +219,15 @@ describe('those who are kept out', () => {
         addresses: [],
         publicUrl: null,
       };
-      await expect(call(host, coordinator, joinCall, request, deadline(CALL_MS))).rejects.toMatchObject({
+      await expect(call(host, coordinator, joinCall, request, deadline(PROCESS_HANG_MS))).rejects.toMatchObject({
         code: 'join/unknown-invitation',
       });
       await host.disconnect(coordinator);
-      await expect(host.connect(coordinator, addresses.network, deadline(CALL_MS))).rejects.toThrow();
+      await expect(host.connect(coordinator, addresses.network, deadline(PROCESS_HANG_MS))).rejects.toThrow();
       // This one started as a member, so it said where it listens.
       const { peerId, addresses: doors } = network.node('freiburg').ready;
       expect(doors.length).toBeGreaterThan(0);
-      await expect(host.connect(peerId, doors, deadline(CALL_MS))).rejects.toThrow();
+      await expect(host.connect(peerId, doors, deadline(PROCESS_HANG_MS))).rejects.toThrow();
     } finally {
       await host.stop();
     }

@@ -125,7 +125,7 @@ describe.skipIf(whyNot !== undefined)(`machines of their own${whyNot === undefin
     ]);
     await serving(3);
     ada = await newUser('ada', network.node('uppsala'));
-  }, 240_000);
+  });
 
   afterAll(async () => {
     await endAllPrograms();

@@ -7,6 +7,7 @@ import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
 import type { Visitor } from '../../bin/demo/visitor.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { TestBrowser } from '../support/chromium.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { endAllPrograms, runProgram, scratchFolder } from '../support/processes.js';
 import { programPath } from '../support/programs.js';
 import { CHEAP_PASSWORDS, eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
@@ -36,7 +37,7 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     bob = await newVisitor(url, 'bob');
     const reads = await bob.visitor.paste(bob.history, 'ACGT\n'.repeat(20_000));
     // The page counts what users keep once, when it opens.
-    await bob.visitor.waitForDataset(reads.id, 60_000);
+    await bob.visitor.waitForDataset(reads.id, PROCESS_HANG_MS);
     browser = await TestBrowser.open('node-page');
     const { request } = browser.context;
     const token = /"session_csrf_token":"(\w+)"/.exec(await (await request.get(`${url}/login/start`)).text())?.[1];

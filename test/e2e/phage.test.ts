@@ -12,6 +12,7 @@ import type { Visitor } from '../../bin/demo/visitor.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import { byHand } from '../support/by-hand.js';
 import { type Expected, TestBrowser } from '../support/chromium.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { endAllPrograms, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
@@ -214,7 +215,7 @@ describe("the phage pipeline in Galaxy's own client", () => {
 
   it('signs her in and takes reads and genome by its dialog', async () => {
     await newVisitor(url, 'ben');
-    await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok, 110_000);
+    await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
     browser = await TestBrowser.open('phage');
     await browser.signIn(url, 'ben', passwordOf('ben'));
     await page().click('#activity-upload');
@@ -329,7 +330,7 @@ describe("the phage pipeline in Galaxy's own client", () => {
 
 /** Waits for it, and it must be well. */
 async function ended(id: string): Promise<Details> {
-  await visitor.waitForDataset(id, 120_000);
+  await visitor.waitForDataset(id, PROCESS_HANG_MS);
   const details = await visitor.api<Details>(`/api/datasets/${id}?view=detailed`);
   expect({ name: details.name, state: details.state, info: details.misc_info }).toMatchObject({ state: 'ok' });
   return details;

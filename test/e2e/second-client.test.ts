@@ -6,6 +6,7 @@ import { fetchBlob, idOf, manifestOf } from '../conformance/second-client/blobs.
 import { connect, createHost, join, type Membership } from '../conformance/second-client/client.js';
 import { fetchMembers } from '../conformance/second-client/members.js';
 import { type Peer, register } from '../conformance/second-client/registration.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { endAllPrograms, scratchFolder } from '../support/processes.js';
 import { CHEAP_PASSWORDS, newVisitor } from '../support/stand-alone.js';
 
@@ -14,7 +15,7 @@ const SMALL = 'hello\n';
 const LARGE = Array.from({ length: 350_000 }, (_, line) => `${line}\n`).join('');
 const SOURCES = ['the repository', 'a node'] as const;
 /** Uploads, their copies and changes of the member list arrive in their own time. */
-const PATIENCE = { timeout: 30_000, interval: 300 };
+const PATIENCE = { timeout: PROCESS_HANG_MS, interval: 300 };
 
 const scratch = scratchFolder('galaxy-second-client-');
 const network = new DemoNetwork({

@@ -29,7 +29,7 @@ beforeAll(async () => {
     await network.startNode(id, place, id === 'north' ? ['--set', 'replication.maySendTo=[]'] : []);
     await network.join(id);
   }
-}, 120_000);
+});
 
 afterAll(async () => {
   await endAllPrograms();
@@ -76,7 +76,7 @@ it('a colleague at another node sees the same history by the same link, and keep
     const shared = await bob.api<History[]>('/api/histories/shared_with_me');
     return shared.some((one) => one.id === history && one.username === 'ana');
   });
-}, 180_000);
+});
 
 it('a visitor at the network’s address reads what is shared by link, whichever node she comes to', async () => {
   const { visitor: eve, history } = await newVisitor(network.node('north').ready.url, 'eve');
@@ -89,7 +89,7 @@ it('a visitor at the network’s address reads what is shared by link, whichever
       return answer.status === 200 && answer.json<{ name: string }[]>()[0]?.name === 'numbers';
     });
   }
-}, 120_000);
+});
 
 it('published histories and libraries stand in the lists of every node', async () => {
   const { visitor: ida, history } = await newVisitor(network.node('north').ready.url, 'ida');
@@ -103,7 +103,7 @@ it('published histories and libraries stand in the lists of every node', async (
   for (const [list, id] of Object.entries(made)) {
     await eventually(`${list} has it`, async () => (await leo.api<History[]>(list)).some((one) => one.id === id));
   }
-}, 60_000);
+});
 
 it('a shared page is the same at another node, by its link and for whom it is shared with', async () => {
   const { visitor: zoe } = await newVisitor(network.node('north').ready.url, 'zoe');
@@ -120,4 +120,4 @@ it('a shared page is the same at another node, by its link and for whom it is sh
     const shared = await max.api<History[]>('/api/pages?show_own=false&show_published=false&show_shared=true');
     return shared.some((one) => one.id === id);
   });
-}, 120_000);
+});

@@ -5,6 +5,7 @@ import { join, relative } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { callControl } from '../../protocol/runtime/control.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, type StandAlone, startStandAlone } from '../support/stand-alone.js';
@@ -64,7 +65,7 @@ itWith('python3')(
     shed.publish('ada/genomes', { files: filesOf('genomes') });
     const revision = shed.publish('ada/chooser', { files: filesOf('chooser'), needs: ['ada/genomes'] });
     const script = [join(DATA, 'as_ephemeris.py'), node.url, keys.admin, keys.user, shed.url];
-    const { stdout } = await promisify(execFile)('/usr/bin/python3', script, { env: {}, timeout: 150_000 });
+    const { stdout } = await promisify(execFile)('/usr/bin/python3', script, { env: {}, timeout: PROCESS_HANG_MS });
     const seen = JSON.parse(stdout) as Record<string, object>;
     const chooser = `${shed.host}/repos/ada/chooser/show_genome/1.0`;
     const manager = `${shed.host}/repos/ada/genomes/make_genome/1.0`;

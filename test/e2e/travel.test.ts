@@ -332,7 +332,7 @@ beforeAll(async () => {
   const args = ['--admin', '--email', 'ada@example.org', '--password-stdin', '--data', network.folderOf(home)];
   const { code, stderr } = await runToEnd('galaxy-node', ['user', 'create', ...args], { input: 'unused here\n' });
   expect(code, stderr).toBe(0);
-}, 180_000);
+});
 
 afterAll(async () => {
   await endAllPrograms();

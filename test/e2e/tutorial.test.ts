@@ -10,6 +10,7 @@ import { request } from 'node:https';
 import type { Socket } from 'node:net';
 import { resolve } from 'node:path';
 import { afterAll, expect, onTestFinished } from 'vitest';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { matches, Shell, type Step, stepsOf } from '../support/tutorial.js';
@@ -49,7 +50,8 @@ const liveUpdates = (link: string): Step => ({
 /** Stands in for the program behind nginx, before that starts, and sees each piece arrive while the rest is held back. */
 async function expectPassedOn(host: string, port: number, hasWebSockets: boolean): Promise<void> {
   const behind = createServer();
-  const next = (from: NodeJS.EventEmitter, event: string) => once(from, event, { signal: AbortSignal.timeout(30_000) });
+  const next = (from: NodeJS.EventEmitter, event: string) =>
+    once(from, event, { signal: AbortSignal.timeout(PROCESS_HANG_MS) });
   const ca = readFileSync(`${home.path}/galaxy-tutorial/authority.pem`);
   const front = { host, port: 8443, ca, agent: false, localAddress: '127.0.0.99' };
   await next(behind.listen(port, host), 'listening');
@@ -96,37 +98,33 @@ itWith(
   'curl',
   'jq',
   'setpriv',
-)(
-  'the commands of the tutorial print what it shows, and leave nothing behind',
-  async () => {
-    const isRoot = process.getuid?.() === 0;
-    if (isRoot) chownSync(home.path, NOBODY, NOBODY);
-    const shell = new Shell({ cwd: ROOT, home: home.path, user: isRoot ? NOBODY : undefined });
-    onTestFinished(() => shell.end());
-    let printed = '';
-    const play = async ({ commands, shown }: Step) => {
-      printed = await shell.run(commands);
-      expect(matches(shown, printed), `${commands}\nprinted\n${printed}\ninstead of\n${shown}`).toBe(true);
-    };
-    const steps = stepsOf(readFileSync(`${ROOT}/docs/TUTORIAL.md`, 'utf8'));
-    const playThrough = async (words: string) => {
-      const last = steps.findIndex(({ commands }) => commands.includes(words));
-      expect(last, `a block with "${words}"`).not.toBe(-1);
-      for (const step of steps.splice(0, last + 1)) await play(step);
-    };
+)('the commands of the tutorial print what it shows, and leave nothing behind', async () => {
+  const isRoot = process.getuid?.() === 0;
+  if (isRoot) chownSync(home.path, NOBODY, NOBODY);
+  const shell = new Shell({ cwd: ROOT, home: home.path, user: isRoot ? NOBODY : undefined });
+  onTestFinished(() => shell.end());
+  let printed = '';
+  const play = async ({ commands, shown }: Step) => {
+    printed = await shell.run(commands);
+    expect(matches(shown, printed), `${commands}\nprinted\n${printed}\ninstead of\n${shown}`).toBe(true);
+  };
+  const steps = stepsOf(readFileSync(`${ROOT}/docs/TUTORIAL.md`, 'utf8'));
+  const playThrough = async (words: string) => {
+    const last = steps.findIndex(({ commands }) => commands.includes(words));
+    expect(last, `a block with "${words}"`).not.toBe(-1);
+    for (const step of steps.splice(0, last + 1)) await play(step);
+  };
 
-    await playThrough('nginx.conf');
-    // nginx writes the id of its process when it has its ports.
-    await shell.run('until [ -s nginx/nginx.pid ]; do sleep 0.05; done');
-    await expectPassedOn('127.0.0.10', 8070, false);
-    await expectPassedOn('127.0.0.11', 8080, true);
-    await playThrough('galaxy-coordinator dashboard');
-    await play(liveUpdates(printed));
-    await play(RESUMED_UPLOAD);
-    for (const step of steps) await play(step);
+  await playThrough('nginx.conf');
+  // nginx writes the id of its process when it has its ports.
+  await shell.run('until [ -s nginx/nginx.pid ]; do sleep 0.05; done');
+  await expectPassedOn('127.0.0.10', 8070, false);
+  await expectPassedOn('127.0.0.11', 8080, true);
+  await playThrough('galaxy-coordinator dashboard');
+  await play(liveUpdates(printed));
+  await play(RESUMED_UPLOAD);
+  for (const step of steps) await play(step);
 
-    expect(readdirSync(home.path)).toEqual([]);
-    expect(await shell.run('jobs -r')).toBe('');
-  },
-  300_000,
-);
+  expect(readdirSync(home.path)).toEqual([]);
+  expect(await shell.run('jobs -r')).toBe('');
+});

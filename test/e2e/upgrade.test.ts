@@ -109,7 +109,7 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
     ada = await User.signUp('ada', network.node('uppsala').ready.url, network.networkUrl);
     bea = await User.signUp('bea', network.node('freiburg').ready.url, network.networkUrl);
     await bothWork('before');
-  }, 400_000);
+  });
 
   afterAll(() => endAllPrograms());
 

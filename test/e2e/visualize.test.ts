@@ -52,8 +52,8 @@ beforeAll(async () => {
   ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.7' }));
   const { visitor, history } = await newVisitor(url, 'ada');
   const isOffered = async () => (await visitor.api<unknown[]>('/api/plugins')).length > 0;
-  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok, 110_000);
-  await eventually('the visualisations are there', isOffered, 110_000);
+  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
+  await eventually('the visualisations are there', isOffered);
   ids.table = (await visitor.paste(history, TABLE, { name: 'genes.csv', ext: 'csv' })).id;
   await visitor.uploadFile(history, join(data, 'lambda.fa'), 'lambda.fa', { ext: 'fasta' });
   await visitor.uploadFile(history, join(data, 'one.bam'), 'one.bam', { ext: 'bam' });
@@ -66,7 +66,7 @@ beforeAll(async () => {
   );
   browser = await TestBrowser.open('visualize');
   await browser.signIn(url, 'ada', passwordOf('ada'));
-}, 300_000);
+});
 
 afterAll(async () => {
   await browser?.close();

@@ -51,7 +51,7 @@ async function runWith(lines: string): Promise<string[]> {
 
 beforeAll(async () => {
   ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.32' }));
-  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok, 110_000);
+  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   const { visitor, history } = await newVisitor(url, 'ada');
   ada = visitor;
   const parts = await Promise.all(['a\nb\nc\n', 'd\ne\nf\n'].map((text) => ada.paste(history, text)));

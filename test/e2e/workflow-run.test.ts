@@ -11,6 +11,7 @@ import { runWorkflow, type Telling, type WorkflowRun } from '../../bin/node-comm
 import { disk } from '../../bin/node-commands/workflow-commands.js';
 import { readWorkflow } from '../../node/workflows/read.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
@@ -57,7 +58,7 @@ async function run(name: string, given: string[], output: string): Promise<Workf
   const definition = readWorkflow(readFileSync(join(WORKFLOWS, file), 'utf8'));
   const inputs = planInputs(definition, given, disk);
   const wish = { definition, inputs, output, user: undefined, history: undefined };
-  return runWorkflow(folder, wish, quiet, AbortSignal.timeout(150_000));
+  return runWorkflow(folder, wish, quiet, AbortSignal.timeout(PROCESS_HANG_MS));
 }
 
 /** By their paths. */

@@ -17,7 +17,7 @@ beforeAll(async () => {
   folder = await mkdtemp(join(tmpdir(), 'galaxy-workflows-'));
   node = await startStandAlone({ folder, listen: '127.0.3.30' });
   ({ visitor: anna, history } = await newVisitor(node.url, 'anna'));
-}, 120_000);
+});
 
 afterAll(async () => {
   await node?.program.killGroup();
@@ -78,4 +78,4 @@ it('ends complete though its node was killed in the middle, and no step has run 
   expect(body.toString()).toBe(`${Array.from({ length: STEPS + 1 }, () => 'a').join('\t')}\n`);
   const contents = await anna.contents(history);
   expect(contents).toHaveLength(STEPS + 1);
-}, 240_000);
+});

@@ -23,6 +23,7 @@ import { createInterface } from 'node:readline';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { CLIENT_ASSET } from '../../node/remote/assets/client-asset.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
 import { differencesFromLock, nameOf, RUNTIME } from '../support/install/lock.js';
 import { fromFolder, startRegistry } from '../support/install/registry.js';
 import { type Ready, scratchFolder } from '../support/processes.js';
@@ -66,7 +67,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
 
   function run(program: string, args: string[], options: ExecFileOptions = {}, input = '') {
     return new Promise<{ code: unknown; stdout: string; stderr: string }>((resolve) => {
-      const all = { ...surroundings(), timeout: 110_000, ...options, encoding: 'utf8' as const };
+      const all = { ...surroundings(), timeout: PROCESS_HANG_MS, ...options, encoding: 'utf8' as const };
       const child = execFile(program, args, all, (error, stdout, stderr) =>
         resolve({ code: error ? (error.code ?? error.signal) : 0, stdout, stderr }),
       );
@@ -239,7 +240,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     );
 
     const isServed = async () => (await fetch(`${url}/static/dist/base.css`, { method: 'HEAD' })).ok;
-    await eventually('the client is served', isServed, 90_000);
+    await eventually('the client is served', isServed);
     expect(existsSync(folder('galaxy-client', CLIENT_ASSET.version, 'asset.json'))).toBe(true);
     expect(await output(run(at('prefix/bin/galaxy-node'), ['query', '--csv', 'SELECT tool FROM jobs']))).toMatch(
       /shout/,
@@ -270,7 +271,7 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
     const ended = once(child, 'close');
     // SIGWINCH is bit 28, and the last of those that are passed on.
     const isPassingOn = () => /^SigCgt:\t\w{9}[89a-f]/m.test(readFileSync(`/proc/${child.pid}/status`, 'utf8'));
-    await eventually('the command runs', isPassingOn, 60_000);
+    await eventually('the command runs', isPassingOn);
     child.kill('SIGTERM');
     expect(await ended).toEqual([143, null]);
   });

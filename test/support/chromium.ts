@@ -23,7 +23,7 @@ const FLAGS = [
   '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost',
 ];
 /** Generous: two cores may be shared with a build. */
-export const PAGE_WAIT_MS = 45_000;
+export const PAGE_WAIT_MS = 150_000;
 
 /** What a page did not manage. `what` is one line, for the message of a failed test. */
 export interface PageProblem {

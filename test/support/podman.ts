@@ -6,6 +6,7 @@ import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { PROCESS_HANG_MS } from './deadlines.js';
 import { programPath } from './programs.js';
 
 const run = promisify(execFile);
@@ -57,7 +58,7 @@ export async function openPodman(folder: string): Promise<TestPodman> {
     CONTAINERS_STORAGE_CONF: storage,
   };
   const podman = async (...args: string[]) =>
-    (await run('podman', args, { env: { PATH: process.env.PATH, ...environment }, timeout: 60_000 })).stdout;
+    (await run('podman', args, { env: { PATH: process.env.PATH, ...environment }, timeout: PROCESS_HANG_MS })).stdout;
   const root = join(folder, 'root');
   unpackImage(root);
   await run('tar', ['-C', root, '-cf', join(folder, 'root.tar'), '.']);

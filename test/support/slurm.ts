@@ -7,6 +7,7 @@ import { createServer } from 'node:net';
 import { hostname, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
+import { HANG_MS } from './deadlines.js';
 
 type Daemon = 'munged' | 'slurmctld' | 'slurmd';
 
@@ -68,7 +69,7 @@ export class OneMachineSlurm {
   }
 
   ask(program: string, ...args: string[]): string {
-    return spawnSync(program, args, { env: this.environment, encoding: 'utf8', timeout: 20_000 }).stdout.trim();
+    return spawnSync(program, args, { env: this.environment, encoding: 'utf8', timeout: HANG_MS }).stdout.trim();
   }
 
   async stop(): Promise<void> {

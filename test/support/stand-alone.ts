@@ -1,5 +1,6 @@
 /** A stand-alone node as a process of its own, with what makes it quick and quiet in a test. */
 import { Visitor } from '../../bin/demo/visitor.js';
+import { PROCESS_HANG_MS } from './deadlines.js';
 import { type Program, type Ready, runProgram } from './processes.js';
 
 /** Cost of a password in a test; the real cost has a test of its own. */
@@ -49,7 +50,7 @@ export function passwordOf(name: string): string {
 export async function eventually<T>(
   what: string,
   look: () => Promise<T | undefined | false> | T | undefined | false,
-  boundMs = 60_000,
+  boundMs = PROCESS_HANG_MS,
 ): Promise<T> {
   const until = performance.now() + boundMs;
   let last: unknown;

@@ -2,8 +2,8 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { dirname } from 'node:path';
+import { PROCESS_HANG_MS } from './deadlines.js';
 
-const STEP_DEADLINE_MS = 120_000;
 const DONE = 'the block has ended\n';
 
 export interface Step {
@@ -59,7 +59,7 @@ export class Shell {
   async run(commands: string): Promise<string> {
     this.printed = '';
     this.child.stdin.write(`{\n${commands}\n} < /dev/null\nprintf '${DONE}'\n`);
-    const signal = AbortSignal.timeout(STEP_DEADLINE_MS);
+    const signal = AbortSignal.timeout(PROCESS_HANG_MS);
     const failed = this.exited.then(() => 'failed');
     while (!this.printed.endsWith(DONE)) {
       const more = once(this.child.stdout, 'data', { signal }).catch(() => 'did not end');

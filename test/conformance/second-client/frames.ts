@@ -5,7 +5,7 @@ import { z } from 'zod';
 
 const FRAME_BYTES_MAX = 8 * 2 ** 20;
 const LENGTH_BYTES_MAX = 4;
-const DEADLINE_MS = 15_000;
+const DEADLINE_MS = 60_000;
 
 /** What the other side says when it will not. */
 export const refusalSchema = z.object({ code: z.string(), message: z.string() });

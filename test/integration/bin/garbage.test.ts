@@ -1,12 +1,13 @@
 import { execFileSync } from 'node:child_process';
 import { expect, it } from 'vitest';
 import { compileEntry } from '../../fixtures/compile.js';
+import { HANG_MS } from '../../support/deadlines.js';
 
 const SPREADS = new URL('../../../bin/build/spreads.mjs', import.meta.url).href;
 
 it('a server that has kept many objects still leaves its garbage in the young generation', () => {
   const entry = compileEntry('test/integration/bin/young-garbage.ts');
-  const { grown } = JSON.parse(execFileSync(process.execPath, [entry], { encoding: 'utf8', timeout: 50_000 }));
+  const { grown } = JSON.parse(execFileSync(process.execPath, [entry], { encoding: 'utf8', timeout: HANG_MS }));
   // The garbage has 120 MB.
   expect(grown).toBeLessThan(10);
 });

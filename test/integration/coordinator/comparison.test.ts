@@ -197,7 +197,7 @@ describe('an inventory on its way', () => {
     }
     expect(most).toBe(1);
     await world.drains.stop();
-  }, 60_000);
+  });
 
   it('of more is refused by name', async () => {
     const world = await DrainWorld.create();

@@ -18,6 +18,7 @@ import {
   type TestPeer,
   temporaryFolder,
 } from '../../fixtures/coordinator/support.js';
+import { HANG_MS } from '../../support/deadlines.js';
 
 const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';
 const claimOf = (n: number) => ({
@@ -177,7 +178,7 @@ describe('a coordinator on loopback', () => {
     await coordinator.stop();
     coordinator = await startCoordinator(folder.path);
     const addresses = coordinator.addresses().network;
-    await uppsala.host.connect(coordinator.key.peerId, addresses, AbortSignal.timeout(5000));
+    await uppsala.host.connect(coordinator.key.peerId, addresses, AbortSignal.timeout(HANG_MS));
     const after = await call(...at(uppsala), directoryCalls.byId, { account: claimOf(1).account });
     expect(after.account).toMatchObject({ epoch: claimed.account.epoch, email: 'user1@example.org' });
     const next = await call(...at(uppsala), directoryCalls.claim, claimOf(3));

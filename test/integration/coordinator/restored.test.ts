@@ -25,6 +25,7 @@ import {
   type TestPeer,
   temporaryFolder,
 } from '../../fixtures/coordinator/support.js';
+import { HANG_MS } from '../../support/deadlines.js';
 
 const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';
 const claimOf = (n: number) => ({
@@ -74,7 +75,7 @@ async function restore(...peers: TestPeer[]): Promise<void> {
   await cp(`${folder.path}.backup`, folder.path, { recursive: true });
   coordinator = await startCoordinator(folder.path);
   const { network } = coordinator.addresses();
-  for (const { host } of peers) await host.connect(coordinator.key.peerId, network, AbortSignal.timeout(5000));
+  for (const { host } of peers) await host.connect(coordinator.key.peerId, network, AbortSignal.timeout(HANG_MS));
 }
 
 it('a restored coordinator learns from one member what it has forgotten, and repeats no number', async () => {
@@ -85,7 +86,7 @@ it('a restored coordinator learns from one member what it has forgotten, and rep
   coordinator = await startCoordinator(folder.path);
   const { network } = coordinator.addresses();
   for (const { host } of [uppsala, freiburg]) {
-    await host.connect(coordinator.key.peerId, network, AbortSignal.timeout(5000));
+    await host.connect(coordinator.key.peerId, network, AbortSignal.timeout(HANG_MS));
   }
 
   // What the backup does not know.
@@ -146,10 +147,10 @@ it('a member that joined after the backup is let in again when it shows its cred
   const asking = await createLibp2pHost(deps, { listen: [], announce: [], gossip: false, dht: false });
   await asking.start();
   stops.push(() => asking.stop());
-  await asking.connect(peerId, lobby, AbortSignal.timeout(5000));
+  await asking.connect(peerId, lobby, AbortSignal.timeout(HANG_MS));
   const { credential } = late.joined;
   expect(await call(asking, peerId, standingCall, { network: 'testnet', credential })).toEqual({ revocation: null });
-  await late.host.connect(peerId, network, AbortSignal.timeout(5000));
+  await late.host.connect(peerId, network, AbortSignal.timeout(HANG_MS));
   expect(row(late)?.name).toBe('Melbourne');
 });
 

@@ -17,6 +17,7 @@ import { systemRandom } from '../../../protocol/runtime/random.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { initFolder } from '../../../protocol/trust/init-folder.js';
 import { makeClientFolder } from '../../fixtures/node/web/client-folder.js';
+import { HANG_MS } from '../../support/deadlines.js';
 import { openIdProvider } from '../../support/openid-provider.js';
 import { scratchFolder } from '../../support/processes.js';
 import { openSmtpServer } from '../../support/smtp-server.js';
@@ -100,7 +101,7 @@ afterAll(async () => {
 });
 
 async function run(number: number): Promise<RunSpec> {
-  while (runs.length < number) await changes.next(AbortSignal.timeout(20_000));
+  while (runs.length < number) await changes.next(AbortSignal.timeout(HANG_MS));
   return runs[number - 1]?.spec as RunSpec;
 }
 

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Duplex } from 'node:stream';
 import { packageRoot } from '../../../protocol/runtime/package.js';
+import { HANG_MS } from '../deadlines.js';
 import { programPath } from '../programs.js';
 import { NOT_ALLOWED } from '../stages/stage-count.js';
 
@@ -17,7 +18,6 @@ const PROGRAMS = ['ip', 'nft', 'nsenter'];
 const NET = '10.77.0';
 /** Behind the router. */
 const INNER = '10.78.0';
-const COMMAND_MS = 10_000;
 
 export class Machines {
   private readonly namespaces: string[] = [];
@@ -182,7 +182,7 @@ function portOf(name: string): string {
 }
 
 function run(program: string, ...args: string[]): void {
-  execFileSync(program, args, { stdio: ['ignore', 'ignore', 'pipe'], timeout: COMMAND_MS });
+  execFileSync(program, args, { stdio: ['ignore', 'ignore', 'pipe'], timeout: HANG_MS });
 }
 
 class RelayAgent extends Agent {

@@ -7,6 +7,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { packageRoot } from '../../../protocol/runtime/package.js';
+import { PROCESS_HANG_MS } from '../deadlines.js';
 import { runProgram, scratchFolder } from '../processes.js';
 
 /** A subject, such as `node/node.js` or `galaxy-node start`, with the names that it offers. */
@@ -16,7 +17,6 @@ export const RECORDS = join(packageRoot(), 'test/data/releases');
 export const RELEASES = readdirSync(RECORDS).sort();
 
 const SEPARATOR = '\t';
-const INSPECT_MS = 300_000;
 
 export const DESCRIBERS = {
   modules: (folder: string) => inspect('modules', folder),
@@ -51,7 +51,10 @@ export function formatRecord(listing: Listing): string {
 
 async function inspect(aspect: string, packageFolder: string): Promise<Listing> {
   const args = [join(packageRoot(), 'dist/test/support/releases/inspect-main.js'), aspect, packageFolder];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: INSPECT_MS, maxBuffer: 2 ** 26 });
+  const { stdout } = await promisify(execFile)(process.execPath, args, {
+    timeout: PROCESS_HANG_MS,
+    maxBuffer: 2 ** 26,
+  });
   return JSON.parse(stdout) as Listing;
 }
 

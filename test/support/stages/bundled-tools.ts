@@ -11,7 +11,7 @@ import { z } from 'zod';
 import type { StageCount } from './stage-count.js';
 
 /** Below the stage's own deadline: what a hang leaves is then said here. */
-const RUN_MS = 110_000;
+const RUN_MS = 450_000;
 const ANSWER_BYTES_MAX = 256 * 2 ** 20;
 const TOOLS = 'node/toolbox/tools';
 

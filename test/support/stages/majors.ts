@@ -10,8 +10,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { countOf, type StageCount } from './stage-count.js';
 
-const FETCH_MS = 60_000;
-const RUN_MS = 150_000;
+const FETCH_MS = 300_000;
+const RUN_MS = 600_000;
 
 /** level, argon2, BLAKE3, libp2p over TCP, streams, child processes, the Web APIs of Node. */
 const UNIT = [

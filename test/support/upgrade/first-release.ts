@@ -6,10 +6,11 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
+import { PROCESS_HANG_MS } from '../deadlines.js';
 
 export const FIRST_RELEASE = '624fac05ef3ff76952fb182c3bcb2c1de784b0b8';
 const PARTS = ['bin', 'coordinator', 'node', 'protocol', 'package.json', 'tsconfig.json', 'tsconfig.build.json'];
-const BUILD = { timeout: 120_000, maxBuffer: 256 * 2 ** 20 };
+const BUILD = { timeout: PROCESS_HANG_MS, maxBuffer: 256 * 2 ** 20 };
 
 const root = packageRoot();
 const folder = join(root, '.cache', `release-${FIRST_RELEASE.slice(0, 7)}`);

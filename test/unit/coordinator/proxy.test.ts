@@ -9,6 +9,7 @@ import { systemClock } from '../../../protocol/runtime/clock.js';
 import { readRestOfBody } from '../../../protocol/runtime/http/rest-of-body.js';
 import { acceptTunnel, Places, TunnelAgent } from '../../../protocol/wire/http-tunnel.js';
 import { LIMITS, PROTOCOLS } from '../../../protocol/wire/limits.js';
+import { HANG_MS } from '../../support/deadlines.js';
 import { MemoryNetwork } from '../../support/memory-streams.js';
 
 const MIB = 2 ** 20;
@@ -211,8 +212,8 @@ describe('what happened is told apart', () => {
 
   it('a line that is full has got nothing either', async () => {
     const { ask: send, places } = await open(() => {}, { placesMax: 1 });
-    const give = await places.take('node', AbortSignal.timeout(10_000));
-    const waiting = places.take('node', AbortSignal.timeout(10_000));
+    const give = await places.take('node', AbortSignal.timeout(HANG_MS));
+    const waiting = places.take('node', AbortSignal.timeout(HANG_MS));
     expect((await send()).body.toString()).toBe('unreached');
     give();
     (await waiting)();

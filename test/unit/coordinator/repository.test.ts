@@ -14,6 +14,7 @@ import { openStore } from '../../../protocol/runtime/store/store.js';
 import { call } from '../../../protocol/wire/rpc.js';
 import { joinPeer, startCoordinator, type TestCoordinator, type TestPeer } from '../../fixtures/coordinator/support.js';
 import { historyCreated } from '../../fixtures/protocol/log/fixture.js';
+import { HANG_MS } from '../../support/deadlines.js';
 
 const ACCOUNT = '00000000000000b7';
 const HASH = '$argon2id$v=19$m=8,t=1,p=1$c29tZXNhbHRzb21lc2FsdA$RdescudvJCsgt3ub+b4dWRWJTmaaJObG';
@@ -51,7 +52,7 @@ async function writer(name: string): Promise<{ peer: TestPeer; push: () => Promi
     const run = await log.read({ account: ACCOUNT, epoch: 0, writer: log.writer }, 1, 10_000);
     if (run === undefined) throw new Error('nothing was written');
     const what = { writer: log.writer, after: 0, through: 1, runs: [run] };
-    return (await exchange.push(coordinator.key.peerId, what, AbortSignal.timeout(20_000))).position;
+    return (await exchange.push(coordinator.key.peerId, what, AbortSignal.timeout(HANG_MS))).position;
   };
   return { peer, push };
 }

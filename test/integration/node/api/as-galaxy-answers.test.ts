@@ -1,6 +1,7 @@
 /** Single answers that scripts and the client rely on, and that are easily given otherwise. */
 import { afterEach, expect, it, vi } from 'vitest';
 import { closeTestApis, MASTER_KEY, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 afterEach(closeTestApis);
 
@@ -48,7 +49,7 @@ it('a job ends when all it was to make is deleted, however that is done', async 
     const made = await run(input);
     expect(jobs.cancelled).not.toContain(made.jobs[0].id);
     await remove(made);
-    await vi.waitFor(() => expect(jobs.cancelled).toContain(made.jobs[0].id));
+    await vi.waitFor(() => expect(jobs.cancelled).toContain(made.jobs[0].id), HANG_MS);
   }
 
   const bob = await user('bob');
@@ -57,7 +58,7 @@ it('a job ends when all it was to make is deleted, however that is done', async 
   const { id } = (await bob.post('/api/histories', {})).body;
   const waiting = (await bob.paste(id, 'text')).body.jobs[0].id;
   await root.delete(`/api/users/${bob.account}`);
-  await vi.waitFor(() => expect(jobs.cancelled).toContain(waiting));
+  await vi.waitFor(() => expect(jobs.cancelled).toContain(waiting), HANG_MS);
 });
 
 it('what was only marked as deleted can be taken back, and its job goes on', async () => {
@@ -67,7 +68,7 @@ it('what was only marked as deleted can be taken back, and its job goes on', asy
   await ana.put(`/api/datasets/${kept.outputs[0].id}`, { deleted: true });
   await ana.delete(`/api/histories/${history}/contents/${left.outputs[0].id}?stop_job=false`);
   await ana.delete(`/api/datasets/${gone.outputs[0].id}`);
-  await vi.waitFor(() => expect(jobs.cancelled).toEqual([gone.jobs[0].id]));
+  await vi.waitFor(() => expect(jobs.cancelled).toEqual([gone.jobs[0].id]), HANG_MS);
   expect((await ana.put(`/api/datasets/${kept.outputs[0].id}`, { deleted: false })).body.state).toBe('new');
 });
 
@@ -83,7 +84,7 @@ it('a job goes on while a copy of its output waits for it', async () => {
   ).body.id;
   await ana.delete(`/api/datasets/${made.outputs[0].id}`);
   await ana.delete(`/api/datasets/${copy}`);
-  await vi.waitFor(() => expect(jobs.cancelled).toEqual([made.jobs[0].id]));
+  await vi.waitFor(() => expect(jobs.cancelled).toEqual([made.jobs[0].id]), HANG_MS);
   // Told of once, by the second of the two deletions.
   expect((await ana.get(`/api/jobs/${made.jobs[0].id}`)).body.state).toBe('deleted');
 });

@@ -9,6 +9,7 @@ import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom } from '../../../../protocol/runtime/random.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 afterEach(closeTestApis);
 
@@ -410,11 +411,11 @@ describe('when an account goes to another home, its uploads go with it', () => {
     await own.start();
     await own.leave(account, never);
     const claimed = own.claim(account, session);
-    await vi.waitFor(() => expect(asked).toEqual([account]));
+    await vi.waitFor(() => expect(asked).toEqual([account]), HANG_MS);
     settle(homeErrors('moved'));
     await expect(claimed).rejects.toMatchObject({ code: 'homes/moved' });
     const next = own.claim(account, session);
-    await vi.waitFor(() => expect(asked).toHaveLength(2));
+    await vi.waitFor(() => expect(asked).toHaveLength(2), HANG_MS);
     own.stay(account);
     settle();
     expect(await readFile((await next).path, 'utf8')).toBe(whole.toString());
@@ -436,7 +437,7 @@ describe('when an account goes to another home, its uploads go with it', () => {
     sending.write('0123456789');
     const file = join(folder, 'uploads', 'incoming', sessionOf(location));
     // Asking by HEAD would itself end the transfer.
-    await vi.waitFor(async () => expect((await stat(file)).size).toBe(10), { timeout: 20_000 });
+    await vi.waitFor(async () => expect((await stat(file)).size).toBe(10), { timeout: HANG_MS });
     await uploads.leave(account, never);
     await brokenOff;
     uploads.stay(account);

@@ -5,6 +5,7 @@ import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { STEPS_PER_TURN } from '../../../../protocol/runtime/slices.js';
 import { closeTestApis, MASTER_KEY, openTestApi, type TestApi } from '../../../fixtures/node/api/data-api.js';
 import { datasetCreated, hex } from '../../../fixtures/protocol/log/fixture.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 afterEach(closeTestApis);
 
@@ -131,7 +132,7 @@ describe('a visitor', () => {
     await signedIn;
     await vi.waitFor(async () => {
       expect((await mia.get('/api/histories')).body).toMatchObject([{ name: 'Unnamed history' }]);
-    });
+    }, HANG_MS);
   });
 });
 

@@ -15,6 +15,7 @@ import { JOB_NAMESPACES } from '../../../../node/jobs/namespaces.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
 import { ANNA, BERT, HISTORY, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 const GRACE_MS = 60_000;
@@ -473,7 +474,7 @@ describe('an upload whose bytes are at another node', () => {
     await former.fake.until(1);
     former.fake.finish(job);
     await second.ended(job);
-    await vi.waitFor(() => expect(former.jobs.undelivered).toBe(0));
+    await vi.waitFor(() => expect(former.jobs.undelivered).toBe(0), HANG_MS);
     await former.close();
     await former.open();
     // Nobody waits for what was delivered, a drain neither.
@@ -498,7 +499,7 @@ describe('an upload whose bytes are at another node', () => {
     former.fake.grow(1);
     await former.fake.until(1);
     former.fake.finish(job);
-    await vi.waitFor(async () => expect(former.jobs.undelivered + former.jobs.uploadsLeft).toBe(0));
+    await vi.waitFor(async () => expect(former.jobs.undelivered + former.jobs.uploadsLeft).toBe(0), HANG_MS);
     former.leases.set(ANNA, 3);
     await former.jobs.across.adopt(ANNA);
     expect(await former.ended(job)).toMatchObject({ state: 'ok', executor: 'node-b' });

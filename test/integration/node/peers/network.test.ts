@@ -21,6 +21,7 @@ import { issueLease } from '../../../../protocol/trust/lease.js';
 import { answer, serveCalls } from '../../../../protocol/wire/rpc.js';
 import { NETWORK, Papers, statusOf } from '../../../fixtures/node/peers/fixture.js';
 import { Hosts } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryStore } from '../../../support/memory-store.js';
 
 const folders: string[] = [];
@@ -122,7 +123,7 @@ async function member(papers: Papers, name: string, addresses: string[] = [], to
 /** Looks again at every change of the member list or of a connection. */
 function until(made: Made, test: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
-    const limit = AbortSignal.timeout(20_000);
+    const limit = AbortSignal.timeout(HANG_MS);
     const done = (end: () => void) => {
       for (const release of releases) release();
       end();
@@ -240,7 +241,7 @@ describe('a node in its network', () => {
         handOff: 'x',
       })),
     ]);
-    await a.network.host.connect(coordinator.peerId, coordinator.addresses(), AbortSignal.timeout(5000));
+    await a.network.host.connect(coordinator.peerId, coordinator.addresses(), AbortSignal.timeout(HANG_MS));
     const claim = () => a.network.directory.claim({ account, email: 'a@b.se', username: 'abc', passwordHash: hash });
     const issue = (change: object) =>
       issueLease(papers.coordinator, { account, epoch: 3, node: a.key.peerId, ...change }, clock.now());

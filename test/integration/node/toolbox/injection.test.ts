@@ -474,16 +474,12 @@ describe('templates and wrappers without end', () => {
     ['#import re\n${re.match("(a+)+$", "a" * 40 + "b")}'],
     ['#import itertools\n${list(itertools.count())}'],
     ['${list(range(10**9))}'],
-  ])(
-    '%j is stopped with a named error',
-    async (command) => {
-      await expect(line({ command })).rejects.toMatchObject({
-        code: 'toolbox/template',
-        data: { reason: expect.any(String) },
-      });
-    },
-    20_000,
-  );
+  ])('%j is stopped with a named error', async (command) => {
+    await expect(line({ command })).rejects.toMatchObject({
+      code: 'toolbox/template',
+      data: { reason: expect.any(String) },
+    });
+  });
 
   it('XML with entities, with an external reference, and with megabytes of nesting is refused by name', async () => {
     const bomb = '<!DOCTYPE t [<!ENTITY a "aaaa"><!ENTITY b "&a;&a;">]><tool>&b;</tool>';

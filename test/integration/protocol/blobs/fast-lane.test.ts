@@ -9,6 +9,7 @@ import { LANE_BYTES_MIN, LANE_DIAL_MS, LANE_REST_MS, PROTOCOLS } from '../../../
 import { BlobPiece } from '../../../../protocol/wire/messages/blob.pb.js';
 import { content, MiB, manifestOf, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
 import { connect, soon } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 import { LaneFixture, type LaneNode } from './lane-fixture.js';
 
 const BYTES = someBytes(LANE_BYTES_MIN + 6 * MiB + 5);
@@ -20,7 +21,7 @@ beforeEach(() => {
 });
 afterEach(() => net.remove());
 
-const until = (look: () => void) => vi.waitFor(look, { timeout: 20_000, interval: 5 });
+const until = (look: () => void) => vi.waitFor(look, { timeout: HANG_MS, interval: 5 });
 
 async function pair(options: { hasLane?: boolean } = {}): Promise<{ home: LaneNode; holder: LaneNode }> {
   const [home, holder] = [await net.node(), await net.node(options)];

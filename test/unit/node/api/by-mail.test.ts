@@ -2,6 +2,7 @@
 import { afterAll, beforeAll, expect, it, vi } from 'vitest';
 import { FoldedView } from '../../../../protocol/log/view.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 let api: TestApi;
 let ada: TestUser;
@@ -20,7 +21,7 @@ afterAll(closeTestApis);
 
 /** The letters that have come since, when there is one. */
 const nextLetter = async (since: number) => {
-  await vi.waitFor(() => expect(api.letters.length).toBeGreaterThan(since));
+  await vi.waitFor(() => expect(api.letters.length).toBeGreaterThan(since), HANG_MS);
   return api.letters[since] as (typeof api.letters)[number];
 };
 const tokenIn = (text: string) => /\/login\/start\?token=(\S+)/.exec(text)?.[1] ?? '';
@@ -79,7 +80,7 @@ it('one letter comes when all jobs of a request have ended', async () => {
   await vi.waitFor(async () => {
     const view = await api.core.log.view(ben.account);
     expect([...view.list('jobNotice')].map(({ sent }) => sent)).toEqual([true]);
-  });
+  }, HANG_MS);
 });
 
 it('the end of a job goes through no letters that were sent', async () => {

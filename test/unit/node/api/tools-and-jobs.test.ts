@@ -1,5 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 afterEach(closeTestApis);
 
@@ -219,5 +220,5 @@ it('a job whose outputs are all deleted is cancelled, and a finished one is left
   await ana.delete(`/api/datasets/${input}`);
   expect(jobs.cancelled).toEqual([]);
   await ana.delete(`/api/datasets/${made.outputs[0].id}`);
-  await vi.waitFor(() => expect(jobs.cancelled).toEqual([made.jobs[0].id]));
+  await vi.waitFor(() => expect(jobs.cancelled).toEqual([made.jobs[0].id]), HANG_MS);
 });

@@ -5,6 +5,7 @@ import type { LandingContent } from '../../../../protocol/account/kinds/landing.
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { Hosts } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 const ANNA = '00000000000000a1';
 const LEFT = '5b0e4c1c-7f0e-4c8e-9d0a-0a4b5c60001c';
@@ -15,7 +16,7 @@ afterEach(() => hosts.stop());
 
 it('a new password is chosen at another node by its home alone, and a landing request is found where it was left', async () => {
   const [home, other] = [await hosts.start(), await hosts.start()];
-  await other.connect(home.peerId, home.addresses(), AbortSignal.timeout(10_000));
+  await other.connect(home.peerId, home.addresses(), AbortSignal.timeout(HANG_MS));
   const did: string[][] = [];
   let isHome = true;
   const calls = (host: typeof home) =>

@@ -5,6 +5,7 @@ import { JobCalls } from '../../../../node/peers/job-calls.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { Hosts } from '../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 
 const ANNA = '00000000000000a1';
 const BERT = '00000000000000a2';
@@ -16,7 +17,7 @@ afterEach(() => hosts.stop());
 /** Two nodes that are connected; the home notes what it hears. */
 async function nodes() {
   const [home, executor] = [await hosts.start(), await hosts.start()];
-  await executor.connect(home.peerId, home.addresses(), AbortSignal.timeout(10_000));
+  await executor.connect(home.peerId, home.addresses(), AbortSignal.timeout(HANG_MS));
   const heard: string[][] = [];
   const known = new Map<string, JobWord>([
     [`${ANNA}/${FIRST}`, 'running'],
@@ -50,13 +51,13 @@ const item = (account: string, job: string, peer: string): ElsewhereJob => ({
 describe('words between nodes about jobs', () => {
   it('a job that was given up is told to the home, with who says so, and in one printable line', async () => {
     const { executor, calls, heard } = await nodes();
-    await calls(executor).gaveUp(ANNA, FIRST as string, 'its handler\n\u001b[31mdied', AbortSignal.timeout(10_000));
+    await calls(executor).gaveUp(ANNA, FIRST as string, 'its handler\n\u001b[31mdied', AbortSignal.timeout(HANG_MS));
     expect(heard).toEqual([[ANNA, FIRST, executor.peerId, 'its handler [31mdied']]);
   });
 
   it('a refusal comes back as such, and a home that nobody knows is an error', async () => {
     const { executor, calls, setHome } = await nodes();
-    const told = () => calls(executor).gaveUp(BERT, SECOND as string, 'left', AbortSignal.timeout(10_000));
+    const told = () => calls(executor).gaveUp(BERT, SECOND as string, 'left', AbortSignal.timeout(HANG_MS));
     await expect(told()).rejects.toMatchObject({ code: 'jobs/not-home' });
     setHome(undefined);
     await expect(told()).rejects.toThrow(/is not known/);
@@ -71,13 +72,13 @@ describe('words between nodes about jobs', () => {
       item(BERT, FIRST as string, executor.peerId),
       item(ANNA, THIRD as string, executor.peerId),
     ];
-    const first = await calls(home).ask(executor.peerId, asked.slice(0, 2), AbortSignal.timeout(10_000));
+    const first = await calls(home).ask(executor.peerId, asked.slice(0, 2), AbortSignal.timeout(HANG_MS));
     expect([...first]).toEqual([
       [FIRST, 'running'],
       [SECOND, 'finished'],
     ]);
-    const second = await calls(home).ask(executor.peerId, asked.slice(2), AbortSignal.timeout(10_000));
+    const second = await calls(home).ask(executor.peerId, asked.slice(2), AbortSignal.timeout(HANG_MS));
     expect([...second.values()]).toEqual(['unknown', 'unknown']);
-    expect((await calls(home).ask(executor.peerId, [], AbortSignal.timeout(10_000))).size).toBe(0);
+    expect((await calls(home).ask(executor.peerId, [], AbortSignal.timeout(HANG_MS))).size).toBe(0);
   });
 });

@@ -5,6 +5,7 @@ import { directoryErrors } from '../../../../protocol/calls/directory-errors.js'
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
 import { type AnsweredCall, answer, serveCalls } from '../../../../protocol/wire/rpc.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
 
 const hex = (number: number) => number.toString(16).padStart(16, '0');
@@ -31,7 +32,7 @@ describe('the network’s directory', () => {
       }),
     );
     await expect(directory.byId(hex(1))).rejects.toMatchObject({ code: 'directory/away' });
-    await host.connect('coordinator', [], AbortSignal.timeout(1000));
+    await host.connect('coordinator', [], AbortSignal.timeout(HANG_MS));
     await expect(directory.byId(hex(1))).rejects.toMatchObject({ code: 'directory/away' });
     network.cutOff('coordinator');
     await expect(directory.byId(hex(1))).rejects.toMatchObject({ code: 'directory/away' });
@@ -44,7 +45,7 @@ describe('the network’s directory', () => {
       }),
       answer(directoryCalls.byId, async () => ({ account: null })),
     );
-    await host.connect('coordinator', [], AbortSignal.timeout(1000));
+    await host.connect('coordinator', [], AbortSignal.timeout(HANG_MS));
     const claim = { account: hex(1), email: 'a@b.se', username: 'abc', passwordHash: 'x' };
     await expect(directory.claim(claim)).rejects.toMatchObject({ code: 'directory/email-taken' });
     expect(await directory.byId(hex(1))).toBeUndefined();
@@ -55,7 +56,7 @@ describe('the network’s directory', () => {
     const { host, directory } = await world(
       answer(directoryCalls.byKeyHash, async () => ({ account: null, ...said.shift() })),
     );
-    await host.connect('coordinator', [], AbortSignal.timeout(1000));
+    await host.connect('coordinator', [], AbortSignal.timeout(HANG_MS));
     const ask = () => directory.byKeyHash('0'.repeat(64));
     expect([await ask(), await ask(), await ask()]).toEqual(['revoked', undefined, 'revoked']);
   });
@@ -71,7 +72,7 @@ describe('the network’s directory', () => {
         return { leases: rest.slice(0, 200), more: stuck || rest.length > 200 };
       }),
     );
-    await host.connect('coordinator', [], AbortSignal.timeout(1000));
+    await host.connect('coordinator', [], AbortSignal.timeout(HANG_MS));
     expect((await collect(directory.leases())).map(({ account }) => account)).toEqual(
       all.map(({ account }) => account),
     );

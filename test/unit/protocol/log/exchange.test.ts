@@ -17,13 +17,14 @@ import {
   runsFor,
   type TestLog,
 } from '../../../fixtures/protocol/log/fixture.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 import { MemoryNetwork } from '../../../support/memory-streams.js';
 
 afterEach(removeTestLogs);
 
 const STORE_ID = 'ab'.repeat(16);
 const OTHER_ACCOUNT = '00000000000000a2';
-const limit = () => AbortSignal.timeout(20_000);
+const limit = () => AbortSignal.timeout(HANG_MS);
 
 async function pair(options: { policy?: Partial<LogExchangePolicy>; serve?: (log: AccountLog) => AccountLog } = {}) {
   const network = new MemoryNetwork();

@@ -1,5 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { ACCOUNT, until, World } from '../../../../fixtures/node/network/homes/world.js';
+import { HANG_MS } from '../../../../support/deadlines.js';
 
 let world: World;
 afterEach(() => world.end());
@@ -19,7 +20,7 @@ describe('a node that comes back after its accounts have gone', () => {
     await a.createAccount(1);
     await a.addDataset('00000000000000c1', 'safe');
     await until(world, 'the first dataset is safe', () => a.safeBlobs() === 1);
-    await a.logReplicator.flushed(AbortSignal.timeout(20_000));
+    await a.logReplicator.flushed(AbortSignal.timeout(HANG_MS));
 
     // From here on nothing leaves the node, and then it dies.
     a.logReplicator.setPaused(true);
@@ -58,7 +59,7 @@ describe('a node that comes back after its accounts have gone', () => {
     await world.meet();
     await a.createAccount(1);
     await a.addDataset('00000000000000c1', 'safe');
-    await a.logReplicator.flushed(AbortSignal.timeout(20_000));
+    await a.logReplicator.flushed(AbortSignal.timeout(HANG_MS));
     a.logReplicator.setPaused(true);
     await a.addDataset('00000000000000c2', 'only at Uppsala');
     await a.stop();
@@ -84,7 +85,7 @@ describe('a new home', () => {
     await world.meet();
     await a.createAccount(1);
     await a.addDataset('00000000000000c1', 'safe');
-    await a.logReplicator.flushed(AbortSignal.timeout(20_000));
+    await a.logReplicator.flushed(AbortSignal.timeout(HANG_MS));
     // They come when all of it is with the repository alone.
     const b = await world.node('Freiburg');
     const c = await world.node('Melbourne');
@@ -106,7 +107,7 @@ describe('a new home', () => {
       offers += 1;
       return offer(...args);
     };
-    await b.logReplicator.flushed(AbortSignal.timeout(20_000));
+    await b.logReplicator.flushed(AbortSignal.timeout(HANG_MS));
     expect(offers).toBe(0);
   });
 
@@ -118,7 +119,7 @@ describe('a new home', () => {
     await a.createAccount(1);
     const { blob } = await a.addDataset('00000000000000c1', 'safe');
     await until(world, 'it is safe', () => a.safeBlobs() === 1);
-    await a.logReplicator.flushed(AbortSignal.timeout(20_000));
+    await a.logReplicator.flushed(AbortSignal.timeout(HANG_MS));
     await a.stop();
     const b = await world.node('Freiburg');
     await world.meet();
@@ -136,7 +137,7 @@ describe('a new home', () => {
     await world.meet();
     await a.createAccount(1);
     await a.addDataset('00000000000000c1', 'safe');
-    await a.logReplicator.flushed(AbortSignal.timeout(20_000));
+    await a.logReplicator.flushed(AbortSignal.timeout(HANG_MS));
     b.followerFails = true;
     await expect(b.homes.adopt(ACCOUNT, a.key.peerId, world.lease(ACCOUNT, 2, b))).rejects.toThrow('a follower fails');
     expect(b.homes.status(ACCOUNT)).toEqual({ at: 'arriving' });

@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { MARKINGS, mark, piecesOf, unmark } from '../../../../../node/toolbox/user-tool/marks.js';
 import { shellText } from '../../../../../node/toolbox/user-tool/shell-text.js';
+import { HANG_MS } from '../../../../support/deadlines.js';
 
 const SPOT = { file: 'tool.yml', line: 7 };
 
@@ -22,7 +23,7 @@ function script(template: string, value: string): { script: string; shown: strin
 
 function run(text: string, shell = 'sh'): string {
   // With a socket as its standard input, bash would read the user's ~/.bashrc at each of these hundreds of starts.
-  return execFileSync(shell, ['-c', text], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: 10_000 });
+  return execFileSync(shell, ['-c', text], { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'], timeout: HANG_MS });
 }
 
 const NASTY = [

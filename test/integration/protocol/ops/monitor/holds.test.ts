@@ -30,7 +30,7 @@ let large: Awaited<ReturnType<typeof largeAccount>>;
 beforeAll(async () => {
   const heldMs = (makingMs: number) => Math.max(HELD_MS_MIN, makingMs / 3);
   large = await largeAccount(join(scratch.path, 'node'), { items: ITEMS, jobs: 700, heldMs });
-}, 120_000);
+});
 
 afterAll(async () => {
   await large?.node.stop();
@@ -77,7 +77,7 @@ it('no large operation holds the event loop, or reads or writes more than a slic
   expect(mostRead).toBeGreaterThanOrEqual(STEPS_PER_TURN);
   const datasets = [...view.list('dataset')];
   expect([datasets.length, datasets.every(({ purged }) => purged)]).toEqual([3 * ITEMS, true]);
-}, 300_000);
+});
 
 it('would have been told of one that does', async () => {
   const loop = openEventLoop(() => {});

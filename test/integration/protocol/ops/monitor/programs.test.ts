@@ -10,6 +10,7 @@ import { LANE_BYTES_MIN } from '../../../../../protocol/wire/limits.js';
 import { compileEntry } from '../../../../fixtures/compile.js';
 import { startCoordinator, type TestCoordinator } from '../../../../fixtures/coordinator/support.js';
 import { newNodeOptions, promtool, QUIET, seriesIn, TOKEN } from '../../../../fixtures/protocol/ops/monitor/support.js';
+import { HANG_MS } from '../../../../support/deadlines.js';
 import { scratchFolder } from '../../../../support/processes.js';
 import { itWith } from '../../../../support/programs.js';
 import { eventually } from '../../../../support/stand-alone.js';
@@ -26,7 +27,7 @@ let paste: (text: string) => Promise<unknown>;
 const early: Record<string, unknown> = {};
 
 async function ask(url: string, init: RequestInit = {}) {
-  const answer = await fetch(url, { ...init, signal: AbortSignal.timeout(30_000) });
+  const answer = await fetch(url, { ...init, signal: AbortSignal.timeout(HANG_MS) });
   return { status: answer.status, text: await answer.text(), headers: answer.headers };
 }
 const readinessAt = async (url: string) => {

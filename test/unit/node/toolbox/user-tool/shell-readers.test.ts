@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
 import { shellText } from '../../../../../node/toolbox/user-tool/shell-text.js';
+import { HANG_MS } from '../../../../support/deadlines.js';
 
 const SPOT = { file: 'tool.yml', line: 7 };
 
@@ -16,7 +17,7 @@ function script(template: string, value: string): string {
 }
 
 function run(text: string, shell: string): string {
-  return execFileSync(shell, ['-c', text], { encoding: 'utf8', timeout: 10_000, stdio: ['ignore', 'pipe', 'ignore'] });
+  return execFileSync(shell, ['-c', text], { encoding: 'utf8', timeout: HANG_MS, stdio: ['ignore', 'pipe', 'ignore'] });
 }
 
 /** Harmless when it is a text, and prints HIT when a shell runs it. */

@@ -11,6 +11,7 @@ import { NodeKey } from '../../../../../protocol/trust/identity.js';
 import { FrameReader } from '../../../../../protocol/wire/bulk.js';
 import { MiB, someBytes } from '../../../../fixtures/protocol/blobs/fixture.js';
 import { soon } from '../../../../fixtures/protocol/runtime/p2p/fixture.js';
+import { HANG_MS } from '../../../../support/deadlines.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 const PASS = { name: 'a name', key: someBytes(32) };
@@ -74,7 +75,7 @@ describe('the port of a host', () => {
     );
     await node.start();
     const ended = closed(connect(Number(String(node.getMultiaddrs()[0]).split('/')[4]), '127.0.0.1'));
-    await vi.waitFor(() => expect(waiting).toHaveLength(1), 20_000);
+    await vi.waitFor(() => expect(waiting).toHaveLength(1), HANG_MS);
     for (const { socket } of waiting) socket.destroy();
     await Promise.all([ended, node.stop()]);
     for (const { socket, handOn } of waiting) expect(() => handOn(socket)).not.toThrow();
@@ -110,7 +111,7 @@ describe.each(['dialled', 'accepted'])('a lane that was %s', (side) => {
     const { reading, writing, counts } = await ends();
     const bytes = someBytes(12 * MiB);
     const written = writing.write(bytes).then(() => writing.closeWrite());
-    await vi.waitFor(() => expect(counts.bytes.received).toBeGreaterThanOrEqual(2 * MiB), 20_000);
+    await vi.waitFor(() => expect(counts.bytes.received).toBeGreaterThanOrEqual(2 * MiB), HANG_MS);
     for (let turn = 0; turn < 100; turn++) await nextTurn();
     expect(counts.bytes.received).toBeLessThan(3 * MiB);
     const reader = new FrameReader(reading);
