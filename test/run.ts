@@ -1,214 +1,136 @@
 /**
- * `npm test`: every check in order, each stage with a deadline, and one closing line that counts. With CI=true nothing
- * is skipped for a missing program (that is a failure); without it, what is skipped is named.
+ * `npm test` and the other test commands: runs stages in order, and prints a line for each and a closing count. A stage's own
+ * output goes to a log file, and is shown if the stage fails. See docs/TESTING.md.
  *
- * The full output of each stage goes into a file as well (GALAXY_TEST_LOGS=FOLDER keeps them all; after a failure they are
- * kept anyway). Everything that a stage starts carries a mark in its environment: what is left of it afterwards is ended.
+ *   node dist/test/run.js [--groups fast,integration,e2e,long|all] [--verbose] [WORD…]
  */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { randomUUID } from 'node:crypto';
-import {
-  createWriteStream,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  rmSync,
-  writeFileSync,
-} from 'node:fs';
-import { setPriority, tmpdir } from 'node:os';
+import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parseArgs, stripVTControlCharacters } from 'node:util';
 import { inTime } from '../protocol/runtime/text/amounts.js';
+import { runStage } from './support/stages/run-stage.js';
 import { NOT_ALLOWED, type StageCount } from './support/stages/stage-count.js';
-import { phasesOf, type Stage, TOTAL_MINUTES } from './support/stages/stages.js';
+import { GROUPS, listStages, type Stage, selectStages } from './support/stages/stages.js';
 
-const LAST_LINES = 80;
-/** Between being asked to end and being ended. */
-const GRACE_MS = 8000;
+const LAST_LINES = 200;
+const PROGRESS_MS = process.stdout.isTTY ? 1000 : 60_000;
+const CLEAR_LINE = process.stdout.isTTY ? '\r\u001b[K' : '';
+/** The line that vitest prints when a file has finished. */
+const FILE_DONE = /\.test\.ts \(\d+ tests?\b/g;
 
-const root = new URL('../../', import.meta.url).pathname;
-const scratch = mkdtempSync(join(tmpdir(), 'galaxy-test-'));
-const ci = process.env.CI === 'true';
+const patience = Math.max(1, Number(process.env.GALAXY_TEST_PATIENCE) || 1);
+const endsAt = (Number(process.env.GALAXY_TEST_MINUTES) || Number.POSITIVE_INFINITY) * patience * 60_000;
 const keptLogs = process.env.GALAXY_TEST_LOGS;
-const logs = keptLogs ?? mkdtempSync(join(tmpdir(), 'galaxy-test-logs-'));
-mkdirSync(logs, { recursive: true });
-const MARK = 'GALAXY_TEST_RUN';
-const LOWEST_PRIORITY = 19;
-/** For a machine that is slower than two cores: all deadlines times this. */
-const patience = Math.max(1, Number(process.env.GALAXY_TEST_PATIENCE ?? 1) || 1);
-/** `.ci/run` says what is left of its own time. */
-const minutes = Number(process.env.GALAXY_TEST_MINUTES) || (ci ? TOTAL_MINUTES.ci : TOTAL_MINUTES.usual);
-const endsAt = performance.now() + minutes * patience * 60_000;
+const scratch = mkdtempSync(join(tmpdir(), 'galaxy-test-'));
+const logs = keptLogs ?? scratch;
+const interrupt = new AbortController();
+const results = new Map<Stage, StageCount>();
 
-const only = process.argv.slice(2);
-const total: StageCount = { passed: 0, failed: 0, skipped: [] };
-const summary: string[] = [];
-const failedStages: Stage[] = [];
-let interrupted = false;
-for (const { stages, beside = [] } of phasesOf(scratch)) {
-  const isBeside = stages.some(isWanted) || beside.filter(isWanted).length > 1;
-  const besides = Promise.all(beside.map((stage) => take(stage, { isBeside })));
-  for (const stage of stages) await take(stage, { isBeside: false });
-  await besides;
-  for (const stage of beside.filter((one) => isBeside && isWanted(one) && existsSync(logOf(one))))
-    process.stdout.write(`\n== ${stage.name}\n${readFileSync(logOf(stage))}`);
-}
-rmSync(scratch, { recursive: true, force: true });
-for (const stage of failedStages) {
-  process.stdout.write(`\n== ${stage.name} failed; the last ${LAST_LINES} lines of ${logOf(stage)}:\n`);
-  process.stdout.write(`${readFileSync(logOf(stage), 'utf8').trimEnd().split('\n').slice(-LAST_LINES).join('\n')}\n`);
-}
-process.stdout.write(`\n${summary.join('\n')}\n`);
-if (failedStages.length > 0 || keptLogs !== undefined)
-  process.stdout.write(`The full output of each stage is in ${logs}\n`);
-else rmSync(logs, { recursive: true, force: true });
-for (const name of total.skipped) process.stdout.write(`skipped: ${name}\n`);
-const lacking = ci ? total.skipped.filter((name) => !name.includes(NOT_ALLOWED)).length : 0;
-if (lacking > 0) process.stdout.write('With CI=true a skipped test is a failed one: install what it needs.\n');
-const failed = total.failed + lacking + (interrupted ? 1 : 0);
-process.stdout.write(`${total.passed} passed, ${failed} failed, ${total.skipped.length - lacking} skipped\n`);
-process.exitCode = failed === 0 && total.passed > 0 ? 0 : 1;
+const print = (line: string) => process.stdout.write(`${CLEAR_LINE}${line}\n`);
+const logOf = ({ name }: Stage) => join(logs, `${name.toLowerCase().replaceAll(' ', '-')}.log`);
+const countText = ({ passed, failed, skipped }: StageCount) =>
+  `${passed} passed, ${failed} failed, ${skipped.length} skipped`;
 
-function isNamed({ name }: Stage): boolean {
-  return only.some((word) => name.includes(word));
-}
-
-function isWanted(stage: Stage): boolean {
-  return only.length > 0 ? isNamed(stage) : ci || !stage.ciOnly;
-}
-
-/** What runs beside others says everything at its end, so that no lines are mixed. */
-async function take(stage: Stage, { isBeside }: { isBeside: boolean }): Promise<void> {
-  if (interrupted) return;
-  if (!isWanted(stage)) {
-    if (only.length > 0) return;
-    total.skipped.push(`${stage.name} (runs with CI=true, or by \`npm test -- '${stage.name}'\`)`);
-    return;
-  }
-  process.stdout.write(`\n== ${stage.name}${isBeside ? ', beside what follows' : ''}\n`);
-  const started = performance.now();
-  const exitCode = await run(stage, isBeside);
-  const count = stage.count?.(exitCode) ?? {
-    passed: exitCode === 0 ? 1 : 0,
-    failed: exitCode === 0 ? 0 : 1,
-    skipped: [],
-  };
-  if (exitCode !== 0 && count.failed === 0) count.failed = 1;
-  total.passed += count.passed;
-  total.failed += count.failed;
-  total.skipped.push(...count.skipped);
-  if (count.failed > 0) failedStages.push(stage);
-  const seconds = ((performance.now() - started) / 1000).toFixed(1);
-  summary.push(
-    `${stage.name}: ${count.passed} passed, ${count.failed} failed, ${count.skipped.length} skipped, ${seconds} s`,
-  );
-}
-
-function logOf(stage: Stage): string {
-  return join(logs, `${stage.name.toLowerCase().replace(/[^a-z0-9]+/g, '-')}.log`);
-}
-
-/** Runs a stage in a process group of its own, which is ended as a whole when the deadline passes. */
-function run(stage: Stage, isBeside: boolean): Promise<number> {
-  const left = endsAt - performance.now();
-  const limitMs = Math.max(1000, Math.min(stage.deadlineMinutes * patience * 60_000, left));
-  return new Promise((resolve) => {
-    const [program, ...args] = stage.command as [string, ...string[]];
-    const mark = randomUUID();
-    const child: ChildProcess = spawn(program, args, {
-      cwd: root,
-      stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, [MARK]: mark, ...(process.stdout.isTTY ? { FORCE_COLOR: '1' } : {}) },
-      detached: true,
-    });
-    if (isBeside && !stage.keepsPriority) stepBack(child);
-    const file = createWriteStream(logOf(stage));
-    for (const stream of [child.stdout, child.stderr]) {
-      stream?.on('data', (chunk: Buffer) => {
-        if (!isBeside) process.stdout.write(chunk);
-        file.write(chunk);
-      });
-    }
-    const say = (text: string) => {
-      if (!isBeside) process.stdout.write(`${text}\n`);
-      file.write(`${text}\n`);
-    };
-    let hard: NodeJS.Timeout | undefined;
-    const end = () => {
-      signal(child, 'SIGTERM');
-      hard ??= setTimeout(() => {
-        signal(child, 'SIGKILL');
-        // Whoever left the group keeps the pipes open.
-        endLeftovers(mark);
-      }, GRACE_MS);
-    };
-    const timer = setTimeout(() => {
-      say(
-        `${stage.name}: not done after ${inTime(limitMs)}${limitMs === left ? ', when all stages together have to be' : ''}: ended`,
-      );
-      end();
-    }, limitMs);
-    const onInterrupt = () => {
-      interrupted = true;
-      end();
-    };
-    process.on('SIGINT', onInterrupt);
-    process.on('SIGTERM', onInterrupt);
-    child.once('error', (error) => say(`${stage.name}: ${error.message}`));
-    child.once('close', (code) => {
-      clearTimeout(timer);
-      clearTimeout(hard);
-      process.off('SIGINT', onInterrupt);
-      process.off('SIGTERM', onInterrupt);
-      const ended = endLeftovers(mark);
-      if (ended > 0) say(`${stage.name}: left ${ended} processes behind, which were ended`);
-      file.end(() => resolve(code ?? 1));
-    });
+async function main(): Promise<number> {
+  const { values, positionals } = parseArgs({
+    options: { groups: { type: 'string', default: 'fast' }, verbose: { type: 'boolean', default: false } },
+    allowPositionals: true,
   });
+  const stages = listStages(scratch);
+  const selected = selectStages(stages, values.groups.split(','), positionals);
+  mkdirSync(logs, { recursive: true });
+  for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => interrupt.abort(signal));
+
+  const background: Promise<void>[] = [];
+  for (const stage of selected) {
+    if (interrupt.signal.aborted) break;
+    const done = run(stage, values.verbose);
+    if (stage.inBackground) background.push(done);
+    else await done;
+  }
+  await Promise.all(background);
+
+  printFailures();
+  printOmitted(stages.filter((stage) => !results.has(stage)));
+  const total = sumResults();
+  print(countText(total));
+  return total.failed === 0 && total.passed > 0 && !interrupt.signal.aborted ? 0 : 1;
 }
 
-/** It gets the processor time that the others leave. */
-function stepBack({ pid }: ChildProcess): void {
-  if (pid === undefined) return;
-  try {
-    setPriority(pid, LOWEST_PRIORITY);
-    // Linux may share time out among sessions first, and each stage is a session.
-    writeFileSync(`/proc/${pid}/autogroup`, String(LOWEST_PRIORITY));
-  } catch {
-    // This system does not, or the stage has ended already.
+async function run(stage: Stage, isVerbose: boolean): Promise<void> {
+  const startedAt = performance.now();
+  const elapsed = () => `${Math.round((performance.now() - startedAt) / 1000)} s`;
+  const limitMs = Math.max(1000, Math.min(stage.deadlineMinutes * patience * 60_000, endsAt - startedAt));
+  const late = new AbortController();
+  const deadline = setTimeout(() => late.abort(`not done after ${inTime(limitMs)}`), limitMs);
+  let files = 0;
+  const progress = setInterval(() => {
+    const line = `      ${stage.name}: running for ${elapsed()}${files > 0 ? `, ${files} files done` : ''}`;
+    if (!isVerbose) process.stdout.write(CLEAR_LINE ? `${CLEAR_LINE}${line}` : `${line}\n`);
+  }, PROGRESS_MS);
+
+  writeFileSync(logOf(stage), '');
+  const exitCode = await runStage(stage, AbortSignal.any([interrupt.signal, late.signal]), (output) => {
+    const text = stripVTControlCharacters(output);
+    files += text.match(FILE_DONE)?.length ?? 0;
+    appendFileSync(logOf(stage), text);
+    if (isVerbose) process.stdout.write(text);
+  });
+  clearTimeout(deadline);
+  clearInterval(progress);
+
+  const count = stage.count?.(exitCode) ?? { passed: exitCode === 0 ? 1 : 0, failed: 0, skipped: [] };
+  if (exitCode !== 0) count.failed ||= 1;
+  results.set(stage, count);
+  print(`${count.failed === 0 ? 'ok  ' : 'FAIL'}  ${stage.name}: ${countText(count)}, ${elapsed()}`);
+}
+
+function failedStages(): Stage[] {
+  return [...results].filter(([, { failed }]) => failed > 0).map(([stage]) => stage);
+}
+
+function printFailures(): void {
+  for (const stage of failedStages()) {
+    const lines = readFileSync(logOf(stage), 'utf8').trimEnd().split('\n');
+    print(`\n== ${stage.name} failed. The end of ${logOf(stage)}, without the tests that passed:`);
+    print(
+      lines
+        .filter((line) => !/^\s*✓/.test(line))
+        .slice(-LAST_LINES)
+        .join('\n'),
+    );
   }
 }
 
-function signal(child: ChildProcess, name: NodeJS.Signals): void {
-  try {
-    if (child.pid !== undefined) process.kill(-child.pid, name);
-  } catch {
-    // The group is gone.
+function printOmitted(omitted: Stage[]): void {
+  if (omitted.length > 0) print('\nNot part of this run:');
+  for (const [group, command] of Object.entries(GROUPS)) {
+    const names = omitted.filter((stage) => stage.group === group).map(({ name }) => name);
+    if (names.length > 0) print(`  ${command.padEnd(26)}${names.join(', ')}`);
   }
+  print('');
 }
 
-/** Processes with a stage's mark, wherever they went; found on Linux only. How many there were. */
-function endLeftovers(mark: string): number {
-  let ended = 0;
-  for (const pid of pids()) {
-    try {
-      if (!readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0').includes(`${MARK}=${mark}`)) continue;
-      process.kill(pid, 'SIGKILL');
-      ended += 1;
-    } catch {
-      // Gone, or another user's.
+/** Also names each skipped test. With CI=true, a test that lacks a program counts as failed. */
+function sumResults(): StageCount {
+  const total: StageCount = { passed: 0, failed: 0, skipped: [] };
+  for (const { passed, failed, skipped } of results.values()) {
+    total.passed += passed;
+    total.failed += failed;
+    for (const name of skipped) {
+      const isFailure = process.env.CI === 'true' && !name.includes(NOT_ALLOWED);
+      print(`skipped${isFailure ? ', which is a failure with CI=true' : ''}: ${name}`);
+      if (isFailure) total.failed += 1;
+      else total.skipped.push(name);
     }
   }
-  return ended;
+  return total;
 }
 
-function pids(): number[] {
-  try {
-    return readdirSync('/proc')
-      .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)
-      .map(Number);
-  } catch {
-    return [];
-  }
-}
+process.exitCode = await main().catch((error: Error) => {
+  interrupt.abort(error.message);
+  process.stderr.write(`${error.message}\n`);
+  return 1;
+});
+if (keptLogs !== undefined || failedStages().length === 0) rmSync(scratch, { recursive: true, force: true });

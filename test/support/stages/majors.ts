@@ -14,14 +14,16 @@ const FETCH_MS = 300_000;
 const RUN_MS = 600_000;
 
 /** level, argon2, BLAKE3, libp2p over TCP, streams, child processes, the Web APIs of Node. */
-const UNIT = [
-  'test/unit/runtime',
-  'test/unit/log',
-  'test/unit/blobs',
-  'test/unit/accounts',
-  'test/unit/host',
-  'test/unit/node/jobs/local.test.ts',
-  'test/unit/node/remote/client-asset.test.ts',
+const IN_PROCESS = [
+  'protocol/runtime/',
+  'protocol/log/',
+  'protocol/blobs/',
+  'node/accounts/',
+  'node/commands/user-commands.test.ts',
+  'node/formats/archives/',
+  'node/jobs/local.test.ts',
+  'node/network/homes/',
+  'node/remote/client-asset.test.ts',
 ];
 const E2E = ['test/e2e/members.test.ts', 'test/e2e/process.test.ts'];
 /** What runs of the last one: an upload, jobs, passwords and keys over a restart and a crash. */
@@ -37,7 +39,8 @@ function main(): number {
     if (program === undefined) total.failed += 1;
     else
       for (const [project, args] of [
-        ['unit', UNIT],
+        ['unit', IN_PROCESS],
+        ['integration', IN_PROCESS],
         ['e2e', [...E2E, '-t', E2E_NAMES]],
       ] as const) {
         const report = join(scratch, `${project}.json`);

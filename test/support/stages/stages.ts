@@ -1,111 +1,88 @@
-/**
- * The stages of `npm test`, in order, with deadlines: each about twice what it takes on two quiet cores, so that a hang is
- * ended in time, and all together no more than is promised.
- */
+/** Every check of the project, in the order in which test/run.ts runs them. */
 import { join } from 'node:path';
+import type { Tier } from '../tiers.js';
 import { MAJORS } from './node-majors.js';
 import { countIn, countOf, type StageCount } from './stage-count.js';
 
+/** The groups of stages, each with the command that runs it. */
+export const GROUPS = {
+  fast: 'npm test',
+  integration: 'npm run test:integration',
+  e2e: 'npm run test:e2e',
+  long: 'npm run test:all',
+};
+export type Group = keyof typeof GROUPS;
+
 export interface Stage {
   name: string;
-  command: string[];
+  group: Group;
+  /** Arguments of `node`. */
+  args: string[];
+  /** Only catches a hang: at least four times what the stage takes on two cores, unless the stage limits its own time. */
   deadlineMinutes: number;
-  /** Runs with CI=true, or when it is asked for by name. */
-  ciOnly?: boolean;
-  /** Beside others it does not step back, because its tests have deadlines of their own. */
-  keepsPriority?: boolean;
+  /** Runs at the lowest priority beside the stages that follow. */
+  inBackground?: boolean;
   /** Reads the stage's own count; without it the stage counts as one check. */
   count?: (exitCode: number) => StageCount;
 }
 
-/** `npm test` ends within this, whatever hangs; with CI=true there is more to run. */
-export const TOTAL_MINUTES = { usual: 30, ci: 38 };
-
-/** Stages that run one after the other. Where they leave a core idle, others run beside them. */
-export interface Phase {
-  stages: Stage[];
-  beside?: Stage[];
-}
-
-export function phasesOf(scratch: string): Phase[] {
-  const node = process.execPath;
-  const conformance = join(scratch, 'bioblend-count.json');
-  const tools = join(scratch, 'bundled-tools-count.json');
-  const majors = MAJORS.filter((major) => !process.version.startsWith(`v${major}.`)).map((major): Stage => {
-    const count = join(scratch, `node-${major}.json`);
+/** @param scratch a folder for the stages' reports. */
+export function listStages(scratch: string): Stage[] {
+  const vitest = (tier: Tier) => {
+    const report = join(scratch, `${tier}.json`);
+    const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
     return {
-      name: `Node ${major}`,
-      command: [node, 'dist/test/support/stages/majors.js', String(major), `--count=${count}`],
-      deadlineMinutes: 4,
-      ciOnly: true,
-      count: () => countIn(count),
+      name: `${tier} tests`,
+      args: ['node_modules/vitest/vitest.mjs', 'run', '--project', tier, ...reporters],
+      count: (exitCode: number) => countOf(report, exitCode),
     };
+  };
+  const counting = (name: string, ...args: string[]) => {
+    const report = join(scratch, `${name}.json`);
+    return { name, args: [...args, `--count=${report}`], count: () => countIn(report) };
+  };
+  const check = (name: string, line: string) => ({ name, args: line.split(' ') });
+  const stage = (group: Group, deadlineMinutes: number, work: Pick<Stage, 'name' | 'args' | 'count'>): Stage => ({
+    ...work,
+    group,
+    deadlineMinutes,
   });
+  const otherMajors = MAJORS.filter((major) => !process.version.startsWith(`v${major}.`));
   return [
-    {
-      stages: [
-        {
-          name: 'format and lint',
-          command: [node, 'node_modules/@biomejs/biome/bin/biome', 'check', '--error-on-warnings', '.'],
-          deadlineMinutes: 1,
-        },
-      ],
-    },
-    {
-      stages: [
-        {
-          name: "types of the operator's page",
-          command: [node, 'node_modules/vue-tsc/bin/vue-tsc.js', '-p', 'coordinator/dashboard/app/tsconfig.json'],
-          deadlineMinutes: 1,
-        },
-        {
-          name: 'bundled tools',
-          command: [node, 'dist/test/support/stages/bundled-tools.js', `--count=${tools}`],
-          deadlineMinutes: 2,
-          count: () => countIn(tools),
-        },
-        {
-          name: 'types',
-          command: [node, 'node_modules/typescript-native/bin/tsc', '-p', 'tsconfig.json', '--noEmit'],
-          deadlineMinutes: 2,
-        },
-      ],
-      beside: [
-        {
-          name: 'BioBlend conformance',
-          command: [node, 'dist/test/conformance/bioblend.js', `--count=${conformance}`],
-          deadlineMinutes: 4,
-          keepsPriority: true,
-          count: () => countIn(conformance),
-        },
-        { ...vitest(scratch, 'package', 4), keepsPriority: true },
-      ],
-    },
-    { stages: [vitest(scratch, 'unit', 16), vitest(scratch, 'integration', 16), vitest(scratch, 'e2e', 22)] },
-    {
-      stages: [
-        { name: 'the story', command: [node, 'dist/bin/demo.js', '--story'], deadlineMinutes: 5, ciOnly: true },
-        ...majors,
-      ],
-      beside: [
-        {
-          name: 'simulator',
-          command: [node, 'dist/test/sim/sim.js', '--for', '8m'],
-          deadlineMinutes: 10,
-          ciOnly: true,
-        },
-      ],
-    },
+    stage('fast', 3, check('format and lint', 'node_modules/@biomejs/biome/bin/biome check --error-on-warnings .')),
+    stage('fast', 5, check('types', 'node_modules/typescript-native/bin/tsc -p tsconfig.json --noEmit')),
+    stage('fast', 15, vitest('unit')),
+    stage('fast', 8, vitest('smoke')),
+    stage(
+      'integration',
+      5,
+      check('dashboard types', 'node_modules/vue-tsc/bin/vue-tsc.js -p coordinator/dashboard/app'),
+    ),
+    stage('integration', 8, counting('bundled tools', 'dist/test/support/stages/bundled-tools.js')),
+    stage('integration', 30, vitest('integration')),
+    stage('e2e', 15, counting('BioBlend conformance', 'dist/test/conformance/bioblend.js')),
+    stage('e2e', 15, vitest('package')),
+    stage('e2e', 70, vitest('e2e')),
+    { ...stage('long', 30, check('simulator', 'dist/test/sim/sim.js --for 8m')), inBackground: true },
+    stage('long', 15, check('the story', 'dist/bin/demo.js --story')),
+    ...otherMajors.map((major) =>
+      stage('long', 20, counting(`Node ${major}`, 'dist/test/support/stages/majors.js', String(major))),
+    ),
   ];
 }
 
-function vitest(scratch: string, project: string, deadlineMinutes: number): Stage {
-  const report = join(scratch, `${project}.json`);
-  const reporters = ['--reporter=default', '--reporter=json', `--outputFile.json=${report}`];
-  return {
-    name: `${project} tests`,
-    command: [process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--project', project, ...reporters],
-    deadlineMinutes,
-    count: (exitCode) => countOf(report, exitCode),
-  };
+/**
+ * The stages whose name contains one of `words`, or without words those of `groups`.
+ * @throws if a word or group selects nothing, so that a typo cannot pass as a green run.
+ */
+export function selectStages(stages: Stage[], groups: string[], words: string[]): Stage[] {
+  const matches = ({ name, group }: Stage, term: string) =>
+    words.length > 0 ? name.includes(term) : term === 'all' || term === group;
+  const terms = words.length > 0 ? words : groups;
+  const unknown = terms.find((term) => !stages.some((stage) => matches(stage, term)));
+  if (unknown !== undefined) {
+    const names = stages.map(({ name }) => name).join(', ');
+    throw new Error(`"${unknown}" selects no stage. The stages are: ${names}. To run one file: npx vitest run FILE`);
+  }
+  return stages.filter((stage) => terms.some((term) => matches(stage, term)));
 }

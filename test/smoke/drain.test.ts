@@ -1,0 +1,54 @@
+/** The product's main job with real processes: a user's work survives the node that she did it on. */
+import { rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import { Visitor } from '../../bin/demo/visitor.js';
+import { PROCESS_HANG_MS } from '../support/deadlines.js';
+import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { newVisitor, passwordOf } from '../support/stand-alone.js';
+
+const TABLE = 'chr1\t100\tlacZ\nchr2\t250\trecA\n';
+const COLUMNS_3_AND_1 = 'lacZ\tchr1\nrecA\tchr2\n';
+
+it('an upload and the result of a job are read at another node after their node has drained', async () => {
+  const scratch = scratchFolder('galaxy-smoke-');
+  onTestFinished(async () => {
+    await endAllPrograms();
+    scratch.remove();
+  });
+  const network = new DemoNetwork({ folder: scratch.path, logLevel: 'warn', port: 0 });
+  await network.startCoordinator();
+  const leaving = await network.startNode('leaving', PLACES.uppsala);
+  const staying = await network.startNode('staying', PLACES.freiburg);
+  await network.join('leaving');
+  await network.join('staying');
+
+  const { visitor, history } = await newVisitor(leaving.ready.url, 'ada');
+  expect(visitor.base).toBe(leaving.ready.url);
+  const file = join(scratch.path, 'genes.tsv');
+  writeFileSync(file, TABLE);
+  const upload = await visitor.uploadFile(history, file, 'genes.tsv', { ext: 'tabular' });
+  const { outputs } = await visitor.runTool(history, 'Cut1', {
+    input: { src: 'hda', id: upload.id },
+    columnList: 'c3,c1',
+    delimiter: 'T',
+  });
+  const result = outputs[0]!;
+  expect(await visitor.waitForDataset(result.id, PROCESS_HANG_MS)).toMatchObject({ state: 'ok' });
+
+  expect(await leaving.command('drain')).toMatchObject({ safe: true });
+  expect(await leaving.program.exited).toMatchObject({ code: 0 });
+  rmSync(leaving.folder, { recursive: true });
+
+  const returning = new Visitor(network.networkUrl);
+  await returning.signIn('ada', passwordOf('ada'));
+  expect(returning.base).toBe(staying.ready.url);
+  expect(await returning.contents(history)).toMatchObject([
+    { id: upload.id, hid: 1, state: 'ok' },
+    { id: result.id, hid: 2, state: 'ok' },
+  ]);
+  const read = async (id: string) => (await returning.fetch(`/api/datasets/${id}/display`)).body.toString();
+  expect(await read(upload.id)).toBe(TABLE);
+  expect(await read(result.id)).toBe(COLUMNS_3_AND_1);
+});

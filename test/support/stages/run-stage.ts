@@ -1,0 +1,94 @@
+/**
+ * Runs one stage in a process group of its own. Everything that the stage starts inherits a mark in the environment, by which
+ * leftover processes are found and killed.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { setPriority } from 'node:os';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+import type { Stage } from './stages.js';
+
+const MARK = 'GALAXY_TEST_RUN';
+const LOWEST_PRIORITY = 19;
+/** The time between SIGTERM and SIGKILL. */
+const GRACE_MS = 8000;
+
+/** @returns the exit code, which is never 0 after `abort`. */
+export function runStage(stage: Stage, abort: AbortSignal, onOutput: (text: string) => void): Promise<number> {
+  const mark = randomUUID();
+  const child = spawn(process.execPath, stage.args, {
+    cwd: packageRoot(),
+    stdio: ['ignore', 'pipe', 'pipe'],
+    env: { ...process.env, [MARK]: mark },
+    detached: true,
+  });
+  if (stage.inBackground) lowerPriority(child);
+  for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', onOutput);
+  let killTimer: NodeJS.Timeout | undefined;
+  const terminate = () => {
+    signal(child, 'SIGTERM');
+    killTimer = setTimeout(() => {
+      signal(child, 'SIGKILL');
+      // A process that left the group keeps the pipes open.
+      endLeftovers(mark);
+    }, GRACE_MS);
+  };
+  abort.addEventListener('abort', terminate);
+  child.once('error', (error) => onOutput(`${error.message}\n`));
+  return new Promise((resolve) => {
+    child.once('close', (code) => {
+      clearTimeout(killTimer);
+      abort.removeEventListener('abort', terminate);
+      const killed = endLeftovers(mark);
+      if (killed > 0) onOutput(`The stage left ${killed} processes behind, which were killed.\n`);
+      if (abort.aborted) onOutput(`The stage was stopped: ${abort.reason}.\n`);
+      resolve(abort.aborted ? 1 : (code ?? 1));
+    });
+  });
+}
+
+/** Leaves a stage only the processor time that the others do not use. */
+function lowerPriority({ pid }: ChildProcess): void {
+  if (pid === undefined) return;
+  try {
+    setPriority(pid, LOWEST_PRIORITY);
+    // Linux may share time out among sessions first, and each stage is a session.
+    writeFileSync(`/proc/${pid}/autogroup`, String(LOWEST_PRIORITY));
+  } catch {
+    // This system has no autogroups, or the stage has ended already.
+  }
+}
+
+function signal(child: ChildProcess, name: NodeJS.Signals): void {
+  try {
+    if (child.pid !== undefined) process.kill(-child.pid, name);
+  } catch {
+    // The group is gone.
+  }
+}
+
+/** Kills the processes that carry a stage's mark (Linux only), and returns their number. */
+function endLeftovers(mark: string): number {
+  let ended = 0;
+  for (const pid of pids()) {
+    try {
+      if (!readFileSync(`/proc/${pid}/environ`, 'utf8').split('\0').includes(`${MARK}=${mark}`)) continue;
+      process.kill(pid, 'SIGKILL');
+      ended += 1;
+    } catch {
+      // Gone, or another user's.
+    }
+  }
+  return ended;
+}
+
+function pids(): number[] {
+  try {
+    return readdirSync('/proc')
+      .filter((name) => /^\d+$/.test(name) && Number(name) !== process.pid)
+      .map(Number);
+  } catch {
+    return [];
+  }
+}
