@@ -1,4 +1,4 @@
-/** What the coordinator refuses by itself. What crosses the wire to nodes is in protocol/wire/calls/*-errors.ts. */
+/** What the coordinator refuses by itself. What crosses the wire to nodes is in protocol/calls/*-errors.ts. */
 import { defineErrors } from '../protocol/runtime/errors.js';
 
 export const coordinatorErrors = defineErrors('coordinator', {

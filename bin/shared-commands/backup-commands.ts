@@ -1,4 +1,4 @@
-/** `backup` and `restore`, which are the same for both programs. The work is in protocol/backup, loaded when it is asked for. */
+/** `backup` and `restore`, which are the same for both programs. The work is in protocol/ops/backup, loaded when it is asked for. */
 import type { Command } from 'commander';
 import type { Bucket } from '../../protocol/blobs/offsite.js';
 import type { BackupDeps } from '../../protocol/ops/backup/copying.js';

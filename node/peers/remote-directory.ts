@@ -86,7 +86,7 @@ export class RemoteDirectory implements Directory {
     return this.ask(directoryCalls.revocations, { account, hashes });
   }
 
-  /** For a directory that was restored from a backup; see accounts/reminder.ts. */
+  /** For a directory that was restored from a backup; see network/homes/reminder.ts. */
   async restore(account: {
     account: string;
     email: string;

@@ -1,4 +1,4 @@
-/** Tools that only say which dataset stands where: the node does them itself (node/operations), without a process. */
+/** Tools that only say which dataset stands where: the node does them itself (node/jobs/collection-ops), without a process. */
 export const OPERATION_IDS = [
   '__ZIP_COLLECTION__',
   '__UNZIP_COLLECTION__',

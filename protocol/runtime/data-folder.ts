@@ -3,7 +3,7 @@
  *
  * `folder.json` says what it is (kind, format, PeerId, storeId, boot number); `process.lock` names the running process.
  * The lock is a hint for people; LevelDB's own lock is what excludes. A format newer than this program is refused;
- * an older one is upgraded before the store is used (formats/upgrade.ts).
+ * an older one is upgraded before the store is used (store/migrations/upgrade.ts).
  */
 
 import { createHash } from 'node:crypto';
@@ -217,7 +217,7 @@ export class DataFolder {
     return next;
   }
 
-  /** For formats/upgrade.ts, which knows when the store allows it. */
+  /** For store/migrations/upgrade.ts, which knows when the store allows it. */
   setFormat(format: number): void {
     const next: FolderInfo = { ...(readInfo(this.path) ?? this.info), format };
     writeDurably(this.path, 'folder.json', `${JSON.stringify(next, null, 2)}\n`);

@@ -34,6 +34,7 @@ import { eventually } from '../support/stand-alone.js';
 const canRun = process.getuid?.() === 0 && ['systemd-sysusers', 'systemd-analyze', 'setpriv'].every(programPath);
 /** Nobody of this machine. */
 const INSTALLER = { uid: 54_321, gid: 54_321 };
+const EMBEDDER = { uid: 54_322, gid: 54_322 };
 const PACKED_FROM = /^(bin|coordinator|dist|docs|node|protocol|package\.json|\.(gitignore|npmrc)|[A-Z]+(\.md)?)$/;
 
 const WRAPPER = `<tool id="shout" name="Shout" version="1" profile="24.0">
@@ -167,6 +168,18 @@ describe.skipIf(!canRun && process.env.CI !== 'true')('the packed package', () =
       console.log(String((await (await load('protocol/trust/identity.js')).NodeKey.generate()).peerId));`;
     const args = ['--input-type=module', '--eval', program];
     expect(await output(run(process.execPath, args, { cwd: at('prefix/lib') }))).toMatch(/^12D3KooW\w+\n$/);
+  });
+
+  it('runs the example of docs/EMBEDDING.md', async () => {
+    const [, example = ''] = /```js\n(.*?)```/s.exec(readFileSync(installed('docs/EMBEDDING.md'), 'utf8')) ?? [];
+    writeFileSync(at('prefix/lib/example.mjs'), example);
+    // As a user who cannot write into the package, where a later test expects no web client.
+    mkdirSync(at('embedder'));
+    chownSync(at('embedder'), EMBEDDER.uid, EMBEDDER.gid);
+    const printed = await output(
+      run(process.execPath, [at('prefix/lib/example.mjs')], { ...EMBEDDER, cwd: at('embedder') }),
+    );
+    expect(JSON.parse(printed)).toHaveProperty('version_major');
   });
 
   it('shows its unit to everybody, and installs it for root alone', async () => {

@@ -11,7 +11,7 @@ import { HANG_MS } from './deadlines.js';
 
 type Daemon = 'munged' | 'slurmctld' | 'slurmd';
 
-const LOOKS_MAX = 300;
+const LOOKS_MAX = 900;
 
 export function canRunSlurm(): boolean {
   return process.getuid?.() === 0 && ['munged', 'slurmctld', 'slurmd'].every((name) => existsSync(`/usr/sbin/${name}`));

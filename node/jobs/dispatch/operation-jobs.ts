@@ -1,4 +1,4 @@
-/** Jobs that are operations on collections. They need no slot and no handler: the node writes their outputs itself (node/operations). */
+/** Jobs that are operations on collections. They need no slot and no handler: the node writes their outputs itself (node/jobs/collection-ops). */
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Background } from '../../../protocol/runtime/lifecycle.js';

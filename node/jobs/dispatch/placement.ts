@@ -16,7 +16,7 @@ export type Place =
   /** It is to be ended without a run. */
   | { in: 'outcome'; end: EndWithout; reason: string }
   | { in: 'queue' }
-  /** The node does it itself, at once: node/operations. */
+  /** The node does it itself, at once: node/jobs/collection-ops. */
   | { in: 'operation' }
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
   | {

@@ -1,7 +1,7 @@
 /**
  * Jobs whose account changes its home, as seen from either side: taken up and forgotten with the account, and what the
  * nodes concerned say to each other about a run. The executor reports an outcome (outbox.ts), or that there will be none
- * (give-ups.ts); the home asks about what it has not heard of (elsewhere.ts).
+ * (give-ups.ts); the home asks about what it has not heard of (remote-runs.ts).
  */
 
 import { entrySchemas, type JobOutcome } from '../../../protocol/account/entries.js';

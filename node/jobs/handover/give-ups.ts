@@ -1,7 +1,7 @@
 /**
  * Tells an account's home that a job which this node was running will not be reported, so that nobody waits for it.
  *
- * Kept in memory and tried a bounded number of times: the home asks about jobs it does not hear of (elsewhere.ts), so
+ * Kept in memory and tried a bounded number of times: the home asks about jobs it does not hear of (remote-runs.ts), so
  * this word only makes it sooner. Rejected: a second durable outbox for it, which would promise nothing more.
  */
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';

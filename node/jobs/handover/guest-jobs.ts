@@ -1,4 +1,4 @@
-/** What differs for jobs that are submitted to a stand-in, under a guest lease (node/detour). */
+/** What differs for jobs that are submitted to a stand-in, under a guest lease (node/network/failover). */
 
 import type { Draft } from '../../../protocol/account/entry.js';
 import type { WriteLease } from '../../../protocol/log/account-log.js';

@@ -2,7 +2,7 @@
  * The home's side of lending: sends jobs from the far end of the queue to peers that have a free slot.
  *
  * The attempt is in the log, with the peer as its executor, before the peer hears of it. From then on the job is one that runs
- * elsewhere: elsewhere.ts asks about it and takes it back, and fence.ts keeps a late outcome out.
+ * elsewhere: handover/remote-runs.ts asks about it and takes it back, and fence.ts keeps a late outcome out.
  *
  * It sleeps while nothing waits. While something does it also looks by the clock, ever more seldom, because the wait here grows
  * without any event when a run takes longer than was thought.

@@ -3,7 +3,7 @@
  * priority goes first, then the older job. A job that a limit holds lets all others pass. It knows no clock and no disk.
  *
  * Lanes that compete for the same machine are one contest with one set of shares, so what an account sends to a batch
- * system costs it no turn here. The reasons are in docs/decisions/013-queue-turns.md, the parts in turns/.
+ * system costs it no turn here. The reasons are in docs/decisions/013-queue-turns.md.
  */
 import type { Claim, JobLimit } from '../destination.js';
 import { Forecast } from './forecast.js';
@@ -168,7 +168,7 @@ export class FairShare<T extends Queued> {
     return limits?.find((limit) => (this.counts.get(limit.key)?.running ?? 0) >= limit.max);
   }
 
-  /** The competing jobs that are taken before this one, as turns/forecast.ts counts them; undefined when it is not queued. */
+  /** The competing jobs that are taken before this one, as forecast.ts counts them; undefined when it is not queued. */
   ahead(job: string): Amount | undefined {
     const known = this.byJob.get(job);
     if (known === undefined) return undefined;

@@ -1,5 +1,5 @@
 /**
- * Third step: accounts go to their new homes, one by one (accounts/hand-over.ts). One that could not go is opened again at
+ * Third step: accounts go to their new homes, one by one (homes/hand-over.ts). One that could not go is opened again at
  * once: its user goes on here until it is tried again.
  */
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';

@@ -1,7 +1,7 @@
 /**
  * A node that comes back does not know which accounts went elsewhere until the coordinator has said so, which takes a while where
  * there are many. Until then nobody is served an old view of an account. Each is here as soon as the coordinator has confirmed it.
- * While the coordinator is away, what this node has is what counts, until a member shows a newer lease (detour/own-leases.ts).
+ * While the coordinator is away, what this node has is what counts, until a member shows a newer lease (failover/own-leases.ts).
  */
 import { type Waited, waited } from '../../../protocol/runtime/waiting/waited.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
