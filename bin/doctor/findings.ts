@@ -1,7 +1,8 @@
 /** What `doctor` makes of what it has seen: a finding for each check, with its mend. Pure. */
 
+import type { Diagnosis } from '../../node/network/network-facts.js';
 import { publicUrlMend } from '../../node/network/public-url.js';
-import type { Diagnosis, NodeReport } from '../../node/status/node-status.js';
+import type { NodeReport } from '../../node/status/node-status.js';
 import { isDomainError, printable } from '../../protocol/runtime/errors.js';
 import type { LaneCounts } from '../../protocol/runtime/p2p/host.js';
 import { counted, inBytes, inDate, inTime } from '../../protocol/runtime/text/amounts.js';

@@ -2,9 +2,10 @@
 import { readFileSync } from 'node:fs';
 import { listTools } from '../../node/commands/tool-admin/tool-list.js';
 import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
+import type { Diagnosis } from '../../node/network/network-facts.js';
 import type { NodeOptions } from '../../node/options.js';
 import { hasClient, requireClient } from '../../node/remote/assets/client-asset.js';
-import type { Diagnosis, NodeReport } from '../../node/status/node-status.js';
+import type { NodeReport } from '../../node/status/node-status.js';
 import { jobPath } from '../../node/toolbox/requirements/job-path.js';
 import { ownClientFolders } from '../../node/web/client-keeper.js';
 import { systemClock } from '../../protocol/runtime/clock.js';

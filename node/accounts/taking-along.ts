@@ -12,7 +12,7 @@ import type { AccountView } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { derivedId } from '../../protocol/wire/ids.js';
-import { isUpload } from '../jobs/job.js';
+import { isUpload } from '../data/datasets/job-state.js';
 
 /** What is about the account itself stays with it; every other kind goes. */
 const STAYING: readonly RecordKind[] = [

@@ -23,7 +23,6 @@ import { Slices } from '../../protocol/runtime/slices.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
-import type { NodeOptions } from '../options.js';
 import { isRevoked, type Session, VISITOR_LIFE_MS } from './auth/session.js';
 import { accountErrors } from './errors.js';
 import { hasUploadUnderWay, takingAlong } from './taking-along.js';
@@ -75,7 +74,12 @@ export function admitsVisitors({
   listen,
   publicUrl,
   trustedProxies,
-}: Pick<NodeOptions, 'requireLogin' | 'listen' | 'publicUrl' | 'trustedProxies'>): boolean {
+}: {
+  requireLogin: boolean | null;
+  listen: string;
+  publicUrl: string | null;
+  trustedProxies: readonly string[];
+}): boolean {
   if (requireLogin !== null) return !requireLogin;
   const isPublic = publicUrl !== null && publicUrl !== 'listen' && !isLoopbackHost(new URL(publicUrl).hostname);
   return isLoopbackHost(splitHostPort(listen).host) && !isPublic && trustedProxies.length === 0;

@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { counted, inTime } from '../../protocol/runtime/text/amounts.js';
+import { isUpload, type JobState, jobState } from '../data/datasets/job-state.js';
 import type { Destination } from '../jobs/destination.js';
 import { jobErrors } from '../jobs/errors.js';
-import { isUpload, type JobState, jobState } from '../jobs/job.js';
 import type { JobManager } from '../jobs/manager.js';
 import type { Route } from '../jobs/routing/routing.js';
 import { parseArguments } from './users.js';

@@ -1,5 +1,6 @@
 /** What can go wrong with jobs, in words for the person who submitted them. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
+import { JOB_NOT_ACCESSIBLE } from '../data/sharing/job-access-error.js';
 
 export const jobErrors = defineErrors('jobs', {
   'queue-full': {
@@ -12,11 +13,7 @@ export const jobErrors = defineErrors('jobs', {
     say: 'There is no job {job} here.',
     mend: 'Check the id; a job belongs to the account that submitted it.',
   },
-  'not-accessible': {
-    kind: 'forbidden',
-    say: 'You are not allowed to access this job.',
-    mend: 'Ask its owner to share what it made.',
-  },
+  'not-accessible': JOB_NOT_ACCESSIBLE,
   'request-unknown': {
     kind: 'not-found',
     say: 'There is no request with id {id} here.',

@@ -7,32 +7,8 @@
  */
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../protocol/account/entry.js';
-import type { JobRecord } from '../../protocol/account/records.js';
+import type { JobStateSource } from '../data/datasets/job-state.js';
 import type { Remote } from '../remote/download.js';
-
-export type JobState =
-  | 'new'
-  | 'waiting'
-  | 'queued'
-  | 'running'
-  | 'ok'
-  | 'error'
-  | 'paused'
-  | 'deleted'
-  | 'failed'
-  | 'stopped'
-  | 'skipped';
-
-export const TERMINAL: ReadonlySet<JobState> = new Set(['ok', 'error', 'deleted', 'failed', 'stopped', 'skipped']);
-
-/** What this node knows of a job that it works on; gone after the outcome and after a restart. */
-export interface LocalJobState {
-  state: 'new' | 'waiting' | 'queued' | 'running' | 'paused';
-  /** For people: "waiting for dataset 3", "second in the queue". */
-  reason: string;
-  /** A sentence that is shown beside its datasets: why it does not go on by itself soon. */
-  notice?: string;
-}
 
 export interface Prospect {
   /** In the queue, counted from 1. */
@@ -47,14 +23,8 @@ export interface TextRange {
   length: number;
 }
 
-export function jobState(job: JobRecord, local: LocalJobState | undefined): JobState {
-  if (job.outcome) return job.outcome.state;
-  if (job.cancelled) return 'deleted';
-  return local?.state ?? (Object.keys(job.attempts).length > 0 ? 'queued' : 'new');
-}
-
 /** What the API and the composition root need of the job side. */
-export interface JobService {
+export interface JobService extends JobStateSource {
   /** Submits the jobs of one request; accepted (fsynced) when it resolves. `job` and dataset ids are final. */
   submit(
     account: string,
@@ -67,7 +37,6 @@ export interface JobService {
   cancel(account: string, job: string, reason?: string): Promise<void>;
   /** Looks again at the inputs of a paused job. Does nothing to a job in another state. */
   resume?(account: string, job: string): Promise<void>;
-  local(job: string): LocalJobState | undefined;
   /** Undefined: it is not in this node's queue. */
   prospect?(job: string): Prospect | undefined;
   /** What a tool has written so far; undefined when it does not run here. */
@@ -76,9 +45,6 @@ export interface JobService {
   /** An administrator's word: jobs are accepted and do not start. Uploads do. Forgotten at the next start. */
   lock(active: boolean): void;
   readonly isLocked: boolean;
-  onChange(listener: (change: { account: string; job: string; state: JobState }) => void): () => void;
-  /** `local` knows a job no more, be it with an outcome or without. */
-  onForgotten?(listener: (gone: { account: string; job: string }) => void): () => void;
 }
 
 export interface SubmitOptions {
@@ -147,11 +113,6 @@ export interface ImplicitCollection {
   /** One for each submission, in order; undefined where the job has no such output. */
   identifiers: (string[] | undefined)[];
   tags?: string[];
-}
-
-/** Whether the job brings in files of its user's. */
-export function isUpload({ tool }: { tool: string }): boolean {
-  return tool === 'upload1' || tool === '__DATA_FETCH__';
 }
 
 /** What a URL stands for is fetched by the job itself. */

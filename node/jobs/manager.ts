@@ -14,6 +14,7 @@ import type { Clock } from '../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
+import type { LocalJobState } from '../data/datasets/job-state.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { DataManagers } from './data-managers/data-managers.js';
@@ -31,7 +32,6 @@ import type {
   FetchSubmission,
   ImplicitCollection,
   JobService,
-  LocalJobState,
   Prospect,
   Submission,
   SubmitOptions,

@@ -5,8 +5,9 @@
  *        ↘ paused (an input failed)        ↖ its run was lost ↙
  * elsewhere: the run, or the uploaded bytes, are at another node, which will report.
  */
+
+import type { LocalJobState } from '../data/datasets/job-state.js';
 import type { Destination } from './destination.js';
-import type { LocalJobState } from './job.js';
 import { describePosition, type JobNote, type JobQueue, type Queued } from './queue/queue.js';
 
 export type Phase = 'waiting' | 'paused' | 'queued' | 'starting' | 'running' | 'ending' | 'elsewhere';

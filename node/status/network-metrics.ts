@@ -6,8 +6,8 @@ import { declareHost } from '../../protocol/ops/monitor/host-metrics.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { asFlag, countBy, inSeconds, samplesOf } from '../../protocol/ops/monitor/samples.js';
 import type { Neighbours } from '../network/neighbours.js';
+import type { NetworkFacts } from '../network/network-facts.js';
 import type { Replication } from '../network/replication/replication.js';
-import type { NetworkFacts } from './node-status.js';
 
 export interface NetworkSources {
   neighbours: { readonly now: Pick<Neighbours, 'facts' | 'figures'> };

@@ -4,23 +4,19 @@
  * here. In words a user can do something with: bytes and ages, not queues.
  */
 
-import type { AccountView, DatasetRecord } from '../../protocol/account/records.js';
-import { contentOf, hidOf } from '../../protocol/account/records.js';
+import { type AccountView, contentOf, type DatasetRecord, hidOf } from '../../protocol/account/records.js';
 import type { ScrubStatus } from '../../protocol/blobs/scrub.js';
 import type { PeerStatus } from '../../protocol/calls/register.js';
 import type { DeletionStatus } from '../../protocol/deletion/deletion.js';
 import type { Liveness } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import type { LaneCounts } from '../../protocol/runtime/p2p/host.js';
 import { compareVersions } from '../../protocol/wire/versions.js';
 import type { ContentsQuery } from '../data/datasets/contents.js';
 import { type JobActivity, NO_ACTIVITY } from '../data/datasets/facts.js';
 import { listItems } from '../data/datasets/listing.js';
 import { catchUp } from '../data/histories/tallies.js';
 import type { DrainStatus } from '../network/drain/report.js';
-import type { RepairCount } from '../network/replication/blob-replicator.js';
-import type { MissingHolder } from '../network/replication/holder-watch.js';
-import type { Holder } from '../network/replication/holders.js';
+import type { NetworkFacts, RepairStatus, WaitingElsewhere } from '../network/network-facts.js';
 import type { DatasetDurability, ReplicationStatus } from '../network/replication/replication.js';
 
 export interface NodeStatusDeps {
@@ -45,60 +41,6 @@ export interface NodeStatusDeps {
   isGoingAway?: () => boolean;
   /** Undefined: this node cannot drain (yet). */
   drain?: () => DrainStatus | undefined;
-}
-
-/** What the network's door knows; plain values, so that nothing of it is held on to. */
-export interface NetworkFacts {
-  name: string;
-  /** The network's address for users. */
-  url: string;
-  /** The coordinator hears this node, and is heard. */
-  registered: boolean;
-  /** When the coordinator was last heard, ms since 1970; 0: never since the start. */
-  heardAt: number;
-  /** Why the coordinator refuses this node, while it does. */
-  problem: string | undefined;
-  /** Undefined until it has welcomed this start. */
-  coordinatorVersion?: string | undefined;
-  /** Whether browsers reach this node's own address, by the coordinator's trial. */
-  reachable: { ok: boolean; reason: string } | undefined;
-  /** For `galaxy-node doctor`. */
-  diagnosis?: Diagnosis;
-  holders: readonly Holder[];
-  /** Accounts that were served in place of their home, and are not handed back yet. */
-  guests?: number;
-  statuses: readonly PeerStatus[];
-  repair?: RepairStatus;
-  /** By the coordinator's word, and while it is away by that of the members. */
-  livenessOf?: (peer: string) => Liveness | undefined;
-  /** Changes of an account at home here that only another node has, as far as it is known. */
-  waitingFor?: (account: string) => readonly WaitingElsewhere[];
-}
-
-export interface Diagnosis {
-  /** Why the last registration failed; null while the node is registered. */
-  failure: string | null;
-  /** How far this machine's clock is ahead of the coordinator's; null before that was heard. */
-  clockAheadMs: number | null;
-  /** Null: the member list has no credential of this node. */
-  credential: { issuedAt: number; expiresAt: number } | null;
-  /** Missing when it is switched off. */
-  fastLane?: LaneCounts | undefined;
-}
-
-export interface RepairStatus extends RepairCount {
-  /** Holders whose copies do not count, because they do not answer. */
-  missing: MissingHolder[];
-  /** Since a holder was last asked about all that it has confirmed; null: none was yet. Older versions do not say. */
-  comparedAgoMs?: number | null;
-}
-
-export interface WaitingElsewhere {
-  /** Who has them. */
-  name: string;
-  changes: number;
-  /** For people: "2 datasets and 1 history". */
-  what: string;
 }
 
 export interface PeerReport {

@@ -3,7 +3,7 @@
 import type { JsonValue } from '../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord, JobRecord } from '../../protocol/account/records.js';
 import { collectionsIn, datasetsIn } from '../data/collections/places.js';
-import { isUpload } from '../jobs/job.js';
+import { isUpload } from '../data/datasets/job-state.js';
 
 export interface Extraction {
   name: string;

@@ -3,7 +3,7 @@ import type { AccountView, JobRecord } from '../../protocol/account/records.js';
 import { Slices } from '../../protocol/runtime/slices.js';
 import { datasetsIn, jobsMaking } from '../data/collections/places.js';
 import type { ItemFacts } from '../data/datasets/facts.js';
-import { isUpload } from '../jobs/job.js';
+import { isUpload } from '../data/datasets/job-state.js';
 
 export interface Origin {
   is: 'tool' | 'input_dataset' | 'input_collection';

@@ -1,11 +1,19 @@
 /** Whether and how this node sends e-mail, by its options. */
 import { readFile } from 'node:fs/promises';
 import { describeError } from '../../../protocol/runtime/errors.js';
-import type { NodeOptions } from '../../options.js';
 import { type Carrier, mailErrors } from './mail.js';
 
+interface CarrierOptions {
+  'mail.server': string | null;
+  'mail.from': string | null;
+  'mail.user': string | null;
+  'mail.password': string | null;
+  'mail.passwordFile': string | null;
+  'mail.security': 'starttls' | 'tls' | 'none';
+}
+
 /** Errors: `mail/options`. */
-export async function carrierOf(options: NodeOptions): Promise<Carrier | undefined> {
+export async function carrierOf(options: CarrierOptions): Promise<Carrier | undefined> {
   const server = options['mail.server'];
   if (server === null) return undefined;
   const from = options['mail.from'];

@@ -4,9 +4,9 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import type { DatasetFacts } from '../../data/datasets/facts.js';
+import { isUpload } from '../../data/datasets/job-state.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { isUpload } from '../../jobs/job.js';
 import { hashesOf, sourcesOf } from './dataset-details.js';
 import { galaxyTime } from './time.js';
 

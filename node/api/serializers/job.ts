@@ -2,7 +2,8 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { type AccountView, hidOf, type JobRecord, lastChange } from '../../../protocol/account/records.js';
-import { type JobState, jobState, type LocalJobState, type Prospect } from '../../jobs/job.js';
+import { type JobState, jobState, type LocalJobState } from '../../data/datasets/job-state.js';
+import type { Prospect } from '../../jobs/job.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { galaxyTime } from './time.js';

@@ -13,8 +13,9 @@ import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
 import type { Collections } from '../../data/collections/collections.js';
 import type { NewElement } from '../../data/collections/new-collection.js';
 import type { Datasets } from '../../data/datasets/datasets.js';
+import { TERMINAL } from '../../data/datasets/job-state.js';
 import { COMPRESSION_HEAD_BYTES, compressionOf, readPrefix } from '../../formats/datatypes/prefix.js';
-import { type JobService, TERMINAL } from '../../jobs/job.js';
+import type { JobService } from '../../jobs/job.js';
 import type { TestData } from './test-data.js';
 import type { WantedCollection, WantedFile } from './test-inputs.js';
 

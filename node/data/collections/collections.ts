@@ -6,11 +6,11 @@ import type { AccountView, CollectionRecord } from '../../../protocol/account/re
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
-import type { UnwantedJobs } from '../../jobs/dispatch/unwanted.js';
 import { type ChangeWriter, writerOf } from '../bulk/changes.js';
 import type { Step } from '../bulk/plan.js';
 import { withFileDrafts } from '../datasets/content-files.js';
 import { copyDraft } from '../datasets/copies.js';
+import type { DeletionListener } from '../datasets/deletion-listener.js';
 import { datasetErrors } from '../datasets/errors.js';
 import {
   type CollectionFacts,
@@ -32,7 +32,7 @@ export interface CollectionsDeps {
   ids: IdSource;
   clock: Clock;
   activity: JobActivity;
-  unwanted: Pick<UnwantedJobs, 'deleted'>;
+  unwanted: DeletionListener;
 }
 
 export interface NewCollection {

@@ -1,8 +1,8 @@
 /** What a collection may be made of, checked before anything is written. Pure. */
 import type { AccountView } from '../../../protocol/account/records.js';
+import { isSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { placesIn } from './places.js';
-import { isSheetType } from './sample-sheet.js';
 
 export type NewElement = { identifier: string } & (
   | { dataset: string }

@@ -1,19 +1,11 @@
 /** Sample sheets: lists whose elements have a row of values each, checked against the columns as Galaxy checks them. Pure. */
 import type { SampleSheet } from '../../../protocol/account/entries.js';
+import { isSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { columnCheck, sheetEffort } from './sample-sheet-columns.js';
 
 /** All of it stands in one entry of the log, beside what else that says. */
 const BYTES_MAX = 48 * 1024;
-
-export function isSheetType(type: string): boolean {
-  return type === 'sample_sheet' || type.startsWith('sample_sheet:');
-}
-
-/** For tools a sample sheet is a list. */
-export function asList(type: string): string {
-  return isSheetType(type) ? type.replace('sample_sheet', 'list') : type;
-}
 
 /** `identifiers`: of the elements; undefined while nobody knows them. Error: `datasets/bad-collection`. */
 export function checkedSheet(

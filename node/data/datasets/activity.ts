@@ -3,8 +3,8 @@
  * would not learn that a dataset is paused before something else in the history changes.
  */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { type JobService, type LocalJobState, TERMINAL } from '../../jobs/job.js';
 import type { JobActivity, JobFollower } from './facts.js';
+import { type JobStateSource, type LocalJobState, TERMINAL } from './job-state.js';
 
 export class LocalJobActivity implements JobActivity {
   /** Job → milliseconds. Holds only jobs that have not ended, so the queue's bound is its bound. */
@@ -18,7 +18,7 @@ export class LocalJobActivity implements JobActivity {
   });
 
   constructor(
-    private readonly deps: { jobs: Pick<JobService, 'local' | 'onChange' | 'onForgotten'>; clock: Pick<Clock, 'now'> },
+    private readonly deps: { jobs: JobStateSource; clock: Pick<Clock, 'now'> },
     /** PeerId of this node. */
     readonly node?: string,
   ) {

@@ -12,7 +12,6 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { decodeText } from '../../formats/datatypes/text-encoding.js';
-import type { UnwantedJobs } from '../../jobs/dispatch/unwanted.js';
 import { type ChangeWriter, writerOf } from '../bulk/changes.js';
 import { datasetsIn } from '../collections/places.js';
 import type { IdSource } from '../histories/histories.js';
@@ -22,6 +21,7 @@ import { withFileDrafts } from './content-files.js';
 import type { ContentsPage, ContentsQuery } from './contents.js';
 import { copyDraft } from './copies.js';
 import { DatasetFiles, type DatasetFilesDeps } from './dataset-files.js';
+import type { DeletionListener } from './deletion-listener.js';
 import { datasetErrors } from './errors.js';
 import { type DatasetFacts, datasetFacts, historyItems, type ItemFacts, type JobActivity } from './facts.js';
 import { listItems } from './listing.js';
@@ -34,7 +34,7 @@ export interface DatasetsDeps extends DatasetFilesDeps {
   ids: IdSource;
   clock: Clock;
   activity: JobActivity;
-  unwanted: Pick<UnwantedJobs, 'deleted'>;
+  unwanted: DeletionListener;
   datatypes: Pick<Datatypes, 'get' | 'inspect' | 'sniff'>;
 }
 

@@ -1,5 +1,6 @@
 /** What can go wrong with datasets, collections and uploads. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
+import { INSPECTION_FAILED } from '../../formats/datatypes/inspection-error.js';
 
 export const datasetErrors = defineErrors('datasets', {
   'build-taken': {
@@ -86,11 +87,7 @@ export const datasetErrors = defineErrors('datasets', {
     say: 'The content of "{name}" is not on this node and could not be fetched.',
     mend: 'Try again in a moment; it comes when a node that holds it can be reached.',
   },
-  'not-seen': {
-    kind: 'unavailable',
-    say: 'The content of this dataset could not be looked at: {reason}.',
-    mend: 'Try again in a moment, or choose the datatype yourself.',
-  },
+  'not-seen': INSPECTION_FAILED,
   'too-many-checksums': {
     kind: 'too-many',
     say: '{max} checksums are being worked out here already.',

@@ -13,8 +13,8 @@ import {
   type JobRecord,
   metadataOf,
 } from '../../../protocol/account/records.js';
-import { isUpload, type JobState, jobState, type LocalJobState } from '../../jobs/job.js';
 import { datasetsIn, jobsMaking, type Population, populationOf } from '../collections/places.js';
+import { isUpload, type JobState, jobState, type LocalJobState } from './job-state.js';
 
 export const DATASET_STATES = [
   'new',

@@ -4,8 +4,8 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type AccountView, type JobRecord, lastChange } from '../../../protocol/account/records.js';
 import { FoldedView } from '../../../protocol/log/view.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
-import type { JobState } from '../../jobs/job.js';
 import { type JobRow, jobRow, jobRowsOf, oldestFirst } from './job-rows.js';
+import type { JobState } from './job-state.js';
 import { ranWith as ranWithIn, wantedInputs } from './same-inputs.js';
 
 export interface JobQuery {

@@ -5,9 +5,9 @@
  */
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
-import { isUpload } from '../../jobs/job.js';
 import { datasetsIn, jobsMaking } from '../collections/places.js';
 import type { CollectionFacts, ItemFacts } from '../datasets/facts.js';
+import { isUpload } from '../datasets/job-state.js';
 
 export interface NodeRef {
   src: 'hda' | 'hdca' | 'tool_request';

@@ -9,9 +9,9 @@ import {
 } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import { uuidOf } from '../../formats/uuid.js';
-import { lastingUri } from '../../jobs/submit/deferred.js';
 import { type Level, levelDrafts } from '../collections/collection-drafts.js';
 import { withFileDrafts } from '../datasets/content-files.js';
+import { lastingUri } from '../datasets/origin-uri.js';
 import { parseTime } from '../histories/query.js';
 import { type CollectionTree, type DatasetAttributes, FILES, type HistoryAttributes } from './attributes.js';
 import { keptJobs } from './kept-jobs.js';

@@ -5,7 +5,7 @@
 import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
-import { clip, fitOutcome, jsonBytes } from '../../jobs/outputs/outcome.js';
+import { clip, fitOutcome, jsonBytes } from '../datasets/outcome-size.js';
 import type { JobAttributes } from './attributes.js';
 
 /** Room for ids and the tool's name beside what it made and was given. */

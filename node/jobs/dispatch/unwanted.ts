@@ -10,6 +10,7 @@ import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { jobsMaking } from '../../data/collections/places.js';
+import type { Gone } from '../../data/datasets/deletion-listener.js';
 import { itemsIn } from '../../data/histories/item-walk.js';
 import type { JobService } from '../job.js';
 
@@ -18,11 +19,6 @@ export interface UnwantedJobsDeps {
   leases: LeaseSource;
   jobs: Pick<JobService, 'cancel'>;
   logger: Logger;
-}
-
-export interface Gone {
-  kind: 'dataset' | 'collection' | 'history' | 'account';
-  id: string;
 }
 
 const ENDING = 'ending jobs whose outputs were deleted';

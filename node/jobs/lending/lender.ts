@@ -10,8 +10,8 @@ import type { LentAttempt, Offer, Refusal, SlotAnswer, SlotQuestion } from '../.
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import { clip } from '../../data/datasets/outcome-size.js';
 import { readiness } from '../dispatch/readiness.js';
-import { clip } from '../outputs/outcome.js';
 import type { JobNote } from '../queue/queue.js';
 import { conversionsFor } from '../submit/conversions.js';
 import { newTracked, type TrackedJob } from '../tracked.js';

@@ -5,8 +5,8 @@
  */
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { FILES_INLINE_BYTES } from '../../data/datasets/content-files.js';
+import { jsonBytes } from '../../data/datasets/outcome-size.js';
 import { type FoundDataset, type FoundList, LIST_BYTES_MAX } from './found.js';
-import { jsonBytes } from './outcome.js';
 
 /** What a dataset may take without its files; the rest of the entry is for those and for ids. */
 const WORDS_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - FILES_INLINE_BYTES - 4 * 1024;

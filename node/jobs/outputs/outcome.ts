@@ -2,12 +2,10 @@
 import type { Content, ContentFile, JobOutcome, LinkedFile } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
-import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import { clip, fitOutcome, jsonBytes } from '../../data/datasets/outcome-size.js';
 import type { RunResult } from '../run-spec.js';
 import { isUndecided } from './collect.js';
 
-/** Room for what the log adds around a payload. */
-export const OUTCOME_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 2 * 1024;
 const LOG_CHARS_MAX = 8192;
 /** What an outcome takes besides its outputs: ids, times, a message. */
 const REST_BYTES = 4 * 1024;
@@ -160,39 +158,6 @@ export function heldIn({ blob, linked, size, more = [] }: AdoptedOutput): Pick<C
   return { files: [...primary, ...more], ...(linked ? { linked } : {}), size };
 }
 
-/**
- * Gives up what a person misses least until the entry fits: logs and command line beyond a few KiB first (escapes may
- * have made them six times as long), then peeks, metadata and words, the blobs of the inputs last. What the outputs are
- * is never given up; how many there can be is bounded when a job is submitted (`leastOutcomeBytes`).
- */
-export function fitOutcome(outcome: JobOutcome, bytesMax = OUTCOME_BYTES_MAX): JobOutcome {
-  const steps: ((outcome: JobOutcome) => JobOutcome)[] = [
-    (o) => ({
-      ...o,
-      stdout: clip(o.stdout, 2048),
-      stderr: clip(o.stderr, 2048),
-      commandLine: clip(o.commandLine, 4096),
-    }),
-    (o) => mapOutputs(o, (content) => ({ ...content, peek: clip(content.peek, 256), info: clip(content.info, 256) })),
-    (o) => mapOutputs(o, (content) => ({ ...content, metadata: {}, peek: '' })),
-    (o) => ({
-      ...o,
-      stdout: '',
-      stderr: '',
-      commandLine: clip(o.commandLine, 512),
-      message: clip(o.message ?? '', 512),
-    }),
-    (o) => mapOutputs(o, ({ createdFrom: _, ...content }) => ({ ...content, info: '', blurb: '' })),
-    ({ inputBlobs: _, toolVersion: __, ...o }) => ({ ...o, commandLine: '' }),
-  ];
-  let fitting = outcome;
-  for (const step of steps) {
-    if (jsonBytes(fitting) <= bytesMax) return fitting;
-    fitting = step(fitting);
-  }
-  return fitting;
-}
-
 /** What is left of an outcome that gave up all it could: the file of each output. */
 export function leastOutcomeBytes(outputs: readonly { name: string; extension: string }[]): number {
   return outputs.reduce(
@@ -208,22 +173,6 @@ const LEAST_OUTPUT_BYTES =
   }) -
   jsonBytes('') -
   1;
-
-export function jsonBytes(value: unknown): number {
-  return Buffer.byteLength(JSON.stringify(value));
-}
-
-/** At most `chars` UTF-16 units, never ending in half a character. */
-export function clip(text: string, chars: number): string {
-  if (text.length <= chars) return text;
-  const cut = text.slice(0, chars);
-  return /[\ud800-\udbff]$/.test(cut) ? cut.slice(0, -1) : cut;
-}
-
-function mapOutputs(outcome: JobOutcome, change: (content: Content) => Content): JobOutcome {
-  const outputs = Object.fromEntries(Object.entries(outcome.outputs).map(([name, it]) => [name, change(it)]));
-  return { ...outcome, outputs };
-}
 
 /** What is wrong with one uploaded file says nothing of those beside it. */
 function infoOf(output: RunResult['outputs'][number], result: RunResult, { createdFrom }: RunFacts): string {

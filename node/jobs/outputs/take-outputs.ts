@@ -6,11 +6,12 @@ import { sep } from 'node:path';
 import type { ContentFile, JobOutcome } from '../../../protocol/account/entries.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { clip, jsonBytes } from '../../data/datasets/outcome-size.js';
 import { outputsOf } from '../dispatch/prepared-run.js';
 import { type FoundFile, type RunOutputResult, type RunResult, type RunSpec, runPaths } from '../run-spec.js';
 import { fittedList } from './fitted-list.js';
 import { type FoundDataset, type FoundList, foundList, isNothing } from './found.js';
-import { type AdoptedOutput, clip, heldIn, jsonBytes } from './outcome.js';
+import { type AdoptedOutput, heldIn } from './outcome.js';
 
 /** Extra files of a whole job that its outcome tells; more of them go into the list. */
 const INLINE_FILES_MAX = 40;

@@ -1,6 +1,7 @@
 /** What a job's owner is told while it has no end: its place, why it waits, when it will start. */
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import type { LocalJobState, Prospect } from '../job.js';
+import type { LocalJobState } from '../../data/datasets/job-state.js';
+import type { Prospect } from '../job.js';
 import { describeTracked, type TrackedJob } from '../tracked.js';
 import { describeWait, expectedWaitMs, type RunTimes } from './estimate.js';
 import type { JobQueue } from './queue.js';

@@ -4,21 +4,10 @@
  */
 import type { Content } from '../../../protocol/account/entries.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
-import { isSourceUri } from '../../data/file-sources/file-sources.js';
-import { webUrl } from '../../remote/reach.js';
+import { lastingUri } from '../../data/datasets/origin-uri.js';
 import type { FileHash } from '../job.js';
 import type { RunFetch, RunOutputResult } from '../run-spec.js';
 import type { FetchFile } from './spool.js';
-
-/** What an outcome says of its uploads must fit into one entry. */
-export const ORIGIN_CHARS_MAX = 1024;
-
-/** An address that may be kept and shown to whoever may see the dataset; undefined: it holds a password, or is too long. */
-export function lastingUri(url: string): string | undefined {
-  const web = isSourceUri(url) ? undefined : webUrl(url);
-  const isSecret = web !== undefined && (web.username !== '' || web.password !== '');
-  return isSecret || url.length > ORIGIN_CHARS_MAX ? undefined : url;
-}
 
 /** Where an upload came from, and what was known of its bytes. */
 export function originOf({

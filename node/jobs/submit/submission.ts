@@ -5,18 +5,13 @@ import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { innerCollectionId, levelDrafts, levelFrom, type Member } from '../../data/collections/collection-drafts.js';
+import { isUpload } from '../../data/datasets/job-state.js';
+import { jsonBytes, OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
 import { uuidOf } from '../../formats/uuid.js';
 import { jobErrors } from '../errors.js';
-import {
-  type FetchSubmission,
-  type ImplicitCollection,
-  isUpload,
-  type Submission,
-  type SubmittedCollection,
-  type SubmittedJob,
-} from '../job.js';
+import type { FetchSubmission, ImplicitCollection, Submission, SubmittedCollection, SubmittedJob } from '../job.js';
 import { FOUND_MAX, foundName } from '../outputs/found.js';
-import { jsonBytes, leastOutcomeBytes, OUTCOME_BYTES_MAX } from '../outputs/outcome.js';
+import { leastOutcomeBytes } from '../outputs/outcome.js';
 import { nameTags } from './name-tags.js';
 
 /** Jobs that go to the log in one batch: a request for no more is accepted whole or not at all. */

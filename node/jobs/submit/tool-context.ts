@@ -7,7 +7,6 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { findPlace, NESTING_MAX, type Place, placesIn, populationOf } from '../../data/collections/places.js';
-import { asList, isSheetType } from '../../data/collections/sample-sheet.js';
 import type { ContentsPage, ContentsQuery } from '../../data/datasets/contents.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { NO_ACTIVITY } from '../../data/datasets/facts.js';
@@ -17,6 +16,7 @@ import { type LongPage, readElements } from '../../data/datasets/long-lists.js';
 import { itemsIn } from '../../data/histories/item-walk.js';
 import { compressionOf } from '../../formats/datatypes/prefix.js';
 import type { DataTable, DataTables } from '../../toolbox/data-tables/data-tables.js';
+import { asList, isSheetType } from '../../toolbox/parameters/collection-type.js';
 import type { ToolCollection, ToolContext, ToolDataset, ToolElement } from '../../toolbox/tool.js';
 
 export interface ToolContextDeps {

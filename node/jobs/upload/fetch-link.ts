@@ -3,6 +3,7 @@
  * and no more of it is read than a person would wait for: it is linked because it is large.
  */
 import { rm, symlink } from 'node:fs/promises';
+import { jsonBytes } from '../../data/datasets/outcome-size.js';
 import { type FileSource, sourceUri } from '../../data/file-sources/file-sources.js';
 import { linkablePlace, stampOf } from '../../data/file-sources/linked-files.js';
 import { openInFolder } from '../../data/file-sources/source-folder.js';
@@ -13,7 +14,6 @@ import { textForm } from '../../formats/datatypes/text-encoding.js';
 import { sourceErrors } from '../../remote/errors.js';
 import type { FileHash } from '../job.js';
 import { inspectOutput } from '../outputs/collect.js';
-import { jsonBytes } from '../outputs/outcome.js';
 import type { RunFetch, RunOutputResult } from '../run-spec.js';
 import { checkClaim, isTextType } from './upload-claims.js';
 

@@ -4,15 +4,22 @@
  */
 
 import type { Command } from '../../../protocol/calls/register.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { Lineage } from '../../../protocol/runtime/store/lineage.js';
+import type { Store } from '../../../protocol/runtime/store/store.js';
 import { orAborted, within } from '../../../protocol/runtime/waiting/deadline.js';
+import type { NodeKey } from '../../../protocol/trust/identity.js';
 import { checkLeaseFor } from '../../../protocol/trust/lease.js';
 import type { DirectoryAccount } from '../../accounts/directory.js';
-import type { NodeCore } from '../../app/core.js';
+import type { HeldLeases } from '../../accounts/held-leases.js';
 import { type ClaimsDeps, claimOwn } from './claims.js';
 import type { Homecoming } from './failback.js';
 import type { AccountUploads } from './hand-over.js';
 import type { Homes } from './homes.js';
+import type { Origins } from './origins.js';
 import { type ReminderDeps, remindAfterArrival, remindDirectory } from './reminder.js';
 
 /** Note of the coordinator's term in which it was told everything. */
@@ -21,7 +28,16 @@ const TERM = 'term';
 const PACK_UPLOADS_MS = 10_000;
 
 export interface AssignmentsDeps {
-  core: NodeCore;
+  core: {
+    key: Pick<NodeKey, 'peerId'>;
+    store: Store;
+    log: AccountLog;
+    lineage: Lineage;
+    leases: HeldLeases;
+    origins: Pick<Origins, 'note'>;
+    localDirectory: ClaimsDeps['own'];
+    runtime: { clock: Clock; logger: Logger };
+  };
   /** PeerId of the coordinator: leases of nobody else count. */
   coordinator: string;
   homes: Pick<Homes, 'beginCheck' | 'confirm' | 'reconcile' | 'leave' | 'adopt' | 'status'>;

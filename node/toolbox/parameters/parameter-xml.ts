@@ -1,12 +1,12 @@
 /** `<inputs>` → parameters. What a parameter may hold is decided here, once; parameters.ts only applies it. */
 
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { asList } from '../../data/collections/sample-sheet.js';
 import { malformed, type Spot, unsupported } from '../errors.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolParameter } from '../tool.js';
 import type { ProfileRules } from '../wrapper/profile.js';
 import { element, elements, flag, isElement, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { asList } from './collection-type.js';
 import { type DynamicOptions, dynamicOptionsOf, optionsOf, optionTreeOf } from './options-xml.js';
 import { heldFloat, pythonFloat } from './python-number.js';
 import { defaultSanitize, noSanitize, parseSanitizer, type Sanitize } from './sanitizer.js';

@@ -7,7 +7,7 @@ import { Sessions } from '../../../coordinator/directory/sessions.js';
 import { isAcceptableHash, SignIn } from '../../../coordinator/directory/sign-in.js';
 import { SpentTokens } from '../../../coordinator/directory/spent.js';
 import { Homes } from '../../../coordinator/homes/homes.js';
-import { Locks } from '../../../coordinator/locks.js';
+import { Locks } from '../../../coordinator/legacy.js';
 import { hasLeftLongAgo, type PeerRow } from '../../../coordinator/members/peer.js';
 import { Registry } from '../../../coordinator/members/registry.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { clip, fitOutcome, fromRun, jsonBytes, type RunFacts } from '../../../../node/jobs/outputs/outcome.js';
+import { clip, fitOutcome, jsonBytes } from '../../../../node/data/datasets/outcome-size.js';
+import { fromRun, type RunFacts } from '../../../../node/jobs/outputs/outcome.js';
 import type { RunResult } from '../../../../node/jobs/run-spec.js';
 import { entrySchemas, type JobOutcome } from '../../../../protocol/account/entries.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../../protocol/wire/limits.js';

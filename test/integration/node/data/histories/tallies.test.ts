@@ -6,13 +6,13 @@ import type { ContentsQuery } from '../../../../../node/data/datasets/contents.j
 import { UPDATE_TIME_SLACK_MS } from '../../../../../node/data/datasets/contents.js';
 import type { JobActivity } from '../../../../../node/data/datasets/facts.js';
 import { type JobQuery, newestFirst, selectJobs } from '../../../../../node/data/datasets/job-queries.js';
+import { type JobState, jobState, type LocalJobState } from '../../../../../node/data/datasets/job-state.js';
 import { listItems } from '../../../../../node/data/datasets/listing.js';
 import { longPage } from '../../../../../node/data/datasets/long-lists.js';
 import { Backlog, RECORDS_PER_TURN } from '../../../../../node/data/histories/backlog.js';
 import { Histories } from '../../../../../node/data/histories/histories.js';
 import { RowBlocks } from '../../../../../node/data/histories/row-blocks.js';
 import { historyChangedAt, historyStats } from '../../../../../node/data/histories/stats.js';
-import { type JobState, jobState, type LocalJobState } from '../../../../../node/jobs/job.js';
 import { patchesOf } from '../../../../../protocol/account/entries.js';
 import { type Draft, stampOf } from '../../../../../protocol/account/entry.js';
 import type { HistoryRecord, JobRecord } from '../../../../../protocol/account/records.js';

@@ -1,0 +1,14 @@
+/** Decides which source URLs may be stored with a dataset. */
+
+import { webUrl } from '../../remote/reach.js';
+import { isSourceUri } from '../file-sources/file-sources.js';
+
+/** What an outcome says of its uploads must fit into one entry. */
+export const ORIGIN_CHARS_MAX = 1024;
+
+/** An address that may be kept and shown to whoever may see the dataset; undefined: it holds a password, or is too long. */
+export function lastingUri(url: string): string | undefined {
+  const web = isSourceUri(url) ? undefined : webUrl(url);
+  const isSecret = web !== undefined && (web.username !== '' || web.password !== '');
+  return isSecret || url.length > ORIGIN_CHARS_MAX ? undefined : url;
+}

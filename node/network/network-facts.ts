@@ -1,0 +1,61 @@
+/** What a member node knows about its network, as input for status pages and metrics. */
+import type { PeerStatus } from '../../protocol/calls/register.js';
+import type { Liveness } from '../../protocol/membership/liveness.js';
+import type { LaneCounts } from '../../protocol/runtime/p2p/host.js';
+import type { RepairCount } from './replication/blob-replicator.js';
+import type { MissingHolder } from './replication/holder-watch.js';
+import type { Holder } from './replication/holders.js';
+
+/** What the network's door knows; plain values, so that nothing of it is held on to. */
+export interface NetworkFacts {
+  name: string;
+  /** The network's address for users. */
+  url: string;
+  /** The coordinator hears this node, and is heard. */
+  registered: boolean;
+  /** When the coordinator was last heard, ms since 1970; 0: never since the start. */
+  heardAt: number;
+  /** Why the coordinator refuses this node, while it does. */
+  problem: string | undefined;
+  /** Undefined until it has welcomed this start. */
+  coordinatorVersion?: string | undefined;
+  /** Whether browsers reach this node's own address, by the coordinator's trial. */
+  reachable: { ok: boolean; reason: string } | undefined;
+  /** For `galaxy-node doctor`. */
+  diagnosis?: Diagnosis;
+  holders: readonly Holder[];
+  /** Accounts that were served in place of their home, and are not handed back yet. */
+  guests?: number;
+  statuses: readonly PeerStatus[];
+  repair?: RepairStatus;
+  /** By the coordinator's word, and while it is away by that of the members. */
+  livenessOf?: (peer: string) => Liveness | undefined;
+  /** Changes of an account at home here that only another node has, as far as it is known. */
+  waitingFor?: (account: string) => readonly WaitingElsewhere[];
+}
+
+export interface Diagnosis {
+  /** Why the last registration failed; null while the node is registered. */
+  failure: string | null;
+  /** How far this machine's clock is ahead of the coordinator's; null before that was heard. */
+  clockAheadMs: number | null;
+  /** Null: the member list has no credential of this node. */
+  credential: { issuedAt: number; expiresAt: number } | null;
+  /** Missing when it is switched off. */
+  fastLane?: LaneCounts | undefined;
+}
+
+export interface RepairStatus extends RepairCount {
+  /** Holders whose copies do not count, because they do not answer. */
+  missing: MissingHolder[];
+  /** Since a holder was last asked about all that it has confirmed; null: none was yet. Older versions do not say. */
+  comparedAgoMs?: number | null;
+}
+
+export interface WaitingElsewhere {
+  /** Who has them. */
+  name: string;
+  changes: number;
+  /** For people: "2 datasets and 1 history". */
+  what: string;
+}
