@@ -5,6 +5,8 @@ import { isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.j
 import { readSource } from '../../data/file-sources/sources.js';
 import { type ReadStore, readStore, storeFrom } from '../../data/model-store/read.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
+import { refusePrivate } from '../../jobs/upload/plan.js';
+import type { PlannedSource } from '../../jobs/upload/planned-item.js';
 import { download } from '../../remote/download.js';
 import type { requireAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
@@ -13,7 +15,7 @@ import { type FormBody, jsonField, releaseAll } from '../http/form-body.js';
 import { parse } from '../http/validation.js';
 import { jobSummary } from '../serializers/job.js';
 import { uploadReference } from '../uploads/fetch-request.js';
-import { type PlannedSource, refusePrivate, urlSource } from '../uploads/upload-source.js';
+import { urlSource } from '../uploads/upload-source.js';
 
 export type ImportUses =
   | 'accounts'

@@ -4,6 +4,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import type { ToolRunResult } from '../../jobs/submit/run-tool.js';
 import { readChoices, toolContext } from '../../jobs/submit/tool-context.js';
 import { CONVERTER_INPUT } from '../../toolbox/conversions.js';
 import { parameterSchema } from '../../toolbox/parameters/parameter-schema.js';
@@ -26,7 +27,7 @@ import { isListed, sectionsWithTools, testToolIds } from '../serializers/tool-pa
 import { toolTest } from '../serializers/tool-tests.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveItems, submitUpload } from '../uploads/uploads.js';
-import { findTool, type Ran, runTool } from './run-tool.js';
+import { findTool, runTool } from './run-tool.js';
 
 /** What the client sends to have a dataset, or all of a collection, converted. */
 const conversionBody = z.object({
@@ -311,7 +312,7 @@ function runAnswer(
   { datasets, collections, datatypes, jobs, toolbox }: Pick<ApiDeps, Uses>,
   account: string,
   view: AccountView,
-  { jobs: submitted, implicit }: Ran,
+  { jobs: submitted, implicit }: ToolRunResult,
 ) {
   const first = submitted[0] && view.get('job', submitted[0].job);
   const collectionsOf = (named: Record<string, string> | undefined) =>

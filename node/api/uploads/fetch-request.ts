@@ -13,19 +13,12 @@ import { uploadErrors } from '../../data/datasets/errors.js';
 import { assignFiles, compositeFiles, compositePage } from '../../formats/datatypes/composite.js';
 import type { ExtraFile, FetchArchive, FetchCollection, FileHash } from '../../jobs/job.js';
 import { FETCH_ITEMS_MAX } from '../../jobs/submit/submission.js';
+import type { PlannedItem, PlannedPlace, PlannedSource } from '../../jobs/upload/planned-item.js';
 import { tagTexts } from '../http/tag-texts.js';
 import { flag, parse } from '../http/validation.js';
-import {
-  nameOf,
-  type PlannedItem,
-  type PlannedPlace,
-  type PlannedSource,
-  sourceFields,
-  sourceOf,
-} from './upload-source.js';
+import { nameOf, sourceFields, sourceOf } from './upload-source.js';
 
 export { planLegacyUpload } from './upload-form.js';
-export type { PlannedItem } from './upload-source.js';
 
 export interface PlannedFetch {
   items: PlannedItem[];

@@ -1,8 +1,9 @@
 /** The flat inputs of upload1, Galaxy's older form of an upload, as a list of items. Pure. */
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
+import type { PlannedItem } from '../../jobs/upload/planned-item.js';
 import { flag, parse } from '../http/validation.js';
-import { PASTED, type PlannedItem, urlSource, urlsIn } from './upload-source.js';
+import { PASTED, urlSource, urlsIn } from './upload-source.js';
 
 const ITEMS_MAX = 1000;
 

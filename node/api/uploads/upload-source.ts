@@ -2,37 +2,9 @@
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import { isSourceUri } from '../../data/file-sources/file-sources.js';
-import type { ExtraFile, FetchItem } from '../../jobs/job.js';
-import type { Remote } from '../../remote/download.js';
-import { hostOf, refusalOf, webUrl } from '../../remote/reach.js';
-
-export type PlannedSource =
-  | { kind: 'upload'; index: number }
-  | { kind: 'text'; text: string | Uint8Array }
-  | ({ kind: 'url' } & Remote);
-
-export type PlannedItem = Omit<FetchItem, 'source' | 'name' | 'extra' | 'place' | 'history' | 'link'> & {
-  /** Empty: the file's own. */
-  name: string;
-  source: PlannedSource;
-  extra?: ExtraFile<PlannedSource>[];
-  place?: PlannedPlace | undefined;
-  /** Whether it is to stay where it is. Undefined: as its file source has it. */
-  link?: boolean | undefined;
-  /** In a library: the names of the folders around it, from the one that is uploaded into. */
-  folders?: string[];
-};
-
-export interface PlannedPlace {
-  collection?: string;
-  /** It goes into a library, where the lists around it are folders. */
-  inLibrary?: boolean;
-  /** The lists around it, from the outermost. */
-  around: string[];
-  /** Its own name is one more; an archive may be a list itself. */
-  isNamed: boolean;
-  mayFail?: boolean;
-}
+import { shortenUrl } from '../../jobs/upload/plan.js';
+import type { PlannedSource } from '../../jobs/upload/planned-item.js';
+import { webUrl } from '../../remote/reach.js';
 
 export const PASTED = 'Pasted Entry';
 
@@ -93,24 +65,12 @@ export function urlSource(text: string, headers: Record<string, string> = {}): P
   const url = trimmed.length > 10_000 ? undefined : webUrl(trimmed);
   if (url === undefined) {
     throw uploadErrors('by-url', {
-      url: shortened(text),
+      url: shortenUrl(text),
       reason: 'it does not begin with http://, https://, gxfiles:// or base64://',
     });
   }
   const own = Object.entries(headers).filter(([name]) => !OWN_HEADERS.test(name));
   return { kind: 'url', url: url.href, ...(own.length > 0 ? { headers: Object.fromEntries(own) } : {}) };
-}
-
-/** An address that nobody needs to look up is judged before anything is begun. Error: `uploads/by-url`. */
-export function refusePrivate(source: PlannedSource, privateHosts: readonly string[]): void {
-  const url = source.kind === 'url' ? webUrl(source.url) : undefined;
-  if (url === undefined) return;
-  const host = hostOf(url);
-  const isLocal = /^localhost$|\.localhost$/i.test(host);
-  if (!isLocal && !/^[\d.]+$|:/.test(host)) return;
-  const reason = refusalOf(privateHosts, host, [isLocal ? '127.0.0.1' : host]);
-  if (reason !== undefined)
-    throw uploadErrors('by-url', { url: shortened(source.kind === 'url' ? source.url : ''), reason });
 }
 
 /** As people name the file: the last part of the path. */
@@ -132,8 +92,4 @@ export function urlsIn(text: string): string[] | undefined {
   const first = text.trimStart().split('\n', 1)[0] ?? '';
   if (!URL_LINE.test(first)) return undefined;
   return text.split(/\r\n|\n|\r/).flatMap((line) => (URL_LINE.test(line) ? [line.trim()] : []));
-}
-
-function shortened(url: string): string {
-  return url.trim().slice(0, 100);
 }

@@ -1,16 +1,11 @@
 /** /api/upload/resumable_upload (TUS) and /api/tools/fetch */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { misfitOf } from '../../data/collections/new-collection.js';
-import { datasetErrors, uploadErrors } from '../../data/datasets/errors.js';
-import { lastingUri, ORIGIN_CHARS_MAX } from '../../data/datasets/origin-uri.js';
-import { type FileSource, isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.js';
-import { linkablePlace } from '../../data/file-sources/linked-files.js';
-import type { UploadedFile } from '../../data/uploads/uploads.js';
-import { UPLOAD_PATH } from '../../data/uploads/uploads.js';
-import type { FetchItem, FetchPlace, FetchSubmission, UploadSource } from '../../jobs/job.js';
-import { sourceErrors } from '../../remote/errors.js';
+import { UPLOAD_PATH, type UploadedFile } from '../../data/uploads/uploads.js';
+import type { FetchItem, FetchSubmission } from '../../jobs/job.js';
+import { checkShape, resolveUpload } from '../../jobs/upload/plan.js';
+import type { PlannedItem } from '../../jobs/upload/planned-item.js';
+import { submitWithFiles } from '../../jobs/upload/submit-files.js';
 import { isNobody, requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -23,7 +18,6 @@ import { jobSummary } from '../serializers/job.js';
 import { planTargets, uploadReference } from './fetch-request.js';
 import { withServerFiles } from './server-files.js';
 import { inGalaxysShape } from './tus-answers.js';
-import { type PlannedItem, type PlannedPlace, type PlannedSource, refusePrivate } from './upload-source.js';
 
 export type UploadUses =
   | 'options'
@@ -102,117 +96,31 @@ function lengthOf(request: FastifyRequest): number {
 }
 
 /**
- * Which file each item means; uploads made before are added to `files`, so that a refusal gives them back.
- * Errors: `datasets/unknown-datatype`, `file-sources/unknown`, `file-sources/bad-path`, and those of a claim.
+ * Calls `resolveUpload` with the files of a form. Resumable uploads that the form refers to are added to `files`, so that
+ * the route releases them if the request is rejected.
  */
 export async function resolveItems(
-  { uploads, datatypes, options, identity }: Pick<ApiDeps, 'uploads' | 'datatypes' | 'options' | 'identity'>,
+  deps: Pick<ApiDeps, 'uploads' | 'datatypes' | 'options' | 'identity'>,
   caller: Pick<ReturnType<typeof requireHistory>, 'account' | 'via'>,
   planned: readonly PlannedItem[],
   fields: Record<string, unknown>,
   files: Map<string, UploadedFile>,
 ): Promise<FetchItem[]> {
-  const items: FetchItem[] = [];
-  // All of them before anything is taken.
-  const extensions = planned.map(({ extension }) => knownExtension(datatypes, extension));
-  for (const { source, extra = [] } of planned) {
-    for (const one of [source, ...extra.map((file) => file.source)]) {
-      refusePrivate(one, options['uploads.privateHosts']);
-      if (one.kind !== 'url' || !isSourceUri(one.url)) continue;
+  return resolveUpload(deps, planned, {
+    requireFileSourceAccess() {
       if (isNobody(caller)) throw apiErrors('sign-in-needed');
-      sourcePlace(options['uploads.fileSources'], one.url);
-    }
-  }
-  const isDeferred = planned.map(mayWait);
-  const isLinked = planned.map((one, index) => !isDeferred[index] && staysThere(options['uploads.fileSources'], one));
-  const resolved = async (source: PlannedSource): Promise<{ source: UploadSource; name?: string }> => {
-    if (source.kind !== 'upload') return { source };
-    const field = `files_${source.index}|file_data`;
-    let file = files.get(field);
-    if (file === undefined) {
-      const { session_id: session, name } = parse(uploadReference, jsonField(fields[field], field));
-      file = await uploads.claim(caller.account, session, name ?? undefined);
-      files.set(field, file);
-    }
-    return { source: { kind: 'file', path: file.path }, name: file.name };
-  };
-  for (const [index, one] of planned.entries()) {
-    const { extra = [], place, folders: _folders, link: _link, isDeferred: _isDeferred, ...item } = one;
-    const { source, name: own = '' } = await resolved(item.source);
-    const name = item.name || own;
-    const more: NonNullable<FetchItem['extra']> = [];
-    for (const one of extra) more.push({ ...one, source: (await resolved(one.source)).source });
-    items.push({
-      ...item,
-      name,
-      extension: extensions[index] as string,
-      source,
-      ...(isDeferred[index] ? { isDeferred: true } : {}),
-      ...(item.source.kind === 'upload' && own ? { createdFrom: own } : {}),
-      ...(isLinked[index] ? { link: { node: identity.peerId, nodeName: identity.name.slice(0, 255) } } : {}),
-      ...(place ? { place: placeOf(place, name) } : {}),
-      ...(more.length > 0 ? { extra: more } : {}),
-    });
-  }
-  return items;
-}
-
-/**
- * Whether a file is left behind its URL until somebody needs it. What was sent along is here already, and there is nothing
- * to wait for. Error: `uploads/bad-request` for what could not be fetched later.
- */
-function mayWait({ isDeferred, source, archive, extra = [] }: PlannedItem): boolean {
-  if (!isDeferred || source.kind !== 'url') return false;
-  const refuse = (reason: string) => uploadErrors('bad-request', { reason });
-  if (archive || extra.length > 0) throw refuse('an archive, or a file with others beside it, cannot be deferred');
-  if (source.headers || source.form || lastingUri(source.url) === undefined) {
-    throw refuse(
-      `only a URL without password and headers, of at most ${ORIGIN_CHARS_MAX} characters, can be deferred: it is kept with the dataset`,
-    );
-  }
-  return true;
-}
-
-/**
- * Whether a file is linked and not copied: as the request has it, or as its source. Error: `file-sources/not-linked` for
- * what has no place of its own to stay at.
- */
-function staysThere(sources: readonly FileSource[], { source, link, archive, extra = [], name }: PlannedItem): boolean {
-  if (link === false) return false;
-  const uri = source.kind === 'url' && isSourceUri(source.url) ? source.url : undefined;
-  const isWhole = archive === undefined && extra.length === 0;
-  if (link === undefined) {
-    const place = uri === undefined ? undefined : sourcePlace(sources, uri).source;
-    return isWhole && place !== undefined && 'folder' in place && (place.linked ?? false);
-  }
-  const refuse = (reason: string) => sourceErrors('not-linked', { uri: uri ?? (name || 'The file'), reason });
-  if (uri === undefined) throw refuse('it is in no folder of this server');
-  if (!isWhole) throw refuse('what is in an archive, or has files beside it, is copied');
-  linkablePlace(sources, uri);
-  return true;
-}
-
-function placeOf({ around, isNamed, inLibrary: _inLibrary, ...place }: PlannedPlace, name: string): FetchPlace {
-  return { ...place, identifiers: isNamed ? [...around, name] : around };
-}
-
-/** What can be known before the files are here. Error: `datasets/bad-collection`. */
-export function checkShape(collection: string, type: string, items: readonly FetchItem[]): void {
-  const members = items.filter(({ place }) => place?.collection === collection);
-  if (members.some(({ archive }) => archive !== undefined)) return;
-  const misfit = misfitOf(
-    type,
-    members.map(({ place }) => place?.identifiers ?? []),
-  );
-  if (misfit !== undefined) throw datasetErrors('bad-collection', { reason: misfit });
-}
-
-/** As the datatype itself is written. */
-function knownExtension(datatypes: Pick<ApiDeps['datatypes'], 'get'>, extension: string): string {
-  if (extension === 'auto' || extension === '_sniff_') return 'auto';
-  const known = datatypes.get(extension);
-  if (known === undefined) throw datasetErrors('unknown-datatype', { extension });
-  return known.extension;
+    },
+    async claimFile(index) {
+      const field = `files_${index}|file_data`;
+      let file = files.get(field);
+      if (file === undefined) {
+        const { session_id: session, name } = parse(uploadReference, jsonField(fields[field], field));
+        file = await deps.uploads.claim(caller.account, session, name ?? undefined);
+        files.set(field, file);
+      }
+      return file;
+    },
+  });
 }
 
 export async function submitUpload(
@@ -225,14 +133,7 @@ export async function submitUpload(
     job,
     outputs,
     collections: made = {},
-  } = await jobs.submitFetch(account, { ...submission, request }).catch((error: unknown) => {
-    // Perhaps accepted: a job that is there when the store was opened again needs its files.
-    if (isDomainError(error, 'store/unknown')) files.clear();
-    throw error;
-  });
-  // From here on the files are the job's.
-  for (const file of files.values()) file.accepted?.();
-  files.clear();
+  } = await submitWithFiles(jobs, account, { ...submission, request }, files);
   const record = view.get('job', job);
   return {
     outputs: Object.entries(outputs).map(([name, id]) =>

@@ -6,6 +6,7 @@ import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/ent
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
+import { checkShape } from '../../jobs/upload/plan.js';
 import { readReferences } from '../../toolbox/parameters/data-reference.js';
 import { installHint } from '../../toolbox/shed/names.js';
 import { toolAddress } from '../../toolbox/tool-address.js';
@@ -23,7 +24,7 @@ import { apiErrors } from '../http/errors.js';
 import { entityId, flag, parse } from '../http/validation.js';
 import { planTargets } from '../uploads/fetch-request.js';
 import { type RemoteThing, remoteThing, targetsOf } from '../uploads/landing-files.js';
-import { checkShape, resolveItems, submitUpload, type UploadUses } from '../uploads/uploads.js';
+import { resolveItems, submitUpload, type UploadUses } from '../uploads/uploads.js';
 
 const object = z.record(z.string(), z.json());
 

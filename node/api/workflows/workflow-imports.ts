@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { refusePrivate } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
 import { installHint } from '../../toolbox/shed/names.js';
 import { findIn } from '../../workflows/from-editor.js';
@@ -20,7 +21,6 @@ import { apiErrors } from '../http/errors.js';
 import { type FormBody, jsonField, readForm, releaseAll } from '../http/form-body.js';
 import { entityId, flag, parse } from '../http/validation.js';
 import { workflowSummary } from '../serializers/workflow.js';
-import { refusePrivate } from '../uploads/upload-source.js';
 import { byNumbers, extractByNumbers } from './workflow-extraction.js';
 import { stepModelDeps, type WorkflowUses, withVersion } from './workflows.js';
 

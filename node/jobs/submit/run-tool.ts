@@ -1,0 +1,74 @@
+/** Runs a tool for a user: validates the inputs, plans the jobs and submits them. */
+
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { Mail } from '../../accounts/mail/mail.js';
+import type { Collections } from '../../data/collections/collections.js';
+import type { Tool, Toolbox } from '../../toolbox/tool.js';
+import type { JobService, SubmittedJob } from '../job.js';
+import type { JobNotices } from '../notices.js';
+import { doneBefore } from './job-cache.js';
+import { type ToolContextDeps, toolContext } from './tool-context.js';
+import { planInTurns } from './tool-run.js';
+
+export interface ToolRunResult {
+  jobs: readonly SubmittedJob[];
+  /** Output name → the collection that all of them make together. */
+  implicit?: Record<string, string> | undefined;
+}
+
+export interface ToolRunDeps extends ToolContextDeps {
+  toolbox: Toolbox;
+  jobs: Pick<JobService, 'submit'>;
+  collections: Pick<Collections, 'create' | 'update'>;
+  notices: Pick<JobNotices, 'ask'>;
+  mail: Pick<Mail, 'isOn'>;
+}
+
+export interface ToolRunRequest {
+  /** The id of the request, for the log. */
+  id: string;
+  history: string;
+  tool: Tool;
+  inputs: JsonObject;
+  usesJobCache: boolean;
+  isMailWanted(): boolean;
+  /** Reads the id of the failed job to replace. Called after planning, so that parameter errors are reported first. */
+  replacedJob(): string | undefined;
+}
+
+/** @returns The submitted jobs, or a message for each invalid parameter, in which case nothing was submitted. */
+export async function submitToolRun(
+  deps: ToolRunDeps,
+  caller: { account: string; view: AccountView },
+  request: ToolRunRequest,
+): Promise<ToolRunResult | { errors: Record<string, string> }> {
+  const { history, tool, inputs } = request;
+  const plan = await planInTurns(deps.toolbox, tool, inputs, toolContext(caller.view, history, deps));
+  if ('errors' in plan) return plan;
+  if (plan.submissions.length === 0) {
+    const made: Record<string, string> = {};
+    for (const { output, label: name, collectionType: type, hidden } of plan.implicit) {
+      const nothing = { elements: [], copyElements: false, hideSource: false };
+      const { id } = await deps.collections.create(caller.account, { history, name, type, ...nothing });
+      if (hidden) await deps.collections.update(caller.account, id, { visible: false });
+      made[output] = id;
+    }
+    return { jobs: [], implicit: made };
+  }
+  const replaces = request.replacedJob();
+  const isReused = request.usesJobCache && replaces === undefined && tool.dataManager === undefined;
+  const submissions = isReused ? await doneBefore(caller.view, plan.submissions) : plan.submissions;
+  const jobs = await deps.jobs.submit(caller.account, submissions, plan.implicit, {
+    replaces,
+    request: request.id,
+  });
+  if (request.isMailWanted() && deps.mail.isOn && jobs.length > 0) {
+    await deps.notices.ask(
+      caller.account,
+      jobs.map(({ job }) => job),
+    );
+  }
+  // Every job of a request names the same implicit collections.
+  return { jobs, implicit: jobs[0]?.implicit };
+}

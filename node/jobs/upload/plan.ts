@@ -1,0 +1,148 @@
+/** Checks the planned items of an upload, and decides for each whether it is copied, linked or deferred. */
+import { misfitOf } from '../../data/collections/new-collection.js';
+import { datasetErrors, uploadErrors } from '../../data/datasets/errors.js';
+import { lastingUri, ORIGIN_CHARS_MAX } from '../../data/datasets/origin-uri.js';
+import { type FileSource, isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.js';
+import { linkablePlace } from '../../data/file-sources/linked-files.js';
+import type { UploadedFile } from '../../data/uploads/uploads.js';
+import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { sourceErrors } from '../../remote/errors.js';
+import { hostOf, refusalOf, webUrl } from '../../remote/reach.js';
+import type { FetchItem, FetchPlace, UploadSource } from '../job.js';
+import type { PlannedItem, PlannedPlace, PlannedSource } from './planned-item.js';
+
+export interface UploadPlanDeps {
+  datatypes: Pick<Datatypes, 'get'>;
+  options: { 'uploads.privateHosts': readonly string[]; 'uploads.fileSources': readonly FileSource[] };
+  identity: { name: string; peerId: string };
+}
+
+export interface UploadRequest {
+  /** Throws unless the sender may read this node's file sources. */
+  requireFileSourceAccess(): void;
+  /** Claims the file that the request sent, or referred to, at this index. */
+  claimFile(index: number): Promise<Pick<UploadedFile, 'path' | 'name'>>;
+}
+
+/**
+ * Turns planned items into the items of an upload job.
+ * @throws `datasets/unknown-datatype`, `uploads/by-url`, `uploads/bad-request`, `file-sources/*`, and what `request` throws.
+ */
+export async function resolveUpload(
+  { datatypes, options, identity }: UploadPlanDeps,
+  planned: readonly PlannedItem[],
+  request: UploadRequest,
+): Promise<FetchItem[]> {
+  const items: FetchItem[] = [];
+  // Every item is checked before any file is claimed.
+  const extensions = planned.map(({ extension }) => knownExtension(datatypes, extension));
+  for (const { source, extra = [] } of planned) {
+    for (const one of [source, ...extra.map((file) => file.source)]) {
+      refusePrivate(one, options['uploads.privateHosts']);
+      if (one.kind !== 'url' || !isSourceUri(one.url)) continue;
+      request.requireFileSourceAccess();
+      sourcePlace(options['uploads.fileSources'], one.url);
+    }
+  }
+  const isDeferred = planned.map(mayWait);
+  const isLinked = planned.map((one, index) => !isDeferred[index] && staysThere(options['uploads.fileSources'], one));
+  const resolved = async (source: PlannedSource): Promise<{ source: UploadSource; name?: string }> => {
+    if (source.kind !== 'upload') return { source };
+    const file = await request.claimFile(source.index);
+    return { source: { kind: 'file', path: file.path }, name: file.name };
+  };
+  for (const [index, one] of planned.entries()) {
+    const { extra = [], place, folders: _folders, link: _link, isDeferred: _isDeferred, ...item } = one;
+    const { source, name: own = '' } = await resolved(item.source);
+    const name = item.name || own;
+    const more: NonNullable<FetchItem['extra']> = [];
+    for (const one of extra) more.push({ ...one, source: (await resolved(one.source)).source });
+    items.push({
+      ...item,
+      name,
+      extension: extensions[index] as string,
+      source,
+      ...(isDeferred[index] ? { isDeferred: true } : {}),
+      ...(item.source.kind === 'upload' && own ? { createdFrom: own } : {}),
+      ...(isLinked[index] ? { link: { node: identity.peerId, nodeName: identity.name.slice(0, 255) } } : {}),
+      ...(place ? { place: placeOf(place, name) } : {}),
+      ...(more.length > 0 ? { extra: more } : {}),
+    });
+  }
+  return items;
+}
+
+/**
+ * Whether a file is left behind its URL until somebody needs it. What was sent along is here already, and there is nothing
+ * to wait for. Error: `uploads/bad-request` for what could not be fetched later.
+ */
+function mayWait({ isDeferred, source, archive, extra = [] }: PlannedItem): boolean {
+  if (!isDeferred || source.kind !== 'url') return false;
+  const refuse = (reason: string) => uploadErrors('bad-request', { reason });
+  if (archive || extra.length > 0) throw refuse('an archive, or a file with others beside it, cannot be deferred');
+  if (source.headers || source.form || lastingUri(source.url) === undefined) {
+    throw refuse(
+      `only a URL without password and headers, of at most ${ORIGIN_CHARS_MAX} characters, can be deferred: it is kept with the dataset`,
+    );
+  }
+  return true;
+}
+
+/**
+ * Whether a file is linked and not copied: as the request has it, or as its source. Error: `file-sources/not-linked` for
+ * what has no place of its own to stay at.
+ */
+function staysThere(sources: readonly FileSource[], { source, link, archive, extra = [], name }: PlannedItem): boolean {
+  if (link === false) return false;
+  const uri = source.kind === 'url' && isSourceUri(source.url) ? source.url : undefined;
+  const isWhole = archive === undefined && extra.length === 0;
+  if (link === undefined) {
+    const place = uri === undefined ? undefined : sourcePlace(sources, uri).source;
+    return isWhole && place !== undefined && 'folder' in place && (place.linked ?? false);
+  }
+  const refuse = (reason: string) => sourceErrors('not-linked', { uri: uri ?? (name || 'The file'), reason });
+  if (uri === undefined) throw refuse('it is in no folder of this server');
+  if (!isWhole) throw refuse('what is in an archive, or has files beside it, is copied');
+  linkablePlace(sources, uri);
+  return true;
+}
+
+function placeOf({ around, isNamed, inLibrary: _inLibrary, ...place }: PlannedPlace, name: string): FetchPlace {
+  return { ...place, identifiers: isNamed ? [...around, name] : around };
+}
+
+/** What can be known before the files are here. Error: `datasets/bad-collection`. */
+export function checkShape(collection: string, type: string, items: readonly FetchItem[]): void {
+  const members = items.filter(({ place }) => place?.collection === collection);
+  if (members.some(({ archive }) => archive !== undefined)) return;
+  const misfit = misfitOf(
+    type,
+    members.map(({ place }) => place?.identifiers ?? []),
+  );
+  if (misfit !== undefined) throw datasetErrors('bad-collection', { reason: misfit });
+}
+
+/** As the datatype itself is written. */
+function knownExtension(datatypes: Pick<Datatypes, 'get'>, extension: string): string {
+  if (extension === 'auto' || extension === '_sniff_') return 'auto';
+  const known = datatypes.get(extension);
+  if (known === undefined) throw datasetErrors('unknown-datatype', { extension });
+  return known.extension;
+}
+
+/** An address that nobody needs to look up is judged before anything is begun. Error: `uploads/by-url`. */
+export function refusePrivate(source: PlannedSource, privateHosts: readonly string[]): void {
+  const url = source.kind === 'url' ? webUrl(source.url) : undefined;
+  if (url === undefined) return;
+  const host = hostOf(url);
+  const isLocal = /^localhost$|\.localhost$/i.test(host);
+  if (!isLocal && !/^[\d.]+$|:/.test(host)) return;
+  const reason = refusalOf(privateHosts, host, [isLocal ? '127.0.0.1' : host]);
+  if (reason !== undefined)
+    throw uploadErrors('by-url', { url: shortenUrl(source.kind === 'url' ? source.url : ''), reason });
+}
+
+/** The start of a URL, for error messages. */
+export function shortenUrl(url: string): string {
+  return url.trim().slice(0, 100);
+}
