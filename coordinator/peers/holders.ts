@@ -5,8 +5,9 @@ import { encodeRequest, readGetReply, readPiece } from '../../protocol/blobs/fra
 import { GuardedStream } from '../../protocol/blobs/guarded-stream.js';
 import { askHeld } from '../../protocol/blobs/held.js';
 import { chunkLength, chunkMatches, manifestLength, verifyManifest } from '../../protocol/blobs/manifest.js';
-import type { AccountLog, Vector } from '../../protocol/log/account-log.js';
+import type { AccountLog } from '../../protocol/log/account-log.js';
 import { logCalls } from '../../protocol/log/exchange.js';
+import type { Vector } from '../../protocol/log/segment.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';

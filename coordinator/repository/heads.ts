@@ -7,7 +7,7 @@
 import { type SegmentKey, segmentKeyText } from '../../protocol/account/entry.js';
 import { countThings, type Thing, type ThingCounts } from '../../protocol/account/things.js';
 import type { AccountHead } from '../../protocol/calls/register.js';
-import type { Vector } from '../../protocol/log/account-log.js';
+import type { Vector } from '../../protocol/log/segment.js';
 
 const ACCOUNTS_MAX = 100_000;
 /** A node that restarts often has many segments; the last ones count. */

@@ -10,8 +10,9 @@ import type { DynamicOptions } from './parameters/options-xml.js';
 import type { Sanitize } from './parameters/sanitizer.js';
 import type { Validate } from './parameters/validator.js';
 import type { ValidatorModel } from './parameters/validator-model.js';
+import type { Note } from './problem.js';
 import type { DiscoverRule, FailureRule, Tool, ToolOutput, ToolParameter } from './tool.js';
-import type { UserCommand } from './user-tool/user-tool.js';
+import type { Part } from './user-tool/expression.js';
 import type { ProfileRules } from './wrapper/profile.js';
 import type { ToolTest } from './wrapper/test-case.js';
 
@@ -77,15 +78,6 @@ export interface EnvironmentVariable {
   strip: boolean;
 }
 
-/** What a wrapper says that has no effect here, and its author or admin may want to know. */
-export interface Note {
-  file: string;
-  line: number;
-  message: string;
-  /** Where the author has something to do. */
-  mend?: string;
-}
-
 export interface Creator {
   kind: 'person' | 'organization';
   /** As schema.org names them: name, givenName, url, identifier, email, … */
@@ -131,4 +123,12 @@ export interface LoadedTool extends ToolHead, ToolBody {
 /** Every tool of a toolbox is one. */
 export function loaded(tool: Tool): LoadedTool {
   return tool as LoadedTool;
+}
+
+/** What runs, as far as it is known before a job. */
+export interface UserCommand {
+  parts: Part[];
+  configFiles: { name: string; filename: string | undefined; parts: Part[] }[];
+  /** JavaScript that all expressions may use, and the line in which each text of it begins. */
+  libraries: { code: string; file: string; line: number }[];
 }

@@ -8,20 +8,11 @@ import type { Content } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../protocol/account/records.js';
 import type { DataTables } from './data-tables/data-tables.js';
-import type { ParameterDefinition } from './parameters/parameter-definitions.js';
+import type { ParameterDefinition } from './parameters/definition-types.js';
+import type { ToolProblem } from './problem.js';
 import type { ChosenImage } from './requirements/image-choice.js';
-import type { ResolvedPackage } from './requirements/requirements.js';
 import type { DataManager } from './wrapper/data-manager-conf.js';
 import type { ToolTest } from './wrapper/test-case.js';
-
-export interface ToolProblem {
-  file: string;
-  /** The wrapper that is not there because of it, when `file` is one that it imports. */
-  wrapper?: string;
-  line: number | undefined;
-  /** What is not supported or wrong, by name, and the mend. */
-  message: string;
-}
 
 export interface ToolParameter {
   name: string;
@@ -446,4 +437,14 @@ export interface Toolbox {
   definitions?(tool: Tool): ParameterDefinition[];
   /** Its picture, a PNG. */
   icon?(tool: Tool): Promise<Uint8Array | undefined>;
+}
+
+export interface ResolvedPackage {
+  name: string;
+  version: string | undefined;
+  by: 'path' | 'environment' | 'container' | 'conda' | 'nothing';
+  /** The folder of its conda environment. */
+  prefix?: string;
+  /** On PATH, or looked for in vain. */
+  programs: string[];
 }

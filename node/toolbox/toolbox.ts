@@ -20,12 +20,13 @@ import { planOutputs } from './outputs/outputs.js';
 import { toolForm } from './parameters/form.js';
 import { parameterDefinitions } from './parameters/parameter-definitions.js';
 import { expand } from './parameters/parameters.js';
+import { problemOf, type ToolProblem } from './problem.js';
 import { prepareCommand } from './rendering/command.js';
 import { shownWithLack } from './requirements/requirement-shown.js';
 import type { RequirementResolver } from './requirements/requirements.js';
 import { type InstalledRepository, type SectionWish, ShedFolder } from './shed/installed.js';
 import { byShortId, fromRepository, lineageKey, meantBy, shedSections } from './shed-tools.js';
-import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext, ToolProblem } from './tool.js';
+import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext } from './tool.js';
 import { toolAddress } from './tool-address.js';
 import { AdoptedTools } from './user-tool/adopted.js';
 import { checkExpressions, prepareUserCommand } from './user-tool/command.js';
@@ -36,7 +37,7 @@ import { DATA_MANAGERS_SECTION, dataManagerOf } from './wrapper/data-manager-con
 import { importBoundary, type SourceFile, SourceLibrary } from './wrapper/sources.js';
 import { mergedSections, OTHER_SECTION, readSections, type Section, wrapperFiles } from './wrapper/tool-folder.js';
 import { VerdictCache } from './wrapper/verdict-cache.js';
-import { Bodies, problemOf, readWrapper, toolFrom } from './wrapper/wrapper-file.js';
+import { Bodies, readWrapper, toolFrom } from './wrapper/wrapper-file.js';
 
 export interface ToolboxDeps {
   datatypes: Pick<Datatypes, 'accepts' | 'get'>;

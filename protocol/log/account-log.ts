@@ -10,6 +10,7 @@ import type { StoreOp } from '../runtime/store/store.js';
 import type { BlobNeeds } from './blob-needs.js';
 import type { Census } from './census.js';
 import type { ChangeTimes } from './change-times.js';
+import type { SegmentPosition, SegmentRun, Vector } from './segment.js';
 import type { Listed } from './shareable.js';
 
 /** A lease this process may write under. `token` is the signed lease (protocol/trust/lease.ts) that goes with the segment. */
@@ -25,29 +26,6 @@ export interface WriteLease {
 export interface LeaseSource {
   /** Undefined: this process is not the account's home; the append fails with `log/not-home`. */
   current(account: string): WriteLease | undefined;
-}
-
-export interface SegmentPosition {
-  seq: number;
-  /** Hash of the chain at `seq`, 64 hex digits. */
-  hash: string;
-}
-
-/** `segmentKeyText` → how far this process has it, contiguous and fsynced. */
-export type Vector = Record<string, SegmentPosition>;
-
-/** A run of entries of one segment, as it travels. Bytes of entries are exactly what was hashed. */
-export interface SegmentRun {
-  key: SegmentKey;
-  /** The lease it was opened under, signed by the coordinator (epoch 0: by the node itself). */
-  lease: string;
-  /** What the segment was opened on top of. */
-  base: Vector;
-  /** Seq of the first entry in `entries`, ≥ 1. */
-  from: number;
-  entries: Uint8Array[];
-  /** Signed by the writing node over key, seq and hash of the last entry here (with no entries: of the one before `from`). */
-  head: string;
 }
 
 /** One line of a writer's journal: the order in which a process wrote, over all accounts. What log partners follow. */

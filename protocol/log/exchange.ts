@@ -14,10 +14,17 @@ import { Turns } from '../runtime/waiting/turns.js';
 import { checkLease } from '../trust/lease.js';
 import { LIMITS } from '../wire/limits.js';
 import { answer, call, defineCall, serveCalls } from '../wire/rpc.js';
-import type { AccountLog, SegmentRun, Vector } from './account-log.js';
+import type { AccountLog } from './account-log.js';
 import { logErrors } from './errors.js';
 import { parseSegmentKey } from './namespaces.js';
-import { RUN_ENTRIES_MAX, segmentKeySchema, TOKEN_LENGTH_MAX, vectorSchema } from './segment.js';
+import {
+  RUN_ENTRIES_MAX,
+  type SegmentRun,
+  segmentKeySchema,
+  TOKEN_LENGTH_MAX,
+  type Vector,
+  vectorSchema,
+} from './segment.js';
 import { RUNS_MAX, shortRuns } from './short-runs.js';
 
 export const exchangeErrors = defineErrors('exchange', {

@@ -6,10 +6,19 @@
 import { type Entry, type SegmentKey, segmentKeyText, type WriterId } from '../account/entry.js';
 import { printable } from '../runtime/errors.js';
 import type { Range, Store } from '../runtime/store/store.js';
-import type { JournalItem, SegmentRun, Vector } from './account-log.js';
+import type { JournalItem } from './account-log.js';
 import { below, entryKey, LOG_NAMESPACE, numberKey } from './namespaces.js';
 import { journalRow, type PositionRow, positionRow, type RowReader, segmentRow, writerRow } from './rows.js';
-import { chainHash, decodeEntry, headerHash, RUN_BYTES_MAX, type SegmentHead, toHex } from './segment.js';
+import {
+  chainHash,
+  decodeEntry,
+  headerHash,
+  RUN_BYTES_MAX,
+  type SegmentHead,
+  type SegmentRun,
+  toHex,
+  type Vector,
+} from './segment.js';
 import type { SegmentTrust } from './trust.js';
 
 export const JOURNAL_ITEMS_MAX = 10_000;

@@ -7,7 +7,6 @@
 import { segmentKeyText } from '../account/entry.js';
 import { isHomeOnly } from '../account/home-only.js';
 import { type DomainError, describeError, printable } from '../runtime/errors.js';
-import type { SegmentRun } from './account-log.js';
 import type { SegmentState } from './account-state.js';
 import { logErrors } from './errors.js';
 import {
@@ -17,6 +16,7 @@ import {
   headerHash,
   RUN_BYTES_MAX,
   type SegmentHead,
+  type SegmentRun,
   segmentRunSchema,
   toHex,
 } from './segment.js';

@@ -4,14 +4,12 @@
  * it breaks the chain. The bytes that are hashed are the bytes that are stored and sent; nothing is ever re-encoded.
  */
 import { z } from 'zod';
-import type { Entry, HybridTime, JsonObject, SegmentKey } from '../account/entry.js';
-import { segmentKeyText } from '../account/entry.js';
+import { type Entry, type HybridTime, type JsonObject, type SegmentKey, segmentKeyText } from '../account/entry.js';
 import { blake3 } from '../runtime/blake3.js';
 import { printable } from '../runtime/errors.js';
 import { isWithin } from '../runtime/json-bounds.js';
 import { ENTRY_PAYLOAD_BYTES_MAX, LIMITS } from '../wire/limits.js';
 import { LogEntry, SegmentHeader as SegmentHeaderMessage } from '../wire/messages/log.pb.js';
-import type { SegmentPosition, SegmentRun, Vector } from './account-log.js';
 import { parseHybridTime } from './hybrid-clock.js';
 import { parseSegmentKey } from './namespaces.js';
 
@@ -189,4 +187,27 @@ export function reduceBase(segments: Iterable<{ key: SegmentKey; base: Vector; p
   // By key, so by epoch: should there ever be too many, the newest count.
   frontier.sort(([a], [b]) => (a < b ? -1 : 1));
   return Object.fromEntries(frontier.slice(-BASE_SEGMENTS_MAX));
+}
+
+export interface SegmentPosition {
+  seq: number;
+  /** Hash of the chain at `seq`, 64 hex digits. */
+  hash: string;
+}
+
+/** `segmentKeyText` → how far this process has it, contiguous and fsynced. */
+export type Vector = Record<string, SegmentPosition>;
+
+/** A run of entries of one segment, as it travels. Bytes of entries are exactly what was hashed. */
+export interface SegmentRun {
+  key: SegmentKey;
+  /** The lease it was opened under, signed by the coordinator (epoch 0: by the node itself). */
+  lease: string;
+  /** What the segment was opened on top of. */
+  base: Vector;
+  /** Seq of the first entry in `entries`, ≥ 1. */
+  from: number;
+  entries: Uint8Array[];
+  /** Signed by the writing node over key, seq and hash of the last entry here (with no entries: of the one before `from`). */
+  head: string;
 }

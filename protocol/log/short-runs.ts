@@ -3,7 +3,8 @@
  * part on. So whoever sends entries cuts them into short runs, each with a head of its own, and sends those together.
  */
 import { LIMITS } from '../wire/limits.js';
-import type { AccountLog, SegmentRun } from './account-log.js';
+import type { AccountLog } from './account-log.js';
+import type { SegmentRun } from './segment.js';
 
 /** Checking and folding so much takes some 20 ms. */
 const SHORT_ENTRIES = 128;

@@ -26,16 +26,7 @@ import type { Random } from '../runtime/random.js';
 import type { Store, StoreOp } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Turns } from '../runtime/waiting/turns.js';
-import type {
-  AccountLog,
-  Applied,
-  JournalItem,
-  LeaseSource,
-  SegmentPosition,
-  SegmentRun,
-  Vector,
-  WriteLease,
-} from './account-log.js';
+import type { AccountLog, Applied, JournalItem, LeaseSource, WriteLease } from './account-log.js';
 import { type AccountState, newSegment, newsOfView, putAccount, type SegmentState, stage } from './account-state.js';
 import { BlobNeeds } from './blob-needs.js';
 import { Census } from './census.js';
@@ -50,7 +41,18 @@ import { OwnJournal } from './own-journal.js';
 import { Refolding } from './refolding.js';
 import { RowReader } from './rows.js';
 import { checkRun, type OfferedRun, settleRun } from './run-check.js';
-import { type ChainedEntry, chainHash, encodeEntry, entryOf, payloadOf, reduceBase, toHex } from './segment.js';
+import {
+  type ChainedEntry,
+  chainHash,
+  encodeEntry,
+  entryOf,
+  payloadOf,
+  reduceBase,
+  type SegmentPosition,
+  type SegmentRun,
+  toHex,
+  type Vector,
+} from './segment.js';
 import { type Listed, ShareableIndex } from './shareable.js';
 import type { SegmentTrust } from './trust.js';
 import { WorkingMemory } from './working-memory.js';

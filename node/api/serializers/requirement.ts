@@ -1,7 +1,7 @@
 /** What a tool needs, and where it comes from here, in Galaxy's words. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { isContainer, type ResolvedPackage } from '../../toolbox/requirements/requirements.js';
-import type { Tool } from '../../toolbox/tool.js';
+import { isContainer } from '../../toolbox/requirements/requirements.js';
+import type { ResolvedPackage, Tool } from '../../toolbox/tool.js';
 
 /** Its packages; images are told as containers. */
 export function toolRequirements(tool: Tool): JsonObject[] {

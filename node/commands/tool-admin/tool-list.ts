@@ -1,7 +1,7 @@
 /** Tools as `galaxy-node tool list` prints them: all of them, by section. */
 import { loaded } from '../../toolbox/loaded.js';
+import type { ToolProblem } from '../../toolbox/problem.js';
 import type { Resolution } from '../../toolbox/requirements/requirements.js';
-import type { ToolProblem } from '../../toolbox/tool.js';
 import { missingNames } from './tool-show.js';
 import type { OfflineToolbox } from './toolbox-offline.js';
 

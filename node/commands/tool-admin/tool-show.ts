@@ -1,7 +1,8 @@
 /** One tool as `galaxy-node tool show` prints it: its parameters, outputs and packages. */
 import { type LoadedParameter, loaded } from '../../toolbox/loaded.js';
 import type { ImageSource } from '../../toolbox/requirements/image-choice.js';
-import type { Resolution, ResolvedPackage } from '../../toolbox/requirements/requirements.js';
+import type { Resolution } from '../../toolbox/requirements/requirements.js';
+import type { ResolvedPackage } from '../../toolbox/tool.js';
 import type { OfflineToolbox } from './toolbox-offline.js';
 
 export interface ShownTool {

@@ -1,7 +1,8 @@
 /** What a client tells its user about the file that it brought: which kind it was, and how its columns were understood. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { keyOf, parsedColumn, type TitledColumn } from './column-titles.js';
-import type { Cell, Spreadsheet } from './spreadsheet.js';
+import type { Spreadsheet } from './spreadsheet.js';
+import type { Cell } from './xlsx-reader.js';
 
 type Schemas = components['schemas'];
 export type ParseLog = (

@@ -7,8 +7,9 @@ import type { SheetCell, SheetColumn } from '../collections/sample-sheet-columns
 import { parsedColumn, titledColumns } from './column-titles.js';
 import { workbookErrors } from './errors.js';
 import { filledRows, parseLog, titlesOf, valuesByKey } from './parse-log.js';
-import type { Cell, Spreadsheet } from './spreadsheet.js';
+import type { Spreadsheet } from './spreadsheet.js';
 import { addressColumn, type CellRule, type Template, type TemplateColumn } from './template.js';
+import type { Cell } from './xlsx-reader.js';
 
 type ParsedWorkbook = components['schemas']['ParsedWorkbook'];
 

@@ -6,9 +6,7 @@ import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { csvDelimiter, readRows } from '../../formats/datatypes/sniffing/csv.js';
 import { decodeText, isText } from '../../formats/datatypes/text-encoding.js';
 import { workbookErrors } from './errors.js';
-import { readXlsx } from './xlsx-reader.js';
-
-export type Cell = string | number | boolean | null;
+import { type Cell, readXlsx } from './xlsx-reader.js';
 
 export interface Spreadsheet {
   contentType: string;

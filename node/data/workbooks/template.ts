@@ -4,7 +4,7 @@
  */
 import type { Cell as WrittenCell } from 'write-excel-file/node';
 import { EXTRA_COLUMNS } from './column-titles.js';
-import type { Cell } from './spreadsheet.js';
+import type { Cell } from './xlsx-reader.js';
 
 export interface TemplateColumn {
   title: string;

@@ -3,7 +3,6 @@
  * its outermost cell, and one forgotten sign in the last row of a sheet ends the process; here what lies outside the bounds
  * is passed over.
  */
-import type { Cell } from './spreadsheet.js';
 import { isDateFormat, timeText } from './xlsx-dates.js';
 import { XlsxParts } from './xlsx-parts.js';
 
@@ -157,3 +156,5 @@ class SaidText {
     return text;
   }
 }
+
+export type Cell = string | number | boolean | null;

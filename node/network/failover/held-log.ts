@@ -1,6 +1,7 @@
 /** What the headers of the segments that a node holds say about an account. */
-import type { AccountLog, SegmentRun, Vector } from '../../../protocol/log/account-log.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
+import type { SegmentRun, Vector } from '../../../protocol/log/segment.js';
 import { checkSegmentLease } from '../../../protocol/trust/guest-lease.js';
 
 export type HeldLog = Pick<AccountLog, 'vector' | 'read'>;

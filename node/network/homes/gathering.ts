@@ -2,7 +2,8 @@
  * Brings together what the holders of an account's log have of it, so that the node that takes the account over, or
  * hears that there is more, has everything that can be had now.
  */
-import type { AccountLog, Vector } from '../../../protocol/log/account-log.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Vector } from '../../../protocol/log/segment.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Background } from '../../../protocol/runtime/lifecycle.js';

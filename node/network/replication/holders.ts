@@ -3,7 +3,7 @@
  * doors in node/peers implement these; a stand-alone node has nobody.
  */
 import type { BlobId, OnComing } from '../../../protocol/blobs/blob.js';
-import type { SegmentRun } from '../../../protocol/log/account-log.js';
+import type { SegmentRun } from '../../../protocol/log/segment.js';
 import type { DomainOf } from './holder-sets.js';
 
 export interface Holder {

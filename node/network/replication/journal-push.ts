@@ -6,7 +6,8 @@
  */
 
 import { type SegmentKey, segmentKeyText } from '../../../protocol/account/entry.js';
-import type { AccountLog, JournalItem, SegmentRun } from '../../../protocol/log/account-log.js';
+import type { AccountLog, JournalItem } from '../../../protocol/log/account-log.js';
+import type { SegmentRun } from '../../../protocol/log/segment.js';
 import { bytesAround, RUNS_MAX } from '../../../protocol/log/short-runs.js';
 import { LIMITS } from '../../../protocol/wire/limits.js';
 import type { LogPush } from './holders.js';

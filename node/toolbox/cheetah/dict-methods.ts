@@ -2,9 +2,8 @@
 import { chargeKey, compare } from './compare.js';
 import { typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
-import { registrar, wholeOf } from './functions.js';
+import { type Method, type Methods, registrar, wholeOf } from './functions.js';
 import { iterate, iterator } from './iterate.js';
-import type { Method, Methods } from './methods.js';
 import {
   type Arguments,
   Dict,

@@ -1,6 +1,5 @@
 /** Arguments: how calls meet the parameters of functions, the template's and ours. */
 import { typeError } from './errors.js';
-import type { Method } from './methods.js';
 import { type Arguments, Callable, Dict, firstOf, type Meter, plain, Tuple, typeName, type Value } from './values.js';
 
 export interface BoundParameter {
@@ -135,3 +134,7 @@ export function wholeOf(given: Value | undefined, what: string): number {
     throw typeError(`${what}: '${typeName(value)}' object cannot be interpreted as an integer`);
   return value;
 }
+
+export type Method<T> = (self: T, args: Arguments, meter: Meter) => Value;
+
+export type Methods<T> = ReadonlyMap<string, Method<T>>;

@@ -1,9 +1,8 @@
 /** The methods of lists. */
 import { equal, sorted } from './compare.js';
 import { indexError, valueError } from './errors.js';
-import { call, registrar, take, wholeOf } from './functions.js';
+import { call, type Method, type Methods, registrar, take, wholeOf } from './functions.js';
 import { iterate } from './iterate.js';
-import type { Method, Methods } from './methods.js';
 import { repr } from './text.js';
 import { type Meter, plain, truth, type Value } from './values.js';
 

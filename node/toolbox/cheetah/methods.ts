@@ -1,7 +1,7 @@
 /** The methods of Python's types, bound to a value or taken from the type: `"a".upper()` and `map(str.upper, names)`. */
 import { DICT_METHODS } from './dict-methods.js';
 import { typeError } from './errors.js';
-import { take } from './functions.js';
+import { type Method, type Methods, take } from './functions.js';
 import { LIST_METHODS } from './list-methods.js';
 import { NUMBER_METHODS } from './number-methods.js';
 import { SET_METHODS } from './set-methods.js';
@@ -20,9 +20,6 @@ import {
   typeName,
   type Value,
 } from './values.js';
-
-export type Method<T> = (self: T, args: Arguments, meter: Meter) => Value;
-export type Methods<T> = ReadonlyMap<string, Method<T>>;
 
 /** The methods of a value's type. */
 function methodsOf(value: Value): Methods<never> | undefined {

@@ -1,6 +1,5 @@
 /** The few methods that numbers have. */
-import { take } from './functions.js';
-import type { Method, Methods } from './methods.js';
+import { type Method, type Methods, take } from './functions.js';
 import { Float, type Value } from './values.js';
 
 const table = new Map<string, Method<number | bigint | Float>>([

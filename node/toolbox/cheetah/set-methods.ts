@@ -2,9 +2,8 @@
 import { isSubset } from './compare.js';
 import { attributeError, typeError } from './errors.js';
 import { keyError } from './exceptions.js';
-import { take } from './functions.js';
+import { type Method, type Methods, take } from './functions.js';
 import { iterate } from './iterate.js';
-import type { Method, Methods } from './methods.js';
 import { arithmetic } from './operators.js';
 import { type Arguments, type Meter, PySet, type Value, WEIGHT } from './values.js';
 

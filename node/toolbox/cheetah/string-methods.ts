@@ -1,9 +1,8 @@
 /** The methods of text. */
 import { formatBraces } from './brace-format.js';
 import { attributeError, typeError, valueError } from './errors.js';
-import { registrar, textOf, wholeOf } from './functions.js';
+import { type Method, type Methods, registrar, textOf, wholeOf } from './functions.js';
 import { iterate } from './iterate.js';
-import type { Method, Methods } from './methods.js';
 import { itemOf } from './subscript.js';
 import { characterOf, characters, lengthOfText } from './text.js';
 import {

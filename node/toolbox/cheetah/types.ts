@@ -3,10 +3,10 @@
 import { DICT_METHODS, update } from './dict-methods.js';
 import { typeError, unsupported, valueError } from './errors.js';
 import { derives, EXCEPTIONS } from './exceptions.js';
-import { take, wholeOf } from './functions.js';
+import { type Methods, take, wholeOf } from './functions.js';
 import { iterate } from './iterate.js';
 import { LIST_METHODS } from './list-methods.js';
-import { type Methods, unboundMethod } from './methods.js';
+import { unboundMethod } from './methods.js';
 import { NUMBER_METHODS } from './number-methods.js';
 import { integer, parseFloatText, parseInteger } from './numbers.js';
 import { SET_METHODS } from './set-methods.js';

@@ -1,7 +1,7 @@
 /** What is in the data tables of a folder, for `galaxy-node data list`. */
 
 import { toolErrors } from '../errors.js';
-import type { ToolProblem } from '../tool.js';
+import type { ToolProblem } from '../problem.js';
 import { createDataTables, type DataTables } from './data-tables.js';
 
 export interface ListedTables {

@@ -6,8 +6,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join } from 'node:path';
 import { toolErrors } from '../errors.js';
-import type { ToolProblem } from '../tool.js';
-import { problemOf } from '../wrapper/wrapper-file.js';
+import { problemOf, type ToolProblem } from '../problem.js';
 import { type TableDefinition, tableDefinitions } from './data-table-conf.js';
 
 export interface DataTable {

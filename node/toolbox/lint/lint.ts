@@ -6,9 +6,9 @@
 import { readFile } from 'node:fs/promises';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import type { Note } from '../loaded.js';
 import { parseOutputs } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
+import type { Note } from '../problem.js';
 import { containersOf } from '../requirements/requirements.js';
 import { checkExpressions } from '../user-tool/command.js';
 import type { Isolate } from '../user-tool/evaluation.js';

@@ -2,16 +2,12 @@
  * GET /api/tools/{id}/inputs: a tool's parameters as its author defined them, in Galaxy's words. Unlike the form
  * (parameter-model.ts) they hold nothing of a user's: no datasets, no choices that follow from them.
  */
-import type { components, GalaxyApiPaths } from '@galaxyproject/galaxy-api-client';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolOptionNode } from '../tool.js';
 import { flag } from '../wrapper/wrapper-xml.js';
+import type { Inputs, ParameterDefinition, Schemas } from './definition-types.js';
 import type { ValidatorModel } from './validator-model.js';
 
-type Schemas = components['schemas'];
-type Inputs = GalaxyApiPaths['/api/tools/{tool_id}/inputs']['get']['responses'][200]['content']['application/json'];
-/** Those of CWL are left out: a node runs none. */
-export type ParameterDefinition = Extract<Inputs[number], { parameter_type: `gx_${string}` }>;
 type TestDefinition = Schemas['ConditionalParameterModel']['test_parameter'];
 type When = Schemas['ConditionalWhen'];
 

@@ -1,7 +1,6 @@
 /** How datasets and collections are named in each kind of schema (parameter-schema.ts), and what the kinds share. */
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { ParameterDefinition } from './parameter-definitions.js';
-import type { SchemaKind } from './parameter-schema.js';
+import type { ParameterDefinition } from './definition-types.js';
 
 const text: JsonObject = { type: 'string' };
 const maybeText: JsonObject = { type: ['string', 'null'] };
@@ -118,3 +117,13 @@ export function dataReference(parameter: DataDefinition, kind: SchemaKind): Json
   const one = kind === 'landing_request' && parameter.type === 'data' ? [named, ref('Url')] : [named];
   return { anyOf: [...one, ...(several ? [listOf({ anyOf: one })] : []), ref('Batch')] };
 }
+
+export type SchemaKind =
+  /** The inputs of POST /api/jobs. */
+  | 'request'
+  /** The same, filled in part: somebody else completes it in a form. */
+  | 'landing_request'
+  /** Inputs of a `<test>`. */
+  | 'test_case_xml'
+  /** `inputs` as the JavaScript of a user's tool sees it: everything is there. */
+  | 'job_runtime';

@@ -3,18 +3,9 @@
  * four ways to fill it (`SchemaKind`).
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { defaultChoice, type ParameterDefinition, within } from './parameter-definitions.js';
-import { dataReference, rulesReference, SHARED } from './parameter-schema-data.js';
-
-export type SchemaKind =
-  /** The inputs of POST /api/jobs. */
-  | 'request'
-  /** The same, filled in part: somebody else completes it in a form. */
-  | 'landing_request'
-  /** Inputs of a `<test>`. */
-  | 'test_case_xml'
-  /** `inputs` as the JavaScript of a user's tool sees it: everything is there. */
-  | 'job_runtime';
+import type { ParameterDefinition } from './definition-types.js';
+import { defaultChoice, within } from './parameter-definitions.js';
+import { dataReference, rulesReference, type SchemaKind, SHARED } from './parameter-schema-data.js';
 
 type Of<Type extends ParameterDefinition['type']> = Extract<ParameterDefinition, { type: Type }>;
 

@@ -1,6 +1,6 @@
 /** `<requirements>`: what must be there for the tool to run: packages and containers. Resources are the operator's to say. */
 import { unsupported } from '../errors.js';
-import type { Note } from '../loaded.js';
+import type { Note } from '../problem.js';
 import { elements, flag, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
 
 export interface Requirement {

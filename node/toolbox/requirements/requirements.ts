@@ -19,7 +19,7 @@ import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { toolErrors } from '../errors.js';
-import type { Tool } from '../tool.js';
+import type { ResolvedPackage, Tool } from '../tool.js';
 import { activationText, environmentName, findEnvironment } from './conda.js';
 import {
   type ChosenImage,
@@ -76,16 +76,6 @@ export interface Stock extends ImagesAtHand {
   environments: ReadonlySet<string> | undefined;
   /** What could not be listed, in sentences. */
   problems: readonly string[];
-}
-
-export interface ResolvedPackage {
-  name: string;
-  version: string | undefined;
-  by: 'path' | 'environment' | 'container' | 'conda' | 'nothing';
-  /** The folder of its conda environment. */
-  prefix?: string;
-  /** On PATH, or looked for in vain. */
-  programs: string[];
 }
 
 export interface Resolution {

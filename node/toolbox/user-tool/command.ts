@@ -1,14 +1,13 @@
 /** A job of a user tool → what runs. Its expressions are evaluated in an isolate; nothing is started or written here. */
 import { join } from 'node:path';
 import { toolErrors } from '../errors.js';
-import type { LoadedTool } from '../loaded.js';
+import type { LoadedTool, UserCommand } from '../loaded.js';
 import type { ExpandedJob, PreparedCommand, ToolContext } from '../tool.js';
 import { type Evaluated, type Isolate, LIMITS } from './evaluation.js';
 import type { Expression, Part } from './expression.js';
 import { MARKINGS, mark, piecesOf } from './marks.js';
 import { type Clean, runtimeInputs } from './runtime-inputs.js';
 import { type ShellPart, shellText } from './shell-text.js';
-import type { UserCommand } from './user-tool.js';
 
 export interface UserCommandFiles {
   inputPath(dataset: string): string;

@@ -4,26 +4,19 @@
  */
 import { check } from '../../../protocol/runtime/text/schema-words.js';
 import { malformed, unsupported } from '../errors.js';
-import type { Note, ToolBody, ToolHead } from '../loaded.js';
+import type { ToolBody, ToolHead, UserCommand } from '../loaded.js';
 import { parseOutputs } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
+import type { Note } from '../problem.js';
 import { parseCitations, parseXrefs } from '../wrapper/about-xml.js';
 import { failureRules } from '../wrapper/failure-rules.js';
 import { profileOf } from '../wrapper/profile.js';
 import type { ToolTest } from '../wrapper/test-case.js';
 import { ElementWriter } from './elements.js';
-import { inputNames, type Part, parseExpressions } from './expression.js';
+import { inputNames, parseExpressions } from './expression.js';
 import { type UserToolFile, userToolSchema } from './schema.js';
 import { readTests } from './tests.js';
 import { type Path, YamlSource } from './yaml-source.js';
-
-/** What runs, as far as it is known before a job. */
-export interface UserCommand {
-  parts: Part[];
-  configFiles: { name: string; filename: string | undefined; parts: Part[] }[];
-  /** JavaScript that all expressions may use, and the line in which each text of it begins. */
-  libraries: { code: string; file: string; line: number }[];
-}
 
 export interface UserToolOptions {
   file: string;

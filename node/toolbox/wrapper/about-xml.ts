@@ -1,6 +1,7 @@
 /** Who made a tool, how to cite it, where else it is described: `<citations>`, `<creator>`, `<xrefs>`. */
 import { replaceControlCharacters } from '../../../protocol/runtime/text/text.js';
-import type { Creator, Note } from '../loaded.js';
+import type { Creator } from '../loaded.js';
+import type { Note } from '../problem.js';
 import { elements, textOf, type XmlElement } from './wrapper-xml.js';
 
 const CITATION_CHARS_MAX = 20_000;

@@ -1,6 +1,6 @@
 /** `<entry_points>` of an interactive tool: the web servers in its container, and the variables that tell it their paths. */
 import { malformed } from '../errors.js';
-import type { Note } from '../loaded.js';
+import type { Note } from '../problem.js';
 import type { EntryPoint } from '../tool.js';
 import { type Rendering, templateAt } from './source-template.js';
 import { element, elements, flag, textOf, type XmlElement } from './wrapper-xml.js';

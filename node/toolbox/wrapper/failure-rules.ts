@@ -1,7 +1,7 @@
 /** When a job has failed: `<stdio>`, `detect_errors`, and what a profile means by default. */
 import { malformed, unsupported } from '../errors.js';
-import type { Note } from '../loaded.js';
 import { pythonPattern } from '../parameters/python-pattern.js';
+import type { Note } from '../problem.js';
 import type { FailureRule } from '../tool.js';
 import type { ProfileRules } from './profile.js';
 import { elements, type XmlElement } from './wrapper-xml.js';

@@ -3,11 +3,10 @@
  * bytes; the tool's body is made from them when it is needed, and made again when it has not been needed for long.
  * Rejected: keeping every tool whole, which for thousands of tools is most of a gigabyte that nobody looks at.
  */
-import { basename } from 'node:path';
-import { describeError, isDomainError, printable, reasonText } from '../../../protocol/runtime/errors.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Recent } from '../../../protocol/runtime/recent.js';
 import type { LoadedTool, ToolBody, ToolHead } from '../loaded.js';
-import type { ToolProblem } from '../tool.js';
+import { problemOf, type ToolProblem } from '../problem.js';
 import { looksLikeUserTool, readUserTool } from '../user-tool/user-tool.js';
 import { type Expanded, expandMacros } from './macros.js';
 import {
@@ -109,16 +108,6 @@ function rootName({ bytes }: SourceFile): string | undefined {
     if (skipped === undefined) return /^<([A-Za-z_][\w:.-]*)[\s/>]/.exec(text)?.[1];
     text = text.slice(skipped.length);
   }
-}
-
-export function problemOf(file: string, error: unknown): ToolProblem {
-  if (!isDomainError(error)) return { file, line: undefined, message: printable(reasonText(error)) };
-  const { line, file: named } = error.data;
-  const place = { line: typeof line === 'number' ? line : undefined, message: describeError(error) };
-  if (typeof named !== 'string' || named === '' || named === file) return { file, ...place };
-  // Nobody knows by heart which tools import a macro file.
-  const message = `${place.message} The tool of ${printable(basename(file))} needs it.`;
-  return { file: named, wrapper: file, ...place, message };
 }
 
 /** The bodies that were needed last. */

@@ -4,10 +4,11 @@
  */
 
 import { malformed, unsupported } from '../errors.js';
-import type { Note, ToolBody, ToolHead } from '../loaded.js';
+import type { ToolBody, ToolHead } from '../loaded.js';
 import { isOperationId } from '../operation-ids.js';
 import { parseOutputs, providedMetadataFile } from '../outputs/output-xml.js';
 import { parseInputs } from '../parameters/parameter-xml.js';
+import type { Note } from '../problem.js';
 import { parseRequirements } from '../requirements/requirement-xml.js';
 import { parseCitations, parseCreators, parseXrefs } from './about-xml.js';
 import { DATA_MANAGER } from './data-manager-conf.js';

@@ -1,7 +1,8 @@
 import { afterEach, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import type { AccountLog, SegmentRun } from '../../../../protocol/log/account-log.js';
+import type { AccountLog } from '../../../../protocol/log/account-log.js';
 import { LogExchange, type LogExchangePolicy, logCalls, serveLog } from '../../../../protocol/log/exchange.js';
+import type { SegmentRun } from '../../../../protocol/log/segment.js';
 import { shortRuns } from '../../../../protocol/log/short-runs.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';

@@ -1,7 +1,6 @@
 import fc from 'fast-check';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import type { Draft, JsonObject, SegmentKey } from '../../../../protocol/account/entry.js';
-import type { SegmentRun } from '../../../../protocol/log/account-log.js';
 import { HYBRID_MS_MAX, hybridTime } from '../../../../protocol/log/hybrid-clock.js';
 import { entryKey, LOG_NAMESPACE } from '../../../../protocol/log/namespaces.js';
 import {
@@ -10,6 +9,7 @@ import {
   headerHash,
   payloadBytes,
   type SegmentHead,
+  type SegmentRun,
   toHex,
 } from '../../../../protocol/log/segment.js';
 import { canonicalView } from '../../../../protocol/log/view.js';

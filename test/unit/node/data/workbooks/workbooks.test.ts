@@ -12,8 +12,9 @@ import {
   parsedSampleSheet,
   sampleSheetTemplate,
 } from '../../../../../node/data/workbooks/sample-sheet-workbook.js';
-import { type Cell, readSpreadsheet, type Spreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
+import { readSpreadsheet, type Spreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
 import { type Template, writeTemplate } from '../../../../../node/data/workbooks/template.js';
+import type { Cell } from '../../../../../node/data/workbooks/xlsx-reader.js';
 import { zipOf } from '../../../../fixtures/node/commands/tool-test/archives.js';
 import { textsInZip } from '../../../../support/zip.js';
 

@@ -1,0 +1,10 @@
+/** The types of parameter definitions in Galaxy's API. parameter-definitions.ts builds the values. */
+import type { components, GalaxyApiPaths } from '@galaxyproject/galaxy-api-client';
+
+export type Schemas = components['schemas'];
+
+export type Inputs =
+  GalaxyApiPaths['/api/tools/{tool_id}/inputs']['get']['responses'][200]['content']['application/json'];
+
+/** Those of CWL are left out: a node runs none. */
+export type ParameterDefinition = Extract<Inputs[number], { parameter_type: `gx_${string}` }>;

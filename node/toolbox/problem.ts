@@ -1,0 +1,31 @@
+/** Diagnostics for wrappers and configuration files: problems that prevent loading, and notes that do not. */
+import { basename } from 'node:path';
+import { describeError, isDomainError, printable, reasonText } from '../../protocol/runtime/errors.js';
+
+export function problemOf(file: string, error: unknown): ToolProblem {
+  if (!isDomainError(error)) return { file, line: undefined, message: printable(reasonText(error)) };
+  const { line, file: named } = error.data;
+  const place = { line: typeof line === 'number' ? line : undefined, message: describeError(error) };
+  if (typeof named !== 'string' || named === '' || named === file) return { file, ...place };
+  // Nobody knows by heart which tools import a macro file.
+  const message = `${place.message} The tool of ${printable(basename(file))} needs it.`;
+  return { file: named, wrapper: file, ...place, message };
+}
+
+export interface ToolProblem {
+  file: string;
+  /** The wrapper that is not there because of it, when `file` is one that it imports. */
+  wrapper?: string;
+  line: number | undefined;
+  /** What is not supported or wrong, by name, and the mend. */
+  message: string;
+}
+
+/** What a wrapper says that has no effect here, and its author or admin may want to know. */
+export interface Note {
+  file: string;
+  line: number;
+  message: string;
+  /** Where the author has something to do. */
+  mend?: string;
+}
