@@ -1,4 +1,4 @@
-/** Holds the arrows of docs/ARCHITECTURE.md: who may import whom, and where the world (time, chance, processes) comes in. */
+/** Checks the rules of docs/ARCHITECTURE.md: which code may import which, and use time, randomness and processes. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -8,36 +8,82 @@ const root = resolve(import.meta.dirname, '../../..');
 interface Import {
   from: string;
   to: string;
-  /** Gone after compilation. */
+  /** A type-only import, which the compiler removes. */
   isType: boolean;
 }
 
-/** The doors: where the world comes in. Core never imports one, and none imports another. */
-const DOORS = ['node/api', 'node/web', 'node/peers', 'coordinator/http', 'coordinator/peers', 'coordinator/dashboard'];
-const ROOTS = [
-  'node/node.ts',
-  'node/app/http.ts',
-  'node/app/member.ts',
-  'node/app/member-adoption.ts',
-  'node/app/member-failover.ts',
-  'node/app/member-lending.ts',
-  'node/app/member-peers.ts',
-  'node/app/member-services.ts',
-  'node/app/join-command.ts',
-  'coordinator/coordinator.ts',
-  'coordinator/app/core.ts',
-  'coordinator/app/adapters.ts',
-  'coordinator/app/operator-page.ts',
-  'coordinator/app/status.ts',
+/**
+ * The layers of each top-level folder, highest first. An entry may import only entries on lower lines, types included, so
+ * entries on one line do not import each other. Files inside one entry may. `legacy.ts` need not exist.
+ */
+const LAYERS: Record<string, string[][]> = {
+  bin: [
+    ['galaxy-node.ts', 'galaxy-coordinator.ts', 'demo.ts'],
+    ['build', 'demo'],
+    ['node-commands', 'coordinator-commands'],
+    ['shared-commands', 'doctor', 'install'],
+    ['cli'],
+  ],
+  node: [
+    ['legacy.ts'],
+    ['node.ts'],
+    ['app'],
+    ['api', 'web', 'peers'],
+    ['commands'],
+    ['status'],
+    ['options.ts'],
+    ['network'],
+    ['workflows'],
+    ['jobs'],
+    ['accounts'],
+    ['data'],
+    ['toolbox'],
+    ['remote'],
+    ['formats'],
+    ['namespaces.ts', 'version.ts'],
+  ],
+  coordinator: [
+    ['legacy.ts'],
+    ['coordinator.ts'],
+    ['app'],
+    ['http', 'peers', 'dashboard'],
+    ['watch'],
+    ['homes', 'repository', 'drains'],
+    ['directory'],
+    ['members'],
+    ['errors.ts', 'namespaces.ts', 'options.ts'],
+  ],
+  protocol: [
+    ['legacy.ts'],
+    ['ops'],
+    ['deletion'],
+    ['calls', 'membership', 'log'],
+    ['trust', 'account', 'blobs'],
+    ['wire'],
+    ['runtime'],
+  ],
+};
+
+/** A longer folder listing no longer shows the design at a glance. */
+const ENTRIES_MAX = 30;
+
+/** Adapters connect a program to HTTP and to its peers. By the layers, only app/ and the files above it import them. */
+const ADAPTERS = [
+  'node/api',
+  'node/web',
+  'node/peers',
+  'coordinator/http',
+  'coordinator/peers',
+  'coordinator/dashboard',
 ];
-/** What the programs take from a door past the root: the demo's false member joins as a node does, a table has its type, and doctor looks where the web client is kept. */
-const BIN_TO_DOOR = [
+/** The imports of adapters by bin/: doctor finds the web client, the demo's dishonest member joins, and a table needs a type. */
+const BIN_TO_ADAPTER = [
   'bin/doctor/node.ts → node/web/client-keeper.ts',
   'bin/demo/liar.ts → node/peers/join.ts',
   'bin/coordinator-commands/peer-table.ts → coordinator/dashboard/pages.ts',
 ];
 
-/** Inside protocol, each part may import those named and itself. `calls` are the shapes that cross the wire, `entry` the log's. */
+/** Stricter than the layers: each part of protocol/ imports only the parts listed. `entry` is the format of log entries. */
 const PROTOCOL: Record<string, string[]> = {
   runtime: [],
   wire: ['runtime'],
@@ -54,8 +100,8 @@ const PROTOCOL: Record<string, string[]> = {
   calls: ['runtime', 'wire', 'trust', 'account'],
 };
 
-/** A library that is a world of its own, its subpaths included, and the places that import it. `*` stands for a name's rest. */
-const WORLDS: [name: string, places: string[]][] = [
+/** Libraries (with their subpaths) that only files with these path prefixes may import. `*` matches the rest of a name. */
+const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['level', ['protocol/runtime/store/level-db.ts']],
   ['@libp2p/crypto', ['protocol/trust/identity.ts']],
   ['@libp2p/peer-id', ['protocol/runtime/p2p/libp2p-', 'protocol/trust/identity.ts']],
@@ -76,7 +122,7 @@ const WORLDS: [name: string, places: string[]][] = [
     ['node/data/uploads/uploads.ts', 'node/data/uploads/carried-uploads.ts', 'node/data/uploads/moving-uploads.ts'],
   ],
   ['@node-rs/*', ['node/accounts/auth/passwords.ts', 'coordinator/directory/sign-in.ts']],
-  // Other processes begin here and nowhere else.
+  // Only these files start other processes.
   [
     'node:child_process',
     [
@@ -94,7 +140,7 @@ const WORLDS: [name: string, places: string[]][] = [
     ],
   ],
   ['node:cluster', []],
-  // JavaScript that users write, and the thread that it may use up.
+  // The sandbox for users' JavaScript, and worker threads.
   ['quickjs-emscripten-core', ['node/toolbox/user-tool/quickjs.ts']],
   ['@jitl/*', ['node/toolbox/user-tool/quickjs.ts']],
   [
@@ -103,12 +149,12 @@ const WORLDS: [name: string, places: string[]][] = [
   ],
 ];
 
-/** Where the programs look at a clock: the coordinator's start, and the demo's waits. */
+/** The files of bin/ that use timers or the time: the coordinator's start, and the demo's waits. */
 const BIN_TIMERS = ['bin/coordinator-commands/start.ts', 'bin/demo/waits.ts'];
 
 /**
- * Where the real clock comes in: the programs' roots, processes and threads of their own, and the default of calls to a
- * host that has none. Everything else is given one.
+ * The files that use the system clock: composition roots, entry points of processes and threads, and the default for calls
+ * on a host without a clock. All other code receives a clock as an argument.
  */
 const REAL_TIME = [
   'node/app/core.ts',
@@ -126,11 +172,12 @@ const REAL_TIME = [
 
 function sources(folder: string): string[] {
   return readdirSync(join(root, folder), { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile() && entry.name.endsWith('.ts') && !entry.name.endsWith('.pb.ts'))
+    .filter((entry) => entry.isFile() && /\.(ts|vue)$/.test(entry.name))
     .map((entry) => relative(root, join(entry.parentPath, entry.name)));
 }
 
 const STATIC = /^(?:import|export)\s+(type\s+)?(?:[\w*{][^'"`;]*?\sfrom\s+)?'([^']+)'/gm;
+/** Matches dynamic imports and inline import types. */
 const DYNAMIC = /\bimport\(\s*'([^']+)'\s*\)/g;
 
 const textOf = (file: string) => readFileSync(join(root, file), 'utf8');
@@ -149,30 +196,56 @@ function importsOf(file: string): Import[] {
   }));
 }
 
-const files = ['protocol', 'node', 'coordinator', 'bin'].flatMap(sources);
-const imports = files.flatMap(importsOf);
+const allSources = Object.keys(LAYERS).flatMap(sources);
+const imports = allSources.flatMap(importsOf);
+/** TypeScript modules that are not generated. */
+const files = allSources.filter((file) => file.endsWith('.ts') && !file.endsWith('.pb.ts'));
 const top = (path: string) => path.split('/')[0] as string;
-const doorOf = (path: string) => DOORS.find((door) => path.startsWith(`${door}/`));
+const entryOf = (path: string) => path.split('/')[1] as string;
+const isLegacy = (path: string) => entryOf(path) === 'legacy.ts';
+/** Hidden files, such as an editor's, are not part of the layout. */
+const entriesIn = (folder: string) => readdirSync(join(root, folder)).filter((name) => !name.startsWith('.'));
 const arrow = ({ from, to }: Import) => `${from} → ${to}`;
 const show = (list: Import[]) => list.map(arrow);
 
 function partOf(path: string): string | undefined {
-  if (top(path) !== 'protocol') return undefined;
+  if (top(path) !== 'protocol' || isLegacy(path)) return undefined;
   if (path.startsWith('protocol/ops/')) return path.split('/')[2];
   if (path === 'protocol/account/entry.ts' || path === 'protocol/account/patch.ts') return 'entry';
-  return path.split('/')[1];
+  return entryOf(path);
 }
 
-function worldOf(name: string): string[] | undefined {
-  // A builtin is meant with and without its prefix.
+function allowedImporters(name: string): string[] | undefined {
+  // Built-in modules can be imported with or without `node:`.
   const full = /^(child_process|cluster|worker_threads)$/.test(name) ? `node:${name}` : name;
-  return WORLDS.find(([world]) =>
-    world.endsWith('*') ? full.startsWith(world.slice(0, -1)) : full === world || full.startsWith(`${world}/`),
+  return RESTRICTED_LIBRARIES.find(([library]) =>
+    library.endsWith('*') ? full.startsWith(library.slice(0, -1)) : full === library || full.startsWith(`${library}/`),
   )?.[1];
 }
 
-describe('the arrows between the parts', () => {
-  it('there are sources and imports to look at', () => {
+describe.each(Object.entries(LAYERS))('the layers of %s/', (folder, layers) => {
+  const depthOf = (entry: string) => layers.findIndex((layer) => layer.includes(entry));
+
+  it('list each entry of the folder exactly once', () => {
+    const required = (entries: string[]) => entries.filter((entry) => entry !== 'legacy.ts').sort();
+    const hint = `Move a new entry of ${folder}/ into an existing folder, or add it to LAYERS above everything that it imports`;
+    expect(required(entriesIn(folder)), hint).toEqual(required(layers.flat()));
+  });
+
+  it('import only lower layers', () => {
+    const wrong = imports
+      .filter(({ from, to }) => top(from) === folder && top(to) === folder && entryOf(from) !== entryOf(to))
+      .filter(({ from, to }) => depthOf(entryOf(to)) <= depthOf(entryOf(from)));
+    expect(show(wrong), 'Move the imported code down, or let the importer declare the type that it needs').toEqual([]);
+  });
+});
+
+it.each(['node', 'node/api', 'node/jobs', 'coordinator', 'bin'])(`%s/ has at most ${ENTRIES_MAX} entries`, (folder) => {
+  expect(entriesIn(folder).length, 'Group related files into a subfolder').toBeLessThanOrEqual(ENTRIES_MAX);
+});
+
+describe('dependency rules', () => {
+  it('the scan finds sources and imports', () => {
     expect(files.length).toBeGreaterThan(50);
     expect(imports.length).toBeGreaterThan(5 * files.length);
     const parts = new Set(files.map(partOf));
@@ -185,7 +258,7 @@ describe('the arrows between the parts', () => {
     ).toEqual([]);
   });
 
-  it('inside protocol imports run one way', () => {
+  it('each part of protocol imports only its listed parts', () => {
     const wrong = imports.filter((i) => {
       const [from, to] = [partOf(i.from), partOf(i.to)];
       return from !== undefined && to !== undefined && from !== to && !PROTOCOL[from]?.includes(to);
@@ -206,53 +279,55 @@ describe('the arrows between the parts', () => {
     expect(show(imports.filter((i) => top(i.to) === 'test'))).toEqual([]);
   });
 
-  it('core never imports a door, a door never another door, and a program one only where it is named', () => {
-    const wrong = imports.filter((i) => {
-      const target = doorOf(i.to);
-      if (target === undefined || ROOTS.includes(i.from) || BIN_TO_DOOR.includes(arrow(i))) return false;
-      return doorOf(i.from) !== target;
-    });
-    expect(show(wrong)).toEqual([]);
-    expect(BIN_TO_DOOR.filter((one) => !imports.some((i) => arrow(i) === one))).toEqual([]);
+  it('bin imports an adapter only where listed', () => {
+    const found = imports.filter(
+      (i) => top(i.from) === 'bin' && ADAPTERS.some((adapter) => i.to.startsWith(`${adapter}/`)),
+    );
+    expect(new Set(show(found))).toEqual(new Set(BIN_TO_ADAPTER));
   });
 
-  it('no file imports itself by way of others', () => {
+  it('no source imports a legacy.ts', () => {
+    expect(show(imports.filter((i) => isLegacy(i.to)))).toEqual([]);
+  });
+
+  it('there is no import cycle at run time', () => {
     const targets = new Map<string, string[]>();
     for (const { from, to, isType } of imports) if (!isType) targets.set(from, [...(targets.get(from) ?? []), to]);
     const done = new Set<string>();
-    const circles: string[] = [];
-    const visit = (file: string, way: readonly string[]) => {
-      const at = way.indexOf(file);
-      if (at >= 0) circles.push([...way.slice(at), file].join(' → '));
+    const cycles: string[] = [];
+    const visit = (file: string, chain: readonly string[]) => {
+      const at = chain.indexOf(file);
+      if (at >= 0) cycles.push([...chain.slice(at), file].join(' → '));
       if (at >= 0 || done.has(file)) return;
-      for (const target of targets.get(file) ?? []) visit(target, [...way, file]);
+      for (const target of targets.get(file) ?? []) visit(target, [...chain, file]);
       done.add(file);
     };
     for (const file of files) visit(file, []);
-    expect(circles).toEqual([]);
+    expect(cycles).toEqual([]);
   });
 
-  it('a library that is a world of its own, and each way to another process, has its importing places', () => {
+  it('restricted libraries are imported only where listed', () => {
     const wrong = imports.filter((i) => {
-      const places = worldOf(i.to);
+      const places = allowedImporters(i.to);
       return places !== undefined && !places.some((place) => i.from.startsWith(place));
     });
     expect(show(wrong)).toEqual([]);
   });
 
-  it('time, chance and the end of the process live in protocol/runtime, bin/cli/run.ts and two places of bin', () => {
-    // A method or a parameter of that name is none of ours: `setTimeout(ms: number, …)`.
-    const worldly = /\bDate\.now\(|\bMath\.random\(|(?<!\.)\bset(?:Timeout|Interval|Immediate)\((?!\w+\??:|\))/;
+  it('time, randomness and process.exit are used only in protocol/runtime and the listed files of bin', () => {
+    // The pattern skips methods and declarations, such as `setTimeout(ms: number, …)`.
+    const nondeterministic =
+      /\bDate\.now\(|\bMath\.random\(|(?<!\.)\bset(?:Timeout|Interval|Immediate)\((?!\w+\??:|\))/;
     const wrong = files
       .filter((file) => !file.startsWith('protocol/runtime/') && !BIN_TIMERS.includes(file))
-      .filter((file) => worldly.test(textOf(file)));
+      .filter((file) => nondeterministic.test(textOf(file)));
     expect(wrong).toEqual([]);
     expect(files.filter((file) => file !== 'bin/cli/run.ts' && /\bprocess\.exit\(/.test(textOf(file)))).toEqual([]);
   });
 
-  it('node, coordinator and protocol wait by the clock that they are given', () => {
+  it('node, coordinator and protocol use the injected clock', () => {
     const inside = files.filter((file) => top(file) !== 'bin' && !file.startsWith('protocol/runtime/'));
-    // `deadline` of clock.ts is for programs outside.
+    // `deadline` of clock.ts uses real time, and exists for external programs.
     const real = /\bAbortSignal\.timeout\(|\bperformance\.now\(|\bnew Date\(\)|(?<!\.)\bdeadline\(|'(?:node:)?timers/;
     expect(inside.filter((file) => real.test(textOf(file)))).toEqual([]);
     expect(inside.filter((file) => /\bsystemClock\b/.test(textOf(file))).sort()).toEqual([...REAL_TIME].sort());
