@@ -1,6 +1,7 @@
 /** What can go wrong with jobs, in words for the person who submitted them. */
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import { JOB_NOT_ACCESSIBLE } from '../data/sharing/job-access-error.js';
+// Registers `jobs/not-accessible`, which programs for earlier releases create with the factory below.
+import '../data/sharing/job-access-error.js';
 
 export const jobErrors = defineErrors('jobs', {
   'queue-full': {
@@ -13,7 +14,6 @@ export const jobErrors = defineErrors('jobs', {
     say: 'There is no job {job} here.',
     mend: 'Check the id; a job belongs to the account that submitted it.',
   },
-  'not-accessible': JOB_NOT_ACCESSIBLE,
   'request-unknown': {
     kind: 'not-found',
     say: 'There is no request with id {id} here.',

@@ -72,7 +72,7 @@ export function defineErrors<const T extends Record<string, ErrorSpec>>(area: st
     registry.set(code, spec);
   }
   return (name: keyof T & string, data: ErrorData = {}, options?: { cause?: unknown }): DomainError =>
-    new DomainError(`${area}/${name}`, specs[name] as ErrorSpec, data, options);
+    new DomainError(`${area}/${name}`, registry.get(`${area}/${name}`) as ErrorSpec, data, options);
 }
 
 /** An error that another process has put into words already, mend included. */

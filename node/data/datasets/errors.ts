@@ -1,6 +1,7 @@
 /** What can go wrong with datasets, collections and uploads. */
 import { defineErrors } from '../../../protocol/runtime/errors.js';
-import { INSPECTION_FAILED } from '../../formats/datatypes/inspection-error.js';
+// Registers `datasets/not-seen`, which programs for earlier releases create with the factory below.
+import '../../formats/datatypes/inspection-error.js';
 
 export const datasetErrors = defineErrors('datasets', {
   'build-taken': {
@@ -87,7 +88,6 @@ export const datasetErrors = defineErrors('datasets', {
     say: 'The content of "{name}" is not on this node and could not be fetched.',
     mend: 'Try again in a moment; it comes when a node that holds it can be reached.',
   },
-  'not-seen': INSPECTION_FAILED,
   'too-many-checksums': {
     kind: 'too-many',
     say: '{max} checksums are being worked out here already.',

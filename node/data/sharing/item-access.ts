@@ -3,7 +3,7 @@ import type { AccountView, DatasetRecord } from '../../../protocol/account/recor
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import { type Community, mayRead, mayReadDataset, type Reader } from './access.js';
-import { jobAccessError } from './job-access-error.js';
+import { jobAccessErrors } from './job-access-error.js';
 import type { Owners } from './owners.js';
 
 export class ItemAccess {
@@ -50,7 +50,7 @@ export class ItemAccess {
     const made = Object.values(record.outputs).map((id) => view.get('dataset', id));
     const isOpen = made.length > 0 && made.every((one) => one && this.mayRead(reader, view, one));
     if (reader.admin || isOpen) return view;
-    throw jobAccessError();
+    throw jobAccessErrors('not-accessible');
   }
 
   /** For the node's operator, who may see all. */

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { Thread } from '../../../protocol/runtime/thread.js';
 import type { Datatypes, Inspection, InspectLimits } from './datatypes.js';
-import { inspectionError } from './inspection-error.js';
+import { inspectionErrors } from './inspection-error.js';
 import { compressionOf, readPrefix } from './prefix.js';
 
 export interface LookRequest {
@@ -39,8 +39,8 @@ export function lookInThread(
   const thread = new Thread<LookRequest, LookAnswer>({ clock }, { entry, wallMs, resourceLimits: RESOURCES });
   const ask = async (request: LookRequest) => {
     const answer = await thread.ask(request);
-    if (typeof answer === 'string') throw inspectionError(answer);
-    if ('fault' in answer) throw inspectionError(answer.fault);
+    if (typeof answer === 'string') throw inspectionErrors('not-seen', { reason: answer });
+    if ('fault' in answer) throw inspectionErrors('not-seen', { reason: answer.fault });
     return answer;
   };
   return {
