@@ -1,6 +1,6 @@
 /**
- * The coordinator, put together: the store, the core (core.ts), then the doors (doors.ts); stopping is the reverse.
- * Read this first. Core parts know neither libp2p nor HTTP; the doors (peers/, http/, dashboard/) bring the world in.
+ * The coordinator, put together: the store, the core (app/core.ts), then the adapters (app/adapters.ts); stopping is the reverse.
+ * Read this first. Core parts know neither libp2p nor HTTP; the adapters (peers/, http/, dashboard/) do.
  */
 
 import { openBlobStore } from '../protocol/blobs/blob-store.js';

@@ -1,0 +1,76 @@
+/** Opens what every service of the coordinator is built on: the store's lineage, the network key, the bucket and the locator. */
+
+import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
+import { parseCidr } from '../../protocol/runtime/addresses.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { DataFolder } from '../../protocol/runtime/data-folder.js';
+import type { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
+import { type Random, randomHex } from '../../protocol/runtime/random.js';
+import { Lineage } from '../../protocol/runtime/store/lineage.js';
+import type { Store } from '../../protocol/runtime/store/store.js';
+import type { NodeKey } from '../../protocol/trust/identity.js';
+import { givesNumber } from '../directory/counters.js';
+import { NetworkKey } from '../directory/network-key.js';
+import { openLocator } from '../members/location.js';
+import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
+import { openBucket } from '../repository/bucket.js';
+import { settleIdentity } from './identity.js';
+
+export interface CoreDeps {
+  live: LiveCoordinatorOptions;
+  folder: DataFolder;
+  key: NodeKey;
+  log: Logger;
+  clock: Clock;
+  random: Random;
+  fetch: typeof fetch;
+  createHost: CreateHost;
+  openBlobs: typeof openBlobStore;
+  /** The caller closes it. */
+  opened: Store;
+  storeFolder: string;
+  /** The parts are added to it. */
+  lifecycle: Lifecycle;
+  followsUsage?: boolean;
+  /** Every node has to be welcomed again. It is not called before the start. */
+  onRenewed: () => void;
+}
+
+export type CoreBase = Awaited<ReturnType<typeof openBase>>;
+
+export async function openBase(options: CoordinatorOptions, deps: CoreDeps) {
+  const { folder, key, clock, random, opened, lifecycle, live } = deps;
+  const network = options.networkName;
+
+  const lineage = lifecycle.add('lineage', await Lineage.open(opened, clock, randomHex(random, 16), givesNumber));
+  const { store } = lineage;
+  const isFromKey = folder.info.fromKey ?? false;
+  const knownKey = await settleIdentity(store, random, { network, peerId: key.peerId }, isFromKey);
+  const networkKey = new NetworkKey({ signer: key, random }, knownKey);
+  const bucket = await openBucket(options, { clock, environment: process.env });
+  let locate = await openLocator(options);
+  live.prepare(['locations', 'geo.database'], async (next) => {
+    const locator = await openLocator(next);
+    return () => {
+      locate = locator;
+    };
+  });
+  const trustedProxies = options.trustedProxies.map(parseCidr);
+  // The adapters keep a reference to this array, so it is updated in place.
+  live.onChange(['trustedProxies'], () => trustedProxies.splice(0, Infinity, ...options.trustedProxies.map(parseCidr)));
+
+  return {
+    ...deps,
+    options,
+    network,
+    lineage,
+    store,
+    isFromKey,
+    networkKey,
+    bucket,
+    trustedProxies,
+    locate: (address: string) => locate(address),
+  };
+}

@@ -1,0 +1,192 @@
+/**
+ * Builds the coordinator's services for members and their accounts. core.ts calls these functions in order.
+ * `later` gives access to services that are built afterwards, and must not be called during construction.
+ */
+
+import { FastLane } from '../../protocol/blobs/fast-lane.js';
+import { reachCall } from '../../protocol/calls/members.js';
+import { backupStatus } from '../../protocol/ops/backup/record.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { memberGate, openGate } from '../../protocol/trust/gater.js';
+import { MemberList } from '../../protocol/trust/members.js';
+import { call } from '../../protocol/wire/rpc.js';
+import { Counters } from '../directory/counters.js';
+import { Directory } from '../directory/directory.js';
+import { Invitations } from '../directory/invitations.js';
+import { Sessions } from '../directory/sessions.js';
+import { SignIn } from '../directory/sign-in.js';
+import { Terms } from '../directory/terms.js';
+import { Drains } from '../drains/drains.js';
+import { Homes } from '../homes/homes.js';
+import { LostHomes } from '../homes/lost-homes.js';
+import { Registry } from '../members/registry.js';
+import { Witnesses } from '../members/witnesses.js';
+import { NAMESPACES } from '../namespaces.js';
+import { NetworkHolders } from '../peers/holders.js';
+import { ReachabilityCheck } from '../peers/reachability.js';
+import type { Forwarding } from '../repository/forwarding.js';
+import { Heads } from '../repository/heads.js';
+import { logEntries, missingOf } from '../repository/log-gaps.js';
+import type { Repository } from '../repository/repository.js';
+import type { CoreBase } from './base.js';
+
+export type Registers = ReturnType<typeof createRegisters>;
+export type HomeServices = ReturnType<typeof createHomeServices>;
+export type AccessServices = ReturnType<typeof createAccessServices>;
+export type Hosts = Awaited<ReturnType<typeof createHosts>>;
+
+/** The persistent lists of members and accounts. */
+export function createRegisters(base: CoreBase, later: { forwarding(): Forwarding }) {
+  const { options, live, lifecycle, network, key, store, lineage, isFromKey, clock, log } = base;
+  const counters = lifecycle.add('counters', new Counters({ store }, { isFromKey }));
+  const members = lifecycle.add(
+    'members',
+    new MemberList(
+      { store, log },
+      { network, coordinator: key.peerId, namespace: NAMESPACES.members, membersMax: options.peersMax * 2 },
+    ),
+  );
+  const directory = lifecycle.add(
+    'directory',
+    new Directory({
+      store,
+      clock,
+      signer: key,
+      counters,
+      withNewLease: (account) => later.forwarding().mark(account, 'lease'),
+    }),
+  );
+  const registry = lifecycle.add(
+    'registry',
+    new Registry(
+      { store, uncounted: lineage.uncounted, clock, log, members },
+      live.follow(() => ({
+        silentMs: options['liveness.silentMs'],
+        deadMs: options['liveness.deadMs'],
+        redialMs: options['liveness.redialMs'],
+        peersMax: options.peersMax,
+      })),
+    ),
+  );
+  return { counters, members, directory, registry };
+}
+
+/** The services that assign each account its home node. */
+export function createHomeServices(
+  base: CoreBase,
+  { directory, registry }: Registers,
+  later: { host(): Host; repository(): Repository },
+) {
+  const { options, live, lifecycle, clock, log } = base;
+  const heads = new Heads();
+  const witnesses = lifecycle.add(
+    'witnesses',
+    new Witnesses({
+      ask: async (witness, peer, signal) => (await call(later.host(), witness, reachCall, { peer }, signal)).reached,
+      registry,
+      clock,
+      log,
+    }),
+  );
+  const homes = new Homes(
+    {
+      directory,
+      registry,
+      witnesses,
+      missing: (account) => missingOf({ heads, registry, repository: later.repository() }, account),
+      logEntries: (account) => logEntries({ repository: later.repository() }, account),
+      clock,
+      log,
+    },
+    live.follow(() => ({
+      wellMs: options['liveness.wellMs'],
+      thresholds: {
+        deadMs: options['liveness.deadMs'],
+        massWindowMs: options['liveness.massWindowMs'],
+        massHoldMs: options['liveness.massHoldMs'],
+        loopLateMs: options['liveness.loopLateMs'],
+        startGraceMs: options['liveness.startGraceMs'],
+      },
+    })),
+  );
+  return { heads, witnesses, homes };
+}
+
+/** Sign-in for users; invitations and terms for nodes. */
+export function createAccessServices(base: CoreBase, { counters, members, directory, registry }: Registers) {
+  const { options, lifecycle, network, networkKey, folder, key, store, lineage, clock, random, log } = base;
+  const sessions = lifecycle.add('sessions', new Sessions({ store, clock, random, signer: key, directory }, options));
+  const signIn = new SignIn({ directory, clock });
+  const invitations = lifecycle.add(
+    'invitations',
+    new Invitations(
+      { store, clock, random, signer: key, counters, members, memberOps: (member) => registry.memberOps(member) },
+      { network },
+    ),
+  );
+
+  const terms = lifecycle.add(
+    'terms',
+    new Terms(
+      { store, lineage, counters, invitations, networkKey, signer: key, clock, log },
+      { network, storeId: folder.info.storeId, isRestored: backupStatus(folder.path).restoredFrom !== null },
+    ),
+  );
+  return { sessions, signIn, invitations, terms };
+}
+
+/** One host for members, and the lobby for nodes that want to join. adapters.ts starts both. */
+export async function createHosts(base: CoreBase, { members }: Registers) {
+  const { options, createHost, key, clock, random, log } = base;
+  const hostDeps = { key, log, clock };
+  const host = await createHost(
+    { ...hostDeps, gate: memberGate({ members, clock }) },
+    {
+      listen: options['network.listen'],
+      announce: options['network.announce'],
+      fastLane: options['network.fastLane'],
+      gossip: true,
+      dht: true,
+      peersMax: options.peersMax,
+    },
+  );
+  const fastLane = new FastLane({ host, clock, random, log });
+  const lobby = await createHost(
+    { ...hostDeps, gate: openGate },
+    { listen: options['lobby.listen'], announce: options['lobby.announce'], gossip: false, dht: false },
+  );
+  return { host, fastLane, lobby };
+}
+
+/** The services that react when a member is lost, unreachable or draining. */
+export function createSupervision(base: CoreBase, services: Registers & HomeServices & Hosts, repository: Repository) {
+  const { options, live, lifecycle, network, key, store, fetch: fetcher, clock, random, log } = base;
+  const { counters, directory, registry, homes, witnesses, host } = services;
+  lifecycle.add(
+    'lost homes',
+    new LostHomes(
+      { directory, registry, homes, witnesses, clock, log },
+      live.follow(() => ({ graceMs: options['liveness.graceMinutes'] * 60_000 })),
+    ),
+  );
+
+  const reachability = new ReachabilityCheck({ clock, random, fetch: fetcher }, options);
+  const drains = lifecycle.add(
+    'drains',
+    new Drains(
+      {
+        registry,
+        directory,
+        counters,
+        store,
+        queries: new NetworkHolders({ host, repository, clock }),
+        signer: key,
+        clock,
+        random,
+        log,
+      },
+      live.follow(() => ({ network, copies: options.copies, startGraceMs: options['liveness.startGraceMs'] })),
+    ),
+  );
+  return { reachability, drains };
+}

@@ -1,0 +1,171 @@
+/** Builds the repository and the services that read, rebuild and clean it. core.ts calls these functions in order. */
+
+import { Scrub } from '../../protocol/blobs/scrub.js';
+import { Deletion } from '../../protocol/deletion/deletion.js';
+import { DAY_MS } from '../../protocol/deletion/verdict.js';
+import { usageKey } from '../../protocol/ops/usage/rows.js';
+import { Usage } from '../../protocol/ops/usage/usage.js';
+import { MemberSources } from '../peers/sources.js';
+import { DeletionJudges } from '../repository/deletion-judges.js';
+import { Forwarding } from '../repository/forwarding.js';
+import { Rebuild } from '../repository/rebuild.js';
+import { Reminders } from '../repository/reminders.js';
+import { Reports } from '../repository/reports.js';
+import { Repository } from '../repository/repository.js';
+import type { CoreBase } from './base.js';
+import type { AccessServices, HomeServices, Hosts, Registers } from './member-services.js';
+
+type MemberServices = Registers & HomeServices & AccessServices & Hosts;
+type Storage = ReturnType<typeof createStorage>;
+
+/** `later.sources` is built on the repository, and must not be called during construction. */
+export function createStorage(base: CoreBase, services: MemberServices, later: { sources(): MemberSources }) {
+  const { options, live, lifecycle, folder, key, store, storeFolder, openBlobs, bucket, clock, random, log } = base;
+  const { members, directory, registry, heads, terms, host, fastLane } = services;
+  const forwarding: Forwarding = new Forwarding({
+    store,
+    accounts: () => repository.accounts.accounts(),
+    homeOf: async (account) => (await directory.byId(account))?.home,
+    isReachable: (peer) => registry.get(peer)?.presence === 'alive',
+    onPeerChange: (listener) => registry.onChange(({ record }) => listener(record.peerId)),
+    offer: (...what) => later.sources().offer(...what),
+    clock,
+    log,
+  });
+  const repository: Repository = lifecycle.add(
+    'repository',
+    new Repository(
+      {
+        store,
+        clock,
+        random,
+        log,
+        signer: key,
+        host,
+        fastLane,
+        members,
+        directory,
+        registry,
+        forwarding,
+        heads,
+        openBlobs,
+        bucket,
+      },
+      live.follow(() => ({
+        folder: folder.file('blobs'),
+        cacheBytes: options['repository.s3.cacheBytes'],
+        storeFolder,
+        memoryBytes: options['repository.memoryBytes'],
+        storeId: () => terms.storeId,
+        capacityBytes: options['repository.capacityBytes'],
+        minFreeBytes: options['repository.minFreeBytes'],
+      })),
+    ),
+  );
+  return { forwarding, repository };
+}
+
+export function createUsage(base: CoreBase, { members, terms }: MemberServices, { repository }: Storage): Usage {
+  const { options, lifecycle, folder, networkKey, store, lineage, clock, random, log } = base;
+  return lifecycle.add(
+    'usage tables',
+    new Usage(
+      {
+        folder,
+        clock,
+        random,
+        logger: log,
+        self: undefined,
+        store: { ...lineage.uncounted, iterate: store.iterate },
+        log: () => repository.accounts,
+        key: () => usageKey(networkKey.hex),
+        storeId: () => terms.storeId,
+        nameOf: (peer) => members.get(peer)?.credential.name,
+      },
+      { keepDays: options['usage.keepDays'], isEager: base.followsUsage ?? false },
+    ),
+  );
+}
+
+/** The services that refill the repository from the members' copies. */
+export function createRecovery(base: CoreBase, services: MemberServices, { forwarding, repository }: Storage) {
+  const { options, live, lifecycle, key, store, lineage, clock, log } = base;
+  const { members, directory, registry, terms, host, fastLane } = services;
+  const reminders = new Reminders({ directory, terms, members, registry, repository, coordinator: key.peerId });
+  const sources = lifecycle.add('sources', new MemberSources({ host, fastLane, repository, clock, log }));
+  lifecycle.add('forwarding', forwarding);
+  const rebuild = lifecycle.add(
+    'rebuild',
+    new Rebuild(
+      {
+        store: {
+          get: (...key) => store.get(...key),
+          iterate: (...range) => store.iterate(...range),
+          commit: (ops) => lineage.uncounted.commit(ops),
+        },
+        repository,
+        terms,
+        directory,
+        registry,
+        reminders,
+        sources,
+        onRenewed: base.onRenewed,
+        clock,
+        log,
+      },
+      live.follow(() => ({
+        startGraceMs: options['liveness.startGraceMs'],
+        bytesPerSecond: options['repository.rebuildBytesPerSecond'],
+      })),
+    ),
+  );
+  return { reminders, sources, rebuild };
+}
+
+/** The services that delete unneeded blobs and repair damaged ones. */
+export function createMaintenance(base: CoreBase, services: MemberServices, { repository }: Storage, rebuild: Rebuild) {
+  const { options, live, lifecycle, lineage, clock, log } = base;
+  const { counters, members, registry, terms } = services;
+  const reports = new Reports({
+    registry,
+    storeId: () => terms.storeId,
+    doubts: {
+      isUnheard: () => counters.isUnheard,
+      isFromBefore: (peer) => terms.isBeforeRestore(members.get(peer)?.credential.issuedAt ?? 0),
+      awaitsLogsOf: (peer) => rebuild.awaitsLogsOf(peer),
+    },
+  });
+  const grace = live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS }));
+  const judges = new DeletionJudges({ accounts: () => repository.accounts, reports, clock }, grace);
+  const deletion = lifecycle.add(
+    'deletion',
+    new Deletion(
+      {
+        blobs: { list: () => repository.blobs.list(), remove: (...which) => repository.blobs.remove(...which) },
+        judges,
+        clock,
+        log,
+      },
+      grace,
+    ),
+  );
+
+  const scrub = lifecycle.add(
+    'scrub',
+    new Scrub(
+      {
+        get blobs() {
+          return repository.blobs;
+        },
+        store: lineage.uncounted,
+        clock,
+        log,
+        heal: (blob, signal) => rebuild.bring(blob, signal),
+        isElsewhere: (blob, signal) => rebuild.isElsewhere(blob, signal),
+        isBusy: () => rebuild.isBusy,
+      },
+      live.follow(() => ({ withinMs: options['repository.scrubDays'] * DAY_MS })),
+    ),
+  );
+  return { reports, judges, deletion, scrub };
+}
