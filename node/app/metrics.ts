@@ -3,13 +3,16 @@ import { declareBackups } from '../../protocol/ops/monitor/backups.js';
 import { declareDisk } from '../../protocol/ops/monitor/disk-metrics.js';
 import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
 import type { NodeFacts } from '../../protocol/ops/monitor/readiness.js';
+import type { Current, NetworkShutdown, NetworkStatus } from '../network/neighbours.js';
 import { declareJobs } from '../status/job-metrics.js';
 import { declareNetwork, type NetworkSources } from '../status/network-metrics.js';
 import type { NodeCore } from './core.js';
 import type { Domain } from './services.js';
 
 export interface WatchedNode {
-  core: Pick<NodeCore, 'options' | 'runtime' | 'folder' | 'log' | 'blobs' | 'neighbours' | 'lifecycle'>;
+  core: Pick<NodeCore, 'options' | 'runtime' | 'folder' | 'log' | 'blobs' | 'lifecycle'> & {
+    neighbours: Current<NetworkStatus & NetworkShutdown>;
+  };
   domain: Pick<Domain, 'jobs' | 'scrub' | 'deletion'>;
   replication: NetworkSources['replication'];
   drain: { readonly state: NodeFacts['drain'] };

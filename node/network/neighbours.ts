@@ -1,8 +1,9 @@
 /**
- * All that a node asks of other nodes. While it stands alone `alone` answers; once it has joined a network, also while it
- * runs, joined.ts does. Whoever asks looks up who answers at each question (`CurrentNeighbours.now`), takes the part that it
- * needs, and never asks which of the two it is.
+ * Everything that a node asks of other nodes, as one small interface per subject. `alone` implements them for a standalone
+ * node, and app/member.ts for a member. A node can join while it runs, so a consumer takes a `Current` of the interface
+ * that it needs and reads `now` at each call.
  */
+
 import type { OnComing } from '../../protocol/blobs/blob.js';
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import type { Reachability } from '../../protocol/calls/join.js';
@@ -53,22 +54,8 @@ export interface NetworkFigures {
   credentialExpiresAt: number | undefined;
 }
 
-export interface Neighbours {
-  /** What the home of an account does for its owner, or a visitor, who is here. */
-  readonly accountCalls: PasswordsElsewhere & EntranceElsewhere & VisitorsElsewhere & LandingsElsewhere;
-  /** Where outcomes and give-ups of jobs go whose account is at home elsewhere. */
-  readonly jobCalls: HomeLine;
-  /** Whose a thing is that is not here, and what is new of it. */
-  readonly otherHomes: AtOtherHomes;
-  /** How this node hands everything over; undefined where nobody could take it. */
-  readonly leaving: Leaving | undefined;
-  /** How it goes away for a while; undefined where nobody would miss it. */
-  readonly absence: Absence | undefined;
-  /** How requests get to other nodes while the coordinator is away; undefined where there are none. */
-  readonly detour: DetourLine | undefined;
-  /** Whether other members speak for users at the moment. */
-  readonly takesDetours: boolean;
-
+/** Fetching, replicating and deleting data that other nodes hold too. */
+export interface NetworkData {
   /** Into the own store. Errors: `node/alone`, `blobs/unavailable`. `from`: a peer that is known to have it. */
   bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string): Promise<void>;
   /** Whether another holder says now that it has the blob. */
@@ -76,32 +63,81 @@ export interface Neighbours {
   readonly mayDelete: OtherJudge;
   /** What becomes of entries that other nodes wrote for accounts at home here. */
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
+  /** Whether replication is paused. */
+  isPaused(): boolean;
+  setPaused(paused: boolean): void;
+}
+
+/** Accounts and their home nodes. */
+export interface NetworkAccounts {
+  /** What the home of an account does for its owner, or a visitor, who is here. */
+  readonly accountCalls: PasswordsElsewhere & EntranceElsewhere & VisitorsElsewhere & LandingsElsewhere;
+  /** Whose a thing is that is not here, and what is new of it. */
+  readonly otherHomes: AtOtherHomes;
   /** A request in the name of that account begins; what is returned is called at its end. `isWork`: it is no GET of a page. */
   asks(account: string, isWork: boolean): () => void;
   /** The node that an account at home here prefers; with `node` its user chooses it. Errors: `directory/…`. */
   prefer(account: string, node?: string): Promise<Preference>;
-  isPaused(): boolean;
-  setPaused(paused: boolean): void;
-  /** What only this node has, before it stops. */
-  bringAway(what: 'all' | 'last changes'): Promise<void>;
+}
 
+export interface NetworkJobs {
+  /** Where outcomes and give-ups of jobs go whose account is at home elsewhere. */
+  readonly jobCalls: HomeLine;
+}
+
+/** How users' requests reach this node, and which peers may forward them. */
+export interface NetworkRouting {
+  /** How requests get to other nodes while the coordinator is away; undefined where there are none. */
+  readonly detour: DetourLine | undefined;
+  /** Whether other members speak for users at the moment. */
+  readonly takesDetours: boolean;
   /** By the member list. */
   admits(peer: string): boolean;
   /** The network's address for users. */
   readonly networkUrl: string | undefined;
+}
+
+export interface NetworkStatus {
   /** Where peers reach this node. */
   addresses(): string[];
   facts(): NetworkFacts | undefined;
   figures(): NetworkFigures | undefined;
   /** Blobs that were asked for, and how many of them the DHT found. */
   readonly fetched: { asked: number; dht: number };
+}
+
+export interface NetworkStartup {
   /** Resolves when the coordinator was asked for the first time, or found to be away. */
   readonly tried: Promise<void>;
   /** Resolves when it is known of each account whether it is at home here. */
   whenChecked(): Promise<void>;
   /** Resolves when others count on this node, with the coordinator's trial of its public URL. */
   whenRegistered(signal: AbortSignal): Promise<Reachability | undefined>;
+}
+
+export interface NetworkShutdown {
+  /** How this node hands everything over; undefined where nobody could take it. */
+  readonly leaving: Leaving | undefined;
+  /** How it goes away for a while; undefined where nobody would miss it. */
+  readonly absence: Absence | undefined;
+  /** Flushes to peers the data that only this node has. */
+  bringAway(what: 'all' | 'last changes'): Promise<void>;
   stop(): Promise<void>;
+}
+
+/** The whole set, for the two implementations and the composition root. */
+export interface Neighbours
+  extends NetworkData,
+    NetworkAccounts,
+    NetworkJobs,
+    NetworkRouting,
+    NetworkStatus,
+    NetworkStartup,
+    NetworkShutdown {}
+
+/** The implementation in use, which changes when the node joins a network. */
+export interface Current<T> {
+  readonly now: T;
 }
 
 /** What a network has that is kept, or listened to, by those who ask. */

@@ -5,12 +5,12 @@
 import { declareHost } from '../../protocol/ops/monitor/host-metrics.js';
 import type { Metrics } from '../../protocol/ops/monitor/metrics.js';
 import { asFlag, countBy, inSeconds, samplesOf } from '../../protocol/ops/monitor/samples.js';
-import type { Neighbours } from '../network/neighbours.js';
+import type { Current, NetworkStatus } from '../network/neighbours.js';
 import type { NetworkFacts } from '../network/network-facts.js';
 import type { Replication } from '../network/replication/replication.js';
 
 export interface NetworkSources {
-  neighbours: { readonly now: Pick<Neighbours, 'facts' | 'figures'> };
+  neighbours: Current<Pick<NetworkStatus, 'facts' | 'figures'>>;
   replication: Pick<Replication, 'recentStatus' | 'lagMs'>;
 }
 

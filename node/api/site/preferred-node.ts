@@ -1,14 +1,14 @@
 /** A user chooses the node at which her account is at home whenever that is well. It moves when she is not at work. */
 import { z } from 'zod';
 import { peerId } from '../../../protocol/calls/shapes.js';
-import type { Neighbours } from '../../network/neighbours.js';
+import type { NetworkAccounts } from '../../network/neighbours.js';
 import { requireAccount } from '../http/auth.js';
 import type { RouteFile } from '../http/route-file.js';
 import { parse } from '../http/validation.js';
 
 const choice = z.object({ node: peerId });
 
-export function preferredNodeRoutes({ prefer }: Pick<Neighbours, 'prefer'>): RouteFile {
+export function preferredNodeRoutes({ prefer }: Pick<NetworkAccounts, 'prefer'>): RouteFile {
   return (app) => {
     app.get('/api/node/preferred', async (request, reply) => {
       reply.header('cache-control', 'no-store');
