@@ -1,6 +1,6 @@
 /**
- * The node without its doors: data folder, store, account log, blobs, accounts. Commands beside a stopped node
- * (`user create`, `join`) work on this; a running node builds its doors around it (node.ts).
+ * The node without its adapters: data folder, store, account log, blobs, accounts. Commands for a stopped node
+ * (`user create`, `join`) work on the core alone; a running node builds the rest around it (node.ts).
  */
 
 import type { BlobStore } from '../../protocol/blobs/blob.js';
@@ -154,7 +154,7 @@ export async function openNodeCore(
   monitor?: Monitor,
 ): Promise<NodeCore> {
   const runtime = { ...MACHINE, ...given };
-  const { clock, random, logger, stores } = runtime;
+  const { clock, logger } = runtime;
   const live = new LiveOptions({ log: logger, clock }, NODE_OPTIONS, options, runtime.sources);
   const key = await loadNodeKey(folder.file(KEY_FILES.node));
   if (key.peerId !== folder.info.peerId) {
@@ -168,147 +168,165 @@ export async function openNodeCore(
   try {
     // Each part is there as soon as it is registered; what failed to open leaves nothing running behind it.
     await lifecycle.start();
-    await upgradeFolder({ folder, migrations: NODE_MIGRATIONS, stores, clock, log: logger });
-    const storeFolder = folder.file('store');
-    // What may refuse this start comes before the first change.
-    stores.refuseDamaged(storeFolder, { mustExist: folder.info.boot > 0, tables: false });
-    const sealer = await openSealer(folder.file('sealing.key'), { random });
-    const sharedFolder = options['storage.sharedFolder'];
-    const places = { dataFolder: folder.path, sharedFolder, peerId: key.peerId };
-    const blobFolder = await settleBlobFolder({ log: logger, random }, places);
-    const opened = await stores.open(storeFolder);
-    lifecycle.add('store', { stop: () => opened.close() });
-    monitor?.watchStore(opened, storeFolder);
-    const lineage = lifecycle.add('lineage', await Lineage.open(opened, clock, randomHex(random, 16)));
-    const { store } = lineage;
-    const info = folder.countStart();
+    const base = { options, live, runtime, folder, key, monitor, lifecycle };
+    const storage = await openStorage(base);
     await lifecycle.start();
 
-    const membership = new Membership(await readNetworkRecord(store));
-    const ids = lifecycle.add(
-      'ids',
-      new IdSource(
-        // Its horizon moves with the time, and a node at rest has no news for anybody.
-        { clock, random, store: lineage.uncounted, log: logger },
-        { namespace: NODE_NAMESPACE.ids, nodeNumber: membership.record?.nodeNumber },
-      ),
-    );
-    const unclaimed = new Set<string>();
-    const localDirectory = new LocalDirectory({
-      store,
-      peerId: key.peerId,
-      onClaimed: (account) => unclaimed.add(account),
-    });
-    const leases = lifecycle.add(
-      'leases',
-      new HeldLeases({
-        store,
-        own: new LocalLeases({ signer: key, clock }),
-        isOwn: (account) => membership.record === undefined || unclaimed.has(account),
-      }),
-    );
-    const guests = lifecycle.add('guest leases', new GuestLeases({ store, held: leases }));
-    for await (const account of localDirectory.accounts()) unclaimed.add(account);
-    // They are in no directory, and stay with this node when it joins a network.
-    for await (const account of visitorsIn(store)) unclaimed.add(account);
-    const neighbours = new CurrentNeighbours({ leases, directory: localDirectory });
-    membership.useMembers((peer) => neighbours.now.admits(peer));
-    const coordinator = () => membership.record?.coordinator;
-    const origins = new Origins({ leases, coordinator });
-    const trust = createSegmentTrust({ signer: key, coordinator, origin: (account) => origins.of(account) });
-    const unmerged = new Unmerged({ store, leases });
-    const log = lifecycle.add(
-      'account log',
-      await openAccountLog(
-        {
-          store,
-          clock,
-          random,
-          log: logger,
-          leases: guests,
-          trust,
-          withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
-        },
-        { folder: storeFolder, viewRecordsMax: viewRecordsIn(options['storage.memoryBytes']) },
-      ),
-    );
-    const blobs = lifecycle.add(
-      'blobs',
-      await runtime.openBlobs(
-        { store, clock, log: logger, random },
-        live.follow(() => ({
-          folder: blobFolder,
-          shared: sharedFolder === null ? undefined : { workFolder: folder.path },
-          minFreeBytes: options['storage.minFreeBytes'],
-          capacityBytes: options['storage.capacityBytes'],
-        })),
-      ),
-    );
-    const keyRing = new KeyRing(sealer, { random });
-    if (membership.record) keyRing.use(membership.record.networkKey);
-    const sessionTrust = (): SessionIssuers => {
-      const coordinator = membership.record?.coordinator;
-      return {
-        issuers: coordinator ? [coordinator, key.peerId] : [key.peerId],
-        coordinator,
-        admits: (peer) => membership.admits(peer),
-        takesDetours: neighbours.now.takesDetours,
-      };
-    };
-    const accounts = lifecycle.add(
-      'accounts',
-      new Accounts(
-        {
-          store,
-          accountLog: log,
-          leases: guests,
-          directory: neighbours.directory,
-          ids,
-          clock,
-          random,
-          signer: key,
-          sealer: keyRing,
-          log: logger,
-          hasher: runtime.hasher,
-          visitors: {
-            mayCome: () => membership.record === undefined && admitsVisitors(options),
-            mayStay: () => options.requireLogin !== true,
-            onCome: (account) => unclaimed.add(account),
-            elsewhere: () => neighbours.now.accountCalls,
-          },
-          trust: sessionTrust,
-        },
-        live.follow(() => ({ passwordHashing: options.passwordHashing, sessionHours: options.sessionHours })),
-      ),
-    );
+    const { store, lineage, info } = storage;
+    const { unclaimed, ...ownership } = await openOwnership(base, storage);
+    const data = await openData(base, storage, ownership);
+    const accounts = createAccounts(base, storage, { ...ownership, unclaimed }, data.log);
     await lifecycle.start();
-    return {
-      options,
-      live,
-      runtime,
-      folder,
-      info,
-      key,
-      store,
-      lineage,
-      ids,
-      log,
-      blobs,
-      leases,
-      guests,
-      unmerged,
-      origins,
-      neighbours,
-      localDirectory,
-      keyRing,
-      accounts,
-      sessionTrust,
-      monitor,
-      membership,
-      lifecycle,
-    };
+    return { ...base, store, lineage, info, ...ownership, ...data, ...accounts };
   } catch (error) {
     await lifecycle.stop();
     throw error;
   }
+}
+
+type CoreBase = Pick<NodeCore, 'options' | 'live' | 'runtime' | 'folder' | 'key' | 'monitor' | 'lifecycle'>;
+type Storage = Awaited<ReturnType<typeof openStorage>>;
+type Ownership = Awaited<ReturnType<typeof openOwnership>>;
+
+/** Upgrades and checks the data folder, then opens its store. */
+async function openStorage({ options, runtime, folder, key, monitor, lifecycle }: CoreBase) {
+  const { clock, random, logger, stores } = runtime;
+  await upgradeFolder({ folder, migrations: NODE_MIGRATIONS, stores, clock, log: logger });
+  const storeFolder = folder.file('store');
+  // What may refuse this start comes before the first change.
+  stores.refuseDamaged(storeFolder, { mustExist: folder.info.boot > 0, tables: false });
+  const sealer = await openSealer(folder.file('sealing.key'), { random });
+  const sharedFolder = options['storage.sharedFolder'];
+  const places = { dataFolder: folder.path, sharedFolder, peerId: key.peerId };
+  const blobFolder = await settleBlobFolder({ log: logger, random }, places);
+  const opened = await stores.open(storeFolder);
+  lifecycle.add('store', { stop: () => opened.close() });
+  monitor?.watchStore(opened, storeFolder);
+  const lineage = lifecycle.add('lineage', await Lineage.open(opened, clock, randomHex(random, 16)));
+  const { store } = lineage;
+  const info = folder.countStart();
+  return { store, lineage, info, sealer, storeFolder, sharedFolder, blobFolder };
+}
+
+/** Loads which network this node belongs to, and which accounts it may write. */
+async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lineage }: Storage) {
+  const { clock, random, logger } = runtime;
+  const membership = new Membership(await readNetworkRecord(store));
+  const ids = lifecycle.add(
+    'ids',
+    new IdSource(
+      // Its horizon moves with the time, and a node at rest has no news for anybody.
+      { clock, random, store: lineage.uncounted, log: logger },
+      { namespace: NODE_NAMESPACE.ids, nodeNumber: membership.record?.nodeNumber },
+    ),
+  );
+  const unclaimed = new Set<string>();
+  const localDirectory = new LocalDirectory({
+    store,
+    peerId: key.peerId,
+    onClaimed: (account) => unclaimed.add(account),
+  });
+  const leases = lifecycle.add(
+    'leases',
+    new HeldLeases({
+      store,
+      own: new LocalLeases({ signer: key, clock }),
+      isOwn: (account) => membership.record === undefined || unclaimed.has(account),
+    }),
+  );
+  const guests = lifecycle.add('guest leases', new GuestLeases({ store, held: leases }));
+  for await (const account of localDirectory.accounts()) unclaimed.add(account);
+  // Anonymous users are in no directory, and stay with this node when it joins a network.
+  for await (const account of visitorsIn(store)) unclaimed.add(account);
+  const neighbours = new CurrentNeighbours({ leases, directory: localDirectory });
+  membership.useMembers((peer) => neighbours.now.admits(peer));
+  return { membership, ids, unclaimed, localDirectory, leases, guests, neighbours };
+}
+
+/** Opens the account log and the blob store. */
+async function openData(
+  { options, live, runtime, folder, key, lifecycle }: CoreBase,
+  { store, storeFolder, sharedFolder, blobFolder }: Storage,
+  { membership, leases, guests }: Pick<Ownership, 'membership' | 'leases' | 'guests'>,
+) {
+  const { clock, random, logger } = runtime;
+  const coordinator = () => membership.record?.coordinator;
+  const origins = new Origins({ leases, coordinator });
+  const trust = createSegmentTrust({ signer: key, coordinator, origin: (account) => origins.of(account) });
+  const unmerged = new Unmerged({ store, leases });
+  const log = lifecycle.add(
+    'account log',
+    await openAccountLog(
+      {
+        store,
+        clock,
+        random,
+        log: logger,
+        leases: guests,
+        trust,
+        withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
+      },
+      { folder: storeFolder, viewRecordsMax: viewRecordsIn(options['storage.memoryBytes']) },
+    ),
+  );
+  const blobs = lifecycle.add(
+    'blobs',
+    await runtime.openBlobs(
+      { store, clock, log: logger, random },
+      live.follow(() => ({
+        folder: blobFolder,
+        shared: sharedFolder === null ? undefined : { workFolder: folder.path },
+        minFreeBytes: options['storage.minFreeBytes'],
+        capacityBytes: options['storage.capacityBytes'],
+      })),
+    ),
+  );
+  return { origins, unmerged, log, blobs };
+}
+
+function createAccounts(
+  { options, live, runtime, key, lifecycle }: CoreBase,
+  { store, sealer }: Storage,
+  { membership, ids, unclaimed, guests, neighbours }: Ownership,
+  log: AccountLog,
+) {
+  const { clock, random, logger } = runtime;
+  const keyRing = new KeyRing(sealer, { random });
+  if (membership.record) keyRing.use(membership.record.networkKey);
+  const sessionTrust = (): SessionIssuers => {
+    const coordinator = membership.record?.coordinator;
+    return {
+      issuers: coordinator ? [coordinator, key.peerId] : [key.peerId],
+      coordinator,
+      admits: (peer) => membership.admits(peer),
+      takesDetours: neighbours.now.takesDetours,
+    };
+  };
+  const accounts = lifecycle.add(
+    'accounts',
+    new Accounts(
+      {
+        store,
+        accountLog: log,
+        leases: guests,
+        directory: neighbours.directory,
+        ids,
+        clock,
+        random,
+        signer: key,
+        sealer: keyRing,
+        log: logger,
+        hasher: runtime.hasher,
+        visitors: {
+          mayCome: () => membership.record === undefined && admitsVisitors(options),
+          mayStay: () => options.requireLogin !== true,
+          onCome: (account) => unclaimed.add(account),
+          elsewhere: () => neighbours.now.accountCalls,
+        },
+        trust: sessionTrust,
+      },
+      live.follow(() => ({ passwordHashing: options.passwordHashing, sessionHours: options.sessionHours })),
+    ),
+  );
+  return { keyRing, sessionTrust, accounts };
 }

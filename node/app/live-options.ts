@@ -1,6 +1,6 @@
 /**
  * Tells the parts of the domain that hold more than a figure about changed options: they read files, or have to wake up.
- * Part of the composition root (domain.ts).
+ * Part of the composition root (services.ts).
  */
 
 import { carrierOf } from '../accounts/mail/from-options.js';

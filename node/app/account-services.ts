@@ -1,0 +1,52 @@
+/** Builds the services that notify users and sign them in. Called by services.ts. */
+
+import { PasswordLinks } from '../accounts/auth/password-links.js';
+import { carrierOf } from '../accounts/mail/from-options.js';
+import { Mail } from '../accounts/mail/mail.js';
+import { Broadcasts } from '../accounts/notifications/broadcasts.js';
+import { Notifications } from '../accounts/notifications/notifications.js';
+import { Entrance } from '../accounts/openid/entrance.js';
+import { OpenId } from '../accounts/openid/openid.js';
+import { Landings } from '../data/landings/landings.js';
+import { JobNotices } from '../jobs/notices.js';
+import type { NodeCore } from './core.js';
+
+export async function createAccountServices(core: NodeCore, siteUrl: () => string) {
+  const { options, lifecycle, key, store, ids, log, accounts, neighbours, guests: leases } = core;
+  const { clock, random, logger } = core.runtime;
+  const mail = lifecycle.add('e-mail', new Mail({ store, clock, log: logger, carrier: await carrierOf(options) }));
+  const notices = lifecycle.add(
+    'notices of jobs',
+    new JobNotices({ log, leases, store, ids, mail, url: siteUrl, clock, logger }),
+  );
+  const passwords = new PasswordLinks({
+    accounts,
+    mail,
+    leases,
+    signer: key,
+    trust: core.sessionTrust,
+    elsewhere: () => neighbours.now.accountCalls,
+    url: siteUrl,
+    clock,
+    log: logger,
+  });
+  const notifications = new Notifications({ accounts, accountLog: log, mail, url: siteUrl, ids, clock });
+  const broadcasts = lifecycle.add('broadcasts', new Broadcasts({ store, ids, clock }));
+  const landings = lifecycle.add(
+    'landing requests',
+    new Landings({ store, log, ids, random, clock, elsewhere: () => neighbours.now.accountCalls }),
+  );
+  const { identities } = accounts;
+  const openId = new OpenId({ clock }, options['openid.providers']);
+  const entrance = new Entrance({
+    identities,
+    accounts,
+    sealer: core.keyRing,
+    clock,
+    random,
+    log: logger,
+    openId,
+    elsewhere: () => neighbours.now.accountCalls,
+  });
+  return { mail, notices, passwords, notifications, broadcasts, landings, identities, openId, entrance };
+}

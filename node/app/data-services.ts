@@ -1,0 +1,137 @@
+/** Builds the services that store and maintain users' data. Called by services.ts. */
+
+import type { OnComing } from '../../protocol/blobs/blob.js';
+import { Scrub } from '../../protocol/blobs/scrub.js';
+import { Deletion } from '../../protocol/deletion/deletion.js';
+import { DAY_MS } from '../../protocol/deletion/verdict.js';
+import { Changes } from '../data/bulk/changes.js';
+import { Collections } from '../data/collections/collections.js';
+import type { LocalJobActivity } from '../data/datasets/activity.js';
+import { Checksums } from '../data/datasets/checksums.js';
+import { Datasets } from '../data/datasets/datasets.js';
+import { LinkedFiles } from '../data/file-sources/linked-files.js';
+import { Histories } from '../data/histories/histories.js';
+import { Uploads } from '../data/uploads/uploads.js';
+import { lookInThread } from '../formats/datatypes/look-thread.js';
+import type { UnwantedJobs } from '../jobs/dispatch/unwanted.js';
+import type { JobManager } from '../jobs/manager.js';
+import { NodeJudges } from '../network/deletion/node-judges.js';
+import type { Ledger } from '../network/replication/ledger.js';
+import type { NodeCore } from './core.js';
+import type { ToolServices } from './tool-services.js';
+
+export type BringBlob = (account: string, blob: string, signal: AbortSignal, onComing?: OnComing) => Promise<void>;
+
+interface MaintenanceDeps {
+  ledger: Ledger;
+  jobs: JobManager;
+  isDeletionPaused: () => boolean;
+}
+
+/** The services that delete unneeded blobs and repair damaged ones. */
+export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaused }: MaintenanceDeps) {
+  const { options, live, lifecycle, store, log, blobs, neighbours, guests: leases } = core;
+  const { clock, logger } = core.runtime;
+  const grace = live.follow(() => ({ graceMs: options['storage.graceDays'] * DAY_MS }));
+  const judges = new NodeJudges(
+    { log, leases, ledger, jobs, clock, others: (...asked) => neighbours.now.mayDelete(...asked) },
+    grace,
+  );
+  const deletion = lifecycle.add(
+    'deletion',
+    new Deletion({ blobs, judges, clock, log: logger, isPaused: isDeletionPaused }, grace),
+  );
+  const scrub = lifecycle.add(
+    'scrub',
+    new Scrub(
+      {
+        blobs,
+        store,
+        clock,
+        log: logger,
+        heal: (blob, signal) => neighbours.now.bringBlob(blob, signal),
+        isElsewhere: (blob, signal) => neighbours.now.isHeldElsewhere(blob, signal),
+        isBusy: () => jobs.counts().running >= jobs.counts().slots,
+      },
+      live.follow(() => ({ withinMs: options['storage.scrubDays'] * DAY_MS })),
+    ),
+  );
+  log.needs.onNeeded((named) => blobs.refer(named));
+  return { deletion, scrub, releasedAt: () => judges.releasedAt };
+}
+
+/** The dependencies common to all shareable items: histories, pages, workflows, libraries and visualizations. */
+export function createSharing(core: NodeCore) {
+  const { options, live, ids, log, accounts, neighbours } = core;
+  const { clock } = core.runtime;
+  const community = live.follow(() => ({
+    rolesOf: (account: string) => accounts.roles.of(account),
+    admitsVisitors: options['sharing.visitors'],
+  }));
+  return {
+    log,
+    ids,
+    clock,
+    community,
+    named: (username: string) => accounts.named(username),
+    otherHomes: () => neighbours.now.otherHomes,
+  };
+}
+
+interface HistoryServicesDeps {
+  sharing: ReturnType<typeof createSharing>;
+  datatypes: ToolServices['datatypes'];
+  activity: LocalJobActivity;
+  unwanted: UnwantedJobs;
+  bringBlob: BringBlob;
+}
+
+/** Histories, their contents, and the uploads that fill them. */
+export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps) {
+  const { options, live, lifecycle, folder, key, store, ids, log, blobs, neighbours, guests: leases } = core;
+  const { clock, random, logger } = core.runtime;
+  const { sharing, datatypes, activity, unwanted, bringBlob } = deps;
+  const whenHere = (account: string) => neighbours.homes.whenHere(account);
+  const changes = lifecycle.add('large changes', new Changes({ log, store, leases, whenHere, ids, clock, logger }));
+  const histories = new Histories({ ...sharing, activity, changes });
+  const datasets = new Datasets({
+    log,
+    changes,
+    ids,
+    clock,
+    activity,
+    unwanted,
+    blobs,
+    links: new LinkedFiles(live.follow(() => ({ node: key.peerId, sources: options['uploads.fileSources'] }))),
+    datatypes: lookInThread({ datatypes, clock }),
+    bringBlob,
+  });
+  const collections = new Collections({ log, changes, ids, clock, activity, unwanted });
+  const checksums = lifecycle.add('checksums', new Checksums({ log, datasets, clock, logger }));
+  const uploads = lifecycle.add(
+    'uploads',
+    new Uploads(
+      {
+        clock,
+        random,
+        log: logger,
+        carrying: {
+          log,
+          blobs,
+          bringBlob,
+          whenHere,
+        },
+      },
+      live.follow(() => ({
+        folder: folder.file('uploads'),
+        sizeMaxBytes: options['uploads.sizeMaxBytes'],
+        minFreeBytes: options['storage.minFreeBytes'],
+      })),
+    ),
+  );
+  // An account that was handed over takes uploads again when it comes back.
+  core.leases.onChange((account) => {
+    if (core.leases.current(account) !== undefined) uploads.stay(account);
+  });
+  return { changes, histories, datasets, collections, checksums, uploads };
+}

@@ -1,0 +1,120 @@
+/** Builds the services that run jobs and workflows. Called by services.ts. */
+
+import { derivedId } from '../../protocol/wire/ids.js';
+import { LocalJobActivity } from '../data/datasets/activity.js';
+import { UnwantedJobs } from '../jobs/dispatch/unwanted.js';
+import { HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
+import { ContainerConnector } from '../jobs/interactive/connector.js';
+import { InteractiveTools } from '../jobs/interactive/interactive-tools.js';
+import { JOB_DEFAULTS, JobManager } from '../jobs/manager.js';
+import type { JobNotices } from '../jobs/notices.js';
+import { ThreadIsolate } from '../toolbox/user-tool/isolate.js';
+import { Scheduler } from '../workflows/invocations/scheduler.js';
+import { StepRun } from '../workflows/invocations/step-run.js';
+import { definitionOf } from '../workflows/versions.js';
+import type { NodeCore } from './core.js';
+import type { BringBlob } from './data-services.js';
+import { jobLimitsOf, jobRulesOf, logProblems } from './job-options.js';
+import type { ToolServices } from './tool-services.js';
+
+export async function createJobManager(core: NodeCore, tools: ToolServices): Promise<JobManager> {
+  const { options, live, lifecycle, folder, key, store, ids, log, blobs, accounts, membership, neighbours } = core;
+  const { clock, logger } = core.runtime;
+  const { toolbox, tables, programs, dataManagers } = tools;
+  const pool = lifecycle.add(
+    'job handlers',
+    core.runtime.createExecutor(
+      { clock, log: logger },
+      live.follow(() => ({
+        ...HANDLER_DEFAULTS,
+        handlers: options['jobs.handlers'],
+        slots: options['jobs.slots'],
+        bounds: options['jobs.bounds'],
+        logLevel: options.logLevel,
+      })),
+    ),
+  );
+  const rules = await jobRulesOf(options);
+  logProblems(logger, rules);
+  return lifecycle.add(
+    'jobs',
+    new JobManager(
+      {
+        log,
+        store,
+        leases: core.guests,
+        blobs,
+        toolbox,
+        tables,
+        programs,
+        dataManagers,
+        executor: pool,
+        ...rules,
+        belongsTo: (account) => accounts.roles.namesOf(account),
+        nodeName: () => membership.record?.name ?? options.name,
+        home: {
+          deliver: (...message) => neighbours.now.jobCalls.deliver(...message),
+          gaveUp: (...message) => neighbours.now.jobCalls.gaveUp(...message),
+        },
+        requireRoom: (account) => accounts.usage.requireRoom(account),
+        bringBlob: (_account, blob, signal, from) => neighbours.now.bringBlob(blob, signal, undefined, from),
+        clock,
+        logger,
+        ids,
+        derivedId,
+      },
+      live.follow(() => ({
+        ...JOB_DEFAULTS,
+        dataFolder: folder.path,
+        peerId: key.peerId,
+        ...jobLimitsOf(options),
+        startsClosed: true,
+      })),
+    ),
+  );
+}
+
+interface JobServicesDeps {
+  jobs: JobManager;
+  bringBlob: BringBlob;
+  /** The notices are built later, because they start after the mail service. */
+  notices(): JobNotices;
+}
+
+/** The services that submit, watch or cancel jobs through the job manager. */
+export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, bringBlob, notices }: JobServicesDeps) {
+  const { options, lifecycle, key, log, blobs, accounts, guests: leases } = core;
+  const { clock, logger } = core.runtime;
+  const { toolbox, tables } = tools;
+  const interactive = options['interactive.enabled']
+    ? lifecycle.add(
+        'interactive tools',
+        new InteractiveTools({
+          jobs,
+          toolbox,
+          clock,
+          connector: (run) => new ContainerConnector({ ...run, path: tools.path }),
+        }),
+      )
+    : undefined;
+  const steps = new StepRun({
+    log,
+    jobs,
+    toolbox,
+    blobs,
+    bringBlob,
+    tables,
+    clock,
+    notices: { drafts: (account, ids) => notices().drafts(account, ids) },
+    isolate: new ThreadIsolate({ clock }),
+  });
+  const scheduler = lifecycle.add(
+    'workflows under way',
+    new Scheduler({ log, leases, jobs, steps, definition: definitionOf, clock, logger }),
+  );
+  accounts.visitors.onMoved((account) => jobs.takeUp(account));
+  const unwanted = lifecycle.add('unwanted jobs', new UnwantedJobs({ log, leases, jobs, logger }));
+  // A poll compares these times with those of the log, which may lead the clock.
+  const activity = new LocalJobActivity({ jobs, clock: { now: () => log.times.next() } }, key.peerId);
+  return { interactive, scheduler, unwanted, activity };
+}

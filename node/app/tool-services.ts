@@ -1,0 +1,65 @@
+/** Builds the toolbox and the services that add tools and reference data to it. Called by services.ts. */
+
+import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
+import { DataManagers } from '../jobs/data-managers/data-managers.js';
+import { createDataTables } from '../toolbox/data-tables/data-tables.js';
+import { jobPath } from '../toolbox/requirements/job-path.js';
+import { createPrograms } from '../toolbox/requirements/programs.js';
+import { ShedService } from '../toolbox/shed/shed-service.js';
+import { TOOL_FOLDERS } from '../toolbox/tool-folders.js';
+import { createToolbox } from '../toolbox/toolbox.js';
+import { DynamicTools } from '../toolbox/user-tool/dynamic-tools.js';
+import { UserTools } from '../toolbox/user-tool/user-tools.js';
+import type { NodeCore } from './core.js';
+
+export type ToolServices = Awaited<ReturnType<typeof createToolServices>>;
+
+export async function createToolServices(core: NodeCore) {
+  const { options, live, lifecycle, folder, key, store, ids, log, accounts } = core;
+  const { clock, logger } = core.runtime;
+  const datatypes = createDatatypes();
+  const machine = { path: jobPath(), environment: process.env };
+  const { programs, stock } = createPrograms({ clock, log: logger }, options, machine);
+  lifecycle.add('images and environments', stock);
+  const toolbox = await createToolbox(
+    { datatypes, log: logger, programs },
+    live.follow(() => ({
+      folders: [...options['tools.folders']],
+      bundled: core.runtime.bundledTools,
+      installed: folder.file(TOOL_FOLDERS.installed),
+      cache: folder.file(TOOL_FOLDERS.cache),
+      userTools: options['tools.userTools'] !== 'nobody',
+    })),
+  );
+  const userTools = new UserTools(
+    { log, ids, clock, toolbox },
+    live.follow(() => ({ who: options['tools.userTools'] })),
+  );
+  const dynamicTools = lifecycle.add('added tools', new DynamicTools({ store, ids, clock, toolbox }));
+  const tablesPlace = live.follow(() => ({
+    folder: folder.file(TOOL_FOLDERS.tables),
+    adopted: options['tools.dataTables'],
+  }));
+  const tables = createDataTables(tablesPlace);
+  const sheds = lifecycle.add(
+    'tool sheds',
+    new ShedService(
+      { clock, path: machine.path, datatypes, toolbox, log: logger },
+      live.follow(() => ({
+        tools: folder.file(TOOL_FOLDERS.installed),
+        tables: tablesPlace,
+        sheds: options['tools.sheds'],
+      })),
+    ),
+  );
+  const dataManagers = new DataManagers(
+    { tables, isAdmin: (account) => accounts.isAdmin(account), log: logger },
+    {
+      peerId: key.peerId,
+      dataFolder: folder.path,
+      toolData: tablesPlace.folder,
+      folder: options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed),
+    },
+  );
+  return { datatypes, toolbox, userTools, dynamicTools, tables, sheds, programs, dataManagers, path: machine.path };
+}
