@@ -72,8 +72,8 @@ export const MENDS: readonly Mend[] = [
     name: 'stop-tail',
     breaks: LOST,
     edits: [
-      ['node/node.ts', "await neighbours.now.bringAway('all');", ';'],
-      ['node/node.ts', "await neighbours.now.bringAway('last changes');", ';'],
+      ['node/network/shutdown.ts', "await neighbours.now.bringAway('all');", ';'],
+      ['node/network/shutdown.ts', "await neighbours.now.bringAway('last changes');", ';'],
     ],
   },
   {

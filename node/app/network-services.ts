@@ -1,0 +1,131 @@
+/**
+ * Builds replication, the drain and the switch from standalone node to member. Every node has them, because it can join
+ * a network while it runs. Called by node.ts.
+ */
+
+import { acceptTunnel } from '../../protocol/wire/http-tunnel.js';
+import type { ApiServer } from '../api/server.js';
+import type { JobManager } from '../jobs/manager.js';
+import { Drain } from '../network/drain/drain.js';
+import type { DrainGate } from '../network/drain/gate.js';
+import { untilQuiet } from '../network/drain/quiet.js';
+import { ReceiptFile } from '../network/drain/receipt-file.js';
+import type { NetworkRecord } from '../network/network-record.js';
+import { Ledger } from '../network/replication/ledger.js';
+import { Replication } from '../network/replication/replication.js';
+import type { NodeCore } from './core.js';
+import type { JoinedDeps } from './member-peers.js';
+import type { Domain } from './services.js';
+import type { Site } from './site.js';
+
+export function createReplication(core: NodeCore, uploadsLeft: () => JobManager['uploadsLeft']) {
+  const { options, live, lifecycle, store, log, blobs, neighbours } = core;
+  const { clock, logger } = core.runtime;
+  const ledger = lifecycle.add('ledger', new Ledger({ store, clock }, { storeId: core.info.storeId }));
+  const replication = lifecycle.add(
+    'replication',
+    new Replication(
+      {
+        log,
+        ledger,
+        holders: neighbours.holders,
+        blobs,
+        clock,
+        logger,
+        paused: () => neighbours.now.isPaused(),
+        foreignAtRisk: (...asked) => neighbours.now.logReplicator.foreignAtRisk(...asked),
+        isForeignSafe: (...asked) => neighbours.now.logReplicator.isForeignSafe(...asked),
+        uploadsLeft,
+      },
+      live.follow(() => ({ copies: options['replication.copies'] })),
+    ),
+  );
+  return { ledger, replication };
+}
+
+export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<Site, 'lastPolledAt'>): Promise<Drain> {
+  const { options, live, folder, store, neighbours } = core;
+  const { clock, random, logger } = core.runtime;
+  return Drain.open(
+    {
+      store,
+      leaving: () => neighbours.now.leaving,
+      receipts: new ReceiptFile(folder),
+      onReturn: () => ledger.forgetCopies(),
+      quiet: (signal) => untilQuiet({ clock, lastPolledAt: () => site.lastPolledAt }, signal),
+      clock,
+      random,
+      logger,
+    },
+    live.follow(() => ({ deadlineMs: options['drain.deadlineMinutes'] * 60_000 })),
+  );
+}
+
+/** Everything below the adapters. */
+export interface NodeServices {
+  core: NodeCore;
+  domain: Domain;
+  ledger: Ledger;
+  replication: Replication;
+  gate: DrainGate;
+  drain: Drain;
+}
+
+interface MemberDeps {
+  identity: { name: string };
+  api: Pick<ApiServer, 'httpServer'>;
+  onClone: JoinedDeps['onClone'];
+}
+
+/** Starts the network client, when a member starts or a running node joins. */
+export async function startMember(
+  services: NodeServices,
+  { identity, api, onClone }: MemberDeps,
+  record: NetworkRecord,
+): Promise<void> {
+  const { core, domain, ledger, replication, gate, drain } = services;
+  const { ids, membership, neighbours } = core;
+  const { clock } = core.runtime;
+  membership.join(record);
+  core.keyRing.use(record.networkKey);
+  ids.setNodeNumber(record.nodeNumber);
+  identity.name = record.name;
+  // Loaded by members only: a node that stands alone starts sooner and smaller without libp2p.
+  const { Joined } = await import('./member.js');
+  const joined = await Joined.create({
+    core,
+    domain,
+    record,
+    ledger,
+    replication,
+    gate,
+    digest: () => currentLoad(services),
+    onClone,
+    acceptTunnel: async (stream) => {
+      // A stopping node aborts the tunnel, so that the caller tries another node immediately.
+      if (!api.httpServer.listening) stream.abort(new Error('this node is stopping'));
+      else await acceptTunnel(api.httpServer, stream, { clock });
+    },
+  });
+  neighbours.use(joined);
+  joined.network.registration.onChange(() => drain.wake());
+  // A resumed drain must close its gate before peers can connect.
+  await drain.start();
+  await joined.start();
+}
+
+function currentLoad({ core: { options, blobs }, domain: { jobs }, replication, drain }: NodeServices) {
+  const { queued, running, slots } = jobs.counts();
+  const { atRisk } = replication.status();
+  return {
+    state: drain.state,
+    slots,
+    queued,
+    running,
+    freeBytes: blobs.usage().freeBytes,
+    roomBytes: blobs.room(),
+    atRiskBytes: atRisk.bytes,
+    atRiskAgeMs: atRisk.oldestAgeMs,
+    publicUrl: options.publicUrl,
+  };
+}

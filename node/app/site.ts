@@ -1,0 +1,48 @@
+/** The state of a node's HTTP server, shared with the services that are built before the server. */
+
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { waited } from '../../protocol/runtime/waiting/waited.js';
+import type { OnRequest } from '../api/http/requests-under-way.js';
+import type { Current, NetworkAccounts, NetworkRouting } from '../network/neighbours.js';
+import type { NodeOptions } from '../options.js';
+
+interface SiteDeps {
+  neighbours: Current<NetworkAccounts & NetworkRouting>;
+  clock: Clock;
+}
+
+export class Site {
+  /** Requests wait until this has ended. */
+  readonly opening = waited();
+  /** Empty until the server listens. */
+  listenUrl = '';
+  /** When the last request of a browser page ended, on the monotonic clock. */
+  lastPolledAt: number | undefined;
+
+  constructor(
+    private readonly deps: SiteDeps,
+    private readonly options: Pick<NodeOptions, 'publicUrl' | 'listen'>,
+  ) {}
+
+  /** The address of this node. */
+  readonly nodeUrl = (): string => this.options.publicUrl ?? this.listenUrl;
+
+  /** The address for links that users receive: the network's, if there is one. */
+  readonly siteUrl = (): string =>
+    this.deps.neighbours.now.networkUrl ??
+    this.options.publicUrl ??
+    (this.listenUrl || `http://${this.options.listen}`);
+
+  readonly onRequest: OnRequest = ({ account, isPage, isWork }) => {
+    const end = account === undefined ? undefined : this.deps.neighbours.now.asks(account, isWork);
+    return () => {
+      if (isPage) this.lastPolledAt = this.deps.clock.monotonic();
+      end?.();
+    };
+  };
+
+  onListening(url: string): void {
+    this.listenUrl = url;
+    if (this.options.publicUrl === 'listen') this.options.publicUrl = url;
+  }
+}

@@ -1,0 +1,72 @@
+/** Builds the status reports that the API and the control socket share. Called by node.ts. */
+
+import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
+import { packageVersion } from '../../protocol/runtime/package.js';
+import { leftHere } from '../network/away/absence.js';
+import { canStopCommand, leftText } from '../network/away/command.js';
+import { NodeStatus } from '../status/node-status.js';
+import { Overview } from '../status/overview.js';
+import type { NodeServices } from './network-services.js';
+
+export function createReports({ core, domain, replication, drain }: NodeServices, monitor: Monitor, url: () => string) {
+  const { options, key, blobs, membership, neighbours } = core;
+  const { clock } = core.runtime;
+  const { toolbox, jobs } = domain;
+  const identity = { name: membership.record?.name ?? options.name, peerId: key.peerId };
+  const status = new NodeStatus({
+    clock,
+    identity,
+    version: packageVersion(),
+    url,
+    jobs,
+    blobs,
+    activity: domain.activity,
+    deletion: domain.deletion,
+    scrub: domain.scrub,
+    replication,
+    network: () => neighbours.now.facts(),
+    isGoingAway: () => neighbours.now.absence?.isGoing ?? false,
+    drain: () => drain.status(),
+  });
+  const here = { onlyHere: () => replication.onlyHere(), jobs, uploads: domain.uploads };
+  const canStop = canStopCommand({
+    ...here,
+    absence: () => neighbours.now.absence,
+    leaving: () => neighbours.now.leaving,
+    drainState: () => drain.state,
+  });
+  const overview = new Overview({
+    report: () => status.report({ admin: true }),
+    jobs: jobs.watched.keeper,
+    onlyHere: () => leftText(leftHere(here)),
+    facts: () => ({
+      unready: monitor.readiness().reasons.map(({ code }) => code),
+      roomBytes: blobs.room(),
+      unloadedTools: toolbox.problems().length,
+      areJobsLocked: jobs.isLocked,
+      lagMs: replication.lagMs(),
+    }),
+    options,
+  });
+  const describe = (): NodeDescription => ({
+    url: url(),
+    name: identity.name,
+    peerId: key.peerId,
+    addresses: neighbours.now.addresses(),
+    network: membership.record?.network,
+    toolProblems: toolbox.problems().length,
+    metricsUrl: monitor.metricsUrl,
+  });
+  return { identity, status, canStop, overview, describe };
+}
+
+export interface NodeDescription {
+  url: string;
+  name: string;
+  peerId: string;
+  addresses: string[];
+  network: string | undefined;
+  toolProblems: number;
+  /** With `metrics.listen`. */
+  metricsUrl?: string | undefined;
+}

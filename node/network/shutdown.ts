@@ -1,0 +1,149 @@
+/**
+ * How a node ends: on SIGINT, on SIGTERM, on the `stop` command, or after a drain. An unfinished drain always ends as a
+ * failure, because an operator may take success to mean that the data folder can be deleted.
+ */
+
+import { type Clock, nextTurn } from '../../protocol/runtime/clock.js';
+import type { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import type { Drain, DrainState } from './drain/drain.js';
+import { drainErrors } from './drain/errors.js';
+import type { Current, NetworkShutdown } from './neighbours.js';
+
+/** Time for a command's response to leave before the stop closes the control socket. */
+const RESPONSE_MS = 50;
+
+type TerminateMode = 'away' | 'drain';
+
+export interface TerminateState {
+  isMember: boolean;
+  isGoingAway: boolean;
+  drain: DrainState;
+  /** The option `network.onTerminate`. */
+  configured: TerminateMode | null;
+  /** The data folder's default. Folders of 0.1.0 have none. */
+  folderDefault: TerminateMode | undefined;
+}
+
+/** Decides what SIGTERM does. `interrupt` stops the node and reports its drain as unfinished. */
+export function decideTermination(state: TerminateState): TerminateMode | 'stop' | 'interrupt' {
+  if (!state.isMember) return 'stop';
+  const mode = state.configured ?? state.folderDefault ?? 'drain';
+  const goesAway = state.isGoingAway || (mode === 'away' && state.drain !== 'drained');
+  if (!goesAway) return 'drain';
+  // There is no time to finish a drain in progress. The drain resumes at the next start.
+  return state.drain === 'draining' ? 'interrupt' : 'away';
+}
+
+export interface ShutdownDeps {
+  drain: Pick<Drain, 'state' | 'done' | 'stop' | 'ensure' | 'outcome'>;
+  neighbours: Current<NetworkShutdown>;
+  lifecycle: Pick<Lifecycle, 'stop'>;
+  clock: Clock;
+}
+
+export interface ShutdownOptions {
+  awayMs(): number;
+  onTerminate(): TerminateMode | null;
+  folderDefault: TerminateMode | undefined;
+}
+
+export class Shutdown {
+  /** Settles when the process should exit without having received a signal. */
+  readonly done: Promise<void>;
+  private resolve: () => void = () => {};
+  private reject: (error: Error) => void = () => {};
+
+  constructor(
+    private readonly deps: ShutdownDeps,
+    private readonly options: ShutdownOptions,
+  ) {
+    this.done = new Promise((resolve, reject) => {
+      this.resolve = resolve;
+      this.reject = reject;
+    });
+    // A program that embeds a node may ignore `done`, which must not cause an unhandled rejection.
+    this.done.catch(() => {});
+    void deps.drain.done.then(({ safe, unsafe }) => {
+      const amount = { objects: unsafe?.objects ?? 0, bytes: unsafe?.bytes ?? 0 };
+      deps.clock.after(RESPONSE_MS, () => (safe ? this.resolve() : this.reject(drainErrors('abandoned', amount))));
+    });
+  }
+
+  /** Handles SIGINT. */
+  stop(): Promise<void> {
+    return this.deps.drain.state === 'draining' ? this.interrupt() : this.deps.lifecycle.stop();
+  }
+
+  /** Handles SIGTERM. */
+  async terminate(): Promise<void> {
+    const { drain, neighbours, lifecycle } = this.deps;
+    const { absence } = neighbours.now;
+    const action = decideTermination({
+      isMember: absence !== undefined,
+      isGoingAway: absence?.isGoing ?? false,
+      drain: drain.state,
+      configured: this.options.onTerminate(),
+      folderDefault: this.options.folderDefault,
+    });
+    if (action === 'interrupt') return this.interrupt();
+    if (action === 'drain') return this.drainAndStop();
+    if (action === 'away') await absence?.go(this.options.awayMs(), () => {}).catch(() => {});
+    return lifecycle.stop();
+  }
+
+  /** Handles the `stop` command. */
+  stopAfterResponse(): void {
+    const { clock, drain } = this.deps;
+    clock.after(RESPONSE_MS, () =>
+      drain.state === 'draining' ? void this.interrupt().catch(() => {}) : this.resolve(),
+    );
+  }
+
+  /** Asks the process to exit successfully, at the end of the `away` command. */
+  exitAfterResponse(): void {
+    this.deps.clock.after(RESPONSE_MS, this.resolve);
+  }
+
+  /** Asks the process to exit with an error. */
+  fail(error: Error): void {
+    this.reject(error);
+  }
+
+  /** An early step of every stop: flushes data to peers while the services still run. */
+  async flush(): Promise<void> {
+    const { drain, neighbours } = this.deps;
+    await drain.stop();
+    if (drain.state !== 'drained') await neighbours.now.bringAway('all');
+  }
+
+  /** A late step of every stop: flushes what the services wrote as they stopped, then disconnects. */
+  async disconnect(): Promise<void> {
+    const { drain, neighbours } = this.deps;
+    if (drain.state !== 'drained') await neighbours.now.bringAway('last changes');
+    await neighbours.now.stop();
+  }
+
+  private async interrupt(): Promise<never> {
+    // A waiting `drain` command must get its response before the control socket closes.
+    await this.deps.drain.stop();
+    await nextTurn();
+    await this.deps.lifecycle.stop();
+    const error = drainErrors('interrupted');
+    this.reject(error);
+    throw error;
+  }
+
+  private async drainAndStop(): Promise<void> {
+    const { drain, lifecycle } = this.deps;
+    const ended = drain.outcome(new AbortController().signal);
+    ended.catch(() => {});
+    try {
+      await drain.ensure();
+      // If the drain is refused (too few institutions left), the data stays here and the caller gets the reason.
+      const refused = ended.then((end) => (end.is === 'refused' ? Promise.reject(end.error) : this.done));
+      await Promise.race([this.done, refused]);
+    } finally {
+      await lifecycle.stop();
+    }
+  }
+}

@@ -1,0 +1,27 @@
+/** What SIGTERM does, as docs/LEAVING.md and the description of `network.onTerminate` specify it. */
+import { describe, expect, it } from 'vitest';
+import { decideTermination, type TerminateState } from '../../../../node/network/shutdown.js';
+
+const MEMBER: TerminateState = {
+  isMember: true,
+  isGoingAway: false,
+  drain: 'serving',
+  configured: null,
+  folderDefault: 'away',
+};
+
+describe('SIGTERM', () => {
+  it.each<[string, Partial<TerminateState>, string]>([
+    ['stops a standalone node, whatever is configured', { isMember: false, configured: 'drain' }, 'stop'],
+    ['sends a member away by default', {}, 'away'],
+    ['drains a member whose folder has no default', { folderDefault: undefined }, 'drain'],
+    ['prefers the option to the default of the folder', { configured: 'drain' }, 'drain'],
+    ['follows the option in a folder without a default', { configured: 'away', folderDefault: undefined }, 'away'],
+    ['interrupts a drain in away mode', { drain: 'draining' }, 'interrupt'],
+    ['lets a drain continue in drain mode', { drain: 'draining', configured: 'drain' }, 'drain'],
+    ['ends with the result of a finished drain, even in away mode', { drain: 'drained' }, 'drain'],
+    ['starts no drain on a node that is already going away', { isGoingAway: true, configured: 'drain' }, 'away'],
+  ])('%s', (_name, state, action) => {
+    expect(decideTermination({ ...MEMBER, ...state })).toBe(action);
+  });
+});
