@@ -1,4 +1,4 @@
-/** What is used here of packages: all of their types where they bring none, else the few that are needed. */
+/** The parts in use of packages that ship no types. */
 
 declare module 'sax' {
   export interface Parser {
@@ -13,47 +13,4 @@ declare module 'sax' {
 
   const sax: { parser(strict: boolean): Parser };
   export default sax;
-}
-
-declare module 'write-excel-file/node' {
-  export type Cell =
-    | string
-    | number
-    | boolean
-    | null
-    | { value: string; type?: StringConstructor; fontWeight?: 'bold' };
-
-  export interface Sheet {
-    sheet: string;
-    data: Cell[][];
-    columns: { width: number }[];
-    stickyRowsCount?: number;
-  }
-
-  /** Changes a part of the file by its path; `{id}` stands for the number of a sheet. */
-  export interface Feature {
-    files: {
-      transform: Record<
-        string,
-        { transform(xml: string, options: unknown, properties: { sheetIndex: number }): string }
-      >;
-    };
-  }
-
-  export default function writeXlsxFile(
-    sheets: Sheet[],
-    options: { features: Feature[] },
-  ): { toBuffer(): Promise<Buffer> };
-}
-
-declare module 'write-excel-file/utility' {
-  export function getCellAddress(row: number, column: number): string;
-  export function sanitizeTextContent(text: string): string;
-  export function getOrderOfSiblings(path: string, ...parents: string[]): string[] | undefined;
-  export function insertElementMarkupAccordingToOrderOfSiblings(
-    xml: string,
-    markup: string,
-    order: string[],
-    ...parents: string[]
-  ): string;
 }
