@@ -2,6 +2,8 @@
  * IP addresses and ranges of them, and whose address a request comes from when reverse proxies stand in front. Pure, and
  * the same for both programs: what one believes of `X-Forwarded-For` the other must not read otherwise.
  */
+import { isIP } from 'node:net';
+import ipaddr from 'ipaddr.js';
 import { z } from 'zod';
 import { defineErrors } from './errors.js';
 
@@ -26,13 +28,11 @@ export interface Cidr extends IpAddress {
 export function parseAddress(text: string): IpAddress | undefined {
   if (text.length > 64) return undefined;
   const bare = (text.startsWith('[') && text.endsWith(']') ? text.slice(1, -1) : text).split('%')[0] as string;
-  if (!bare.includes(':')) {
-    const value = parseIpv4(bare);
-    return value === undefined ? undefined : { bits: 32, value };
-  }
-  const value = parseIpv6(bare);
-  if (value === undefined) return undefined;
-  return value >> 32n === 0xffffn ? { bits: 32, value: value & 0xffffffffn } : { bits: 128, value };
+  // ipaddr.js alone would also accept octal, hexadecimal and short forms of IPv4, such as 0177.1.
+  if (isIP(bare) === 0) return undefined;
+  // ipaddr.js reads ::a.b.c.d as ::ffff:a.b.c.d, which is a different address. An explicit zero group prevents that.
+  const bytes = ipaddr.process(bare.replace(/^::(?=\d+\.)/, '0::')).toByteArray();
+  return { bits: bytes.length === 4 ? 32 : 128, value: bytes.reduce((sum, byte) => (sum << 8n) | BigInt(byte), 0n) };
 }
 
 /** 'ADDRESS/PREFIX', or one address. Error: `address/bad-range`. */
@@ -115,42 +115,4 @@ export function isLoopbackHost(host: string): boolean {
   const address = parseAddress(host);
   if (address === undefined) return false;
   return address.bits === 32 ? address.value >> 24n === 127n : address.value === 1n;
-}
-
-function parseIpv4(text: string): bigint | undefined {
-  const parts = text.split('.');
-  if (parts.length !== 4) return undefined;
-  let value = 0n;
-  for (const part of parts) {
-    if (!/^(0|[1-9]\d{0,2})$/.test(part) || Number(part) > 255) return undefined;
-    value = (value << 8n) | BigInt(part);
-  }
-  return value;
-}
-
-function parseIpv6(text: string): bigint | undefined {
-  const halves = text.split('::');
-  if (halves.length > 2) return undefined;
-  const head = groups(halves[0] as string, halves.length === 1);
-  const tail = halves.length === 2 ? groups(halves[1] as string, true) : [];
-  if (head === undefined || tail === undefined) return undefined;
-  const gap = 8 - head.length - tail.length;
-  if (halves.length === 1 ? gap !== 0 : gap < 1) return undefined;
-  return [...head, ...Array<number>(gap).fill(0), ...tail].reduce((sum, group) => (sum << 16n) | BigInt(group), 0n);
-}
-
-/** The 16-bit groups of one side of '::'; an IPv4 address may end the last side. */
-function groups(text: string, last: boolean): number[] | undefined {
-  if (text === '') return [];
-  const parts = text.split(':');
-  const found: number[] = [];
-  for (const [index, part] of parts.entries()) {
-    if (last && index === parts.length - 1 && part.includes('.')) {
-      const inner = parseIpv4(part);
-      if (inner === undefined) return undefined;
-      found.push(Number(inner >> 16n), Number(inner & 0xffffn));
-    } else if (/^[0-9a-fA-F]{1,4}$/.test(part)) found.push(Number.parseInt(part, 16));
-    else return undefined;
-  }
-  return found;
 }

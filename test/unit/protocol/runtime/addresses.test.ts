@@ -14,6 +14,18 @@ const ipv6 = fc
   .map((parts) => parts.map((n) => n.toString(16)).join(':'));
 
 describe('addresses and ranges', () => {
+  it.each(['127.1', '0177.0.0.1', '0x7f.0.0.1', '2130706433', '::ffff:0x7f.0.0.1', '::ffff:127.0.0.01', '::00001'])(
+    'rejects the non-standard form %s',
+    (text) => {
+      expect(parseAddress(text)).toBeUndefined();
+    },
+  );
+
+  it('distinguishes IPv4-compatible from IPv4-mapped addresses (RFC 4291, 2.5.5)', () => {
+    expect(parseAddress('::127.0.0.1')).toEqual({ bits: 128, value: 0x7f000001n });
+    expect(parseAddress('::ffff:127.0.0.1')).toEqual({ bits: 32, value: 0x7f000001n });
+  });
+
   it.each([
     ['192.0.2.0/24', '192.0.2.255', true],
     ['192.0.2.0/24', '192.0.3.0', false],
