@@ -3,6 +3,7 @@
  * that went and one that came), and the first of them to look at. Myers' algorithm; two texts that differ in more lines
  * than it is worth counting are compared roughly, which can only say too many, never too few.
  */
+import { diffArrays } from 'diff';
 
 export interface LineDiff {
   /** Lines with + or -. */
@@ -42,47 +43,11 @@ interface Edit {
   line: string;
 }
 
-/** The shortest list of edits; undefined when it is too long to look for: what is remembered grows with its square. */
-function script(left: readonly string[], right: readonly string[]): Edit[] | undefined {
-  const [n, m] = [left.length, right.length];
-  const most = Math.min(n + m, EDITS_MAX);
-  let reach = new Map<number, number>([[1, 0]]);
-  const trace: Map<number, number>[] = [];
-  for (let d = 0; d <= most; d++) {
-    const next = new Map<number, number>();
-    for (let k = -d; k <= d; k += 2) {
-      const down = k === -d || (k !== d && (reach.get(k - 1) ?? -1) < (reach.get(k + 1) ?? -1));
-      let x = down ? (reach.get(k + 1) ?? 0) : (reach.get(k - 1) ?? 0) + 1;
-      let y = x - k;
-      while (x < n && y < m && left[x] === right[y]) {
-        x += 1;
-        y += 1;
-      }
-      next.set(k, x);
-      if (x >= n && y >= m) return walkBack(left, right, [...trace, reach], d);
-    }
-    trace.push(reach);
-    reach = next;
-  }
-  return undefined;
-}
-
-function walkBack(left: readonly string[], right: readonly string[], trace: Map<number, number>[], last: number) {
-  const edits: Edit[] = [];
-  let [x, y] = [left.length, right.length];
-  for (let d = last; d > 0; d--) {
-    const reach = trace[d] as Map<number, number>;
-    const k = x - y;
-    const down = k === -d || (k !== d && (reach.get(k - 1) ?? -1) < (reach.get(k + 1) ?? -1));
-    const from = down ? k + 1 : k - 1;
-    const startX = reach.get(from) ?? 0;
-    const startY = startX - from;
-    if (down) edits.push({ sign: '+', line: right[startY] ?? '' });
-    else edits.push({ sign: '-', line: left[startX] ?? '' });
-    x = startX;
-    y = startY;
-  }
-  return edits.reverse();
+/** The shortest edit script, or undefined beyond `EDITS_MAX`: the search time grows with the square of its length. */
+function script(left: string[], right: string[]): Edit[] | undefined {
+  return diffArrays(left, right, { maxEditLength: EDITS_MAX })
+    ?.filter(({ added, removed }) => added || removed)
+    .flatMap(({ added, value }) => value.map((line): Edit => ({ sign: added ? '+' : '-', line })));
 }
 
 /** As if no line were kept. */
