@@ -9,7 +9,7 @@ import { historyErrors } from '../../data/histories/errors.js';
 import type { ExportOptions, StoreMember } from '../../data/model-store/export.js';
 import type { ArchiveFormat } from '../../data/model-store/exports.js';
 import { Crate, type CrateRoot, type DescribeDataset } from '../../data/model-store/ro-crate.js';
-import { type TarMember, tarOf } from '../../formats/archives/tar-writer.js';
+import { type TarMember, tarOf } from '../../formats/archives/tar.js';
 import { zipOf } from '../../formats/archives/zip-writer.js';
 import { attachment, closedSignal } from '../datasets/display.js';
 import type { ApiDeps } from '../http/context.js';

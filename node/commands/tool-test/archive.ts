@@ -1,8 +1,10 @@
 /**
  * The members of a zip or tar that a tool wrote, by name and bytes. Read from memory and within bounds: tests look at
- * small archives. Rejected: a library for each, for what is a page of each format.
+ * small archives. The zip directory is parsed here because `archiveMembers` and `checkAssertions` are released as
+ * synchronous functions, and `yauzl` has only an asynchronous API.
  */
 import { inflateRawSync } from 'node:zlib';
+import { BLOCK_BYTES, TarCursor } from '../../formats/archives/tar.js';
 import { ContentFault, decompress } from './produced.js';
 
 export interface ArchiveMember {
@@ -14,13 +16,13 @@ const MEMBERS_MAX = 100_000;
 const MEMBER_BYTES_MAX = 256 * 2 ** 20;
 const END_OF_ZIP = 0x06054b50;
 const ENTRY_OF_ZIP = 0x02014b50;
-const BLOCK = 512;
 
 /** Undefined: it is neither. Throws ContentFault for a damaged one. */
 export function archiveMembers(bytes: Buffer, name: string): ArchiveMember[] | undefined {
   if (bytes.subarray(0, 2).toString('latin1') === 'PK') return zipMembers(bytes, name);
   const plain = decompress(bytes, name);
-  if (plain.length >= BLOCK && plain.subarray(257, 262).toString('latin1') === 'ustar') return tarMembers(plain, name);
+  if (plain.length >= BLOCK_BYTES && plain.subarray(257, 262).toString('latin1') === 'ustar')
+    return tarMembers(plain, name);
   return undefined;
 }
 
@@ -66,36 +68,16 @@ function unzip(
 
 function tarMembers(bytes: Buffer, archive: string): ArchiveMember[] {
   const members: ArchiveMember[] = [];
-  let longName: string | undefined;
-  for (let at = 0; at + BLOCK <= bytes.length && members.length < MEMBERS_MAX; ) {
-    const header = bytes.subarray(at, at + BLOCK);
-    if (header.every((byte) => byte === 0)) break;
-    const size = Number.parseInt(field(header, 124, 12).trim() || '0', 8);
-    if (!Number.isFinite(size) || size < 0) throw new ContentFault(`${archive} is a damaged tar archive`);
-    const type = String.fromCharCode(header[156] ?? 0);
-    const start = at + BLOCK;
-    const body = bytes.subarray(start, start + size);
-    at = start + Math.ceil(size / BLOCK) * BLOCK;
-    if (type === 'L') longName = body.toString('utf8').replace(/\0.*$/s, '');
-    else if (type === 'x') longName = paxPath(body) ?? longName;
-    else if (type !== 'g' && type !== 'K') {
-      const prefix = field(header, 345, 155);
-      const own = field(header, 0, 100);
-      const name = longName ?? (prefix === '' ? own : `${prefix}/${own}`);
-      longName = undefined;
-      members.push({ name: name.replace(/\/+$/, '') || name, bytes: () => body });
+  const cursor = new TarCursor();
+  try {
+    while (!cursor.isDone && cursor.offset + cursor.length <= bytes.length && members.length < MEMBERS_MAX) {
+      const header = cursor.advance(bytes.subarray(cursor.offset, cursor.offset + cursor.length));
+      if (header === undefined) continue;
+      const { path, start, size } = header;
+      members.push({ name: path.replace(/\/+$/, '') || path, bytes: () => bytes.subarray(start, start + size) });
     }
+  } catch {
+    throw new ContentFault(`${archive} is a damaged tar archive`);
   }
   return members;
-}
-
-function paxPath(body: Buffer): string | undefined {
-  return /^\d+ path=(.*)$/m.exec(body.toString('utf8'))?.[1];
-}
-
-function field(header: Buffer, from: number, length: number): string {
-  return header
-    .subarray(from, from + length)
-    .toString('utf8')
-    .replace(/\0.*$/s, '');
 }

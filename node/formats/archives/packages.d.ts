@@ -21,6 +21,31 @@ declare module 'yauzl' {
   export function fromBufferPromise(bytes: Buffer, options?: { autoClose?: boolean }): Promise<ZipFile>;
 }
 
+declare module 'tar-stream/headers.js' {
+  const codec: {
+    /** Returns null for an empty block, and throws on a wrong checksum. A malformed number is NaN or null. */
+    decode(
+      block: Buffer,
+      encoding: BufferEncoding,
+      allowUnknownFormat: boolean,
+    ): { name: string; linkname: string | null; mode: number | null; size: number | null } | null;
+    decodeLongPath(body: Buffer): string;
+    decodePax(body: Buffer): Record<string, string>;
+    /** `name` must be at most 100 ASCII characters. */
+    encode(header: {
+      name: string;
+      size: number;
+      type: 'file' | 'pax-header';
+      mode: number;
+      uid: number;
+      gid: number;
+      mtime: Date;
+    }): Buffer;
+    encodePax(records: { name: string; pax: Record<string, string> }): Buffer;
+  };
+  export default codec;
+}
+
 declare module 'seek-bzip' {
   /** Its `decode` is a loop over these, and holds the process until the last byte. */
   export default class Bunzip {

@@ -1,8 +1,10 @@
 /**
- * The files in a tar archive, one after the other, as they come: POSIX's own format with its extended headers, and GNU's long
- * names. `entriesInTar` tells folders, links and devices too.
+ * Reads and writes tar archives: ustar, pax, GNU and v7. `tar-stream` encodes and decodes the headers; this module steps from one
+ * header to the next. The library's `extract` stream is not used, because it cannot seek or run synchronously, and it reads past
+ * the end-of-archive marker. See docs/decisions/057-archive-libraries.md.
  * https://pubs.opengroup.org/onlinepubs/9799919799/utilities/pax.html
  */
+import codec from 'tar-stream/headers.js';
 import { PackedDataError } from './packed-data-error.js';
 
 export interface TarFile {
@@ -18,10 +20,33 @@ export interface TarEntry extends TarFile {
   mode: number;
 }
 
-const KINDS: Readonly<Record<string, TarEntry['kind']>> = { file: 'file', 1: 'hard link', 2: 'link', 5: 'folder' };
-const BLOCK = 512;
-/** An extended header holds names, not data. */
-const HEADER_BYTES_MAX = 1024 * 1024;
+export interface TarHeader extends Omit<TarEntry, 'content'> {
+  typeflag: string;
+  size: number;
+}
+
+export interface TarMember {
+  path: string;
+  size: number;
+  open(): AsyncIterable<Uint8Array> | Promise<AsyncIterable<Uint8Array>>;
+}
+
+type Overrides = Partial<Pick<TarHeader, 'path' | 'link' | 'size'>>;
+
+export const BLOCK_BYTES = 512;
+const KINDS: Readonly<Record<string, TarEntry['kind']>> = {
+  0: 'file',
+  1: 'hard link',
+  2: 'link',
+  5: 'folder',
+  7: 'file',
+};
+/** Extended headers are held in memory. */
+const EXTENSION_BYTES_MAX = 1024 * 1024;
+const USTAR_NAME_BYTES_MAX = 100;
+const USTAR_SIZE_MAX = 8 ** 11 - 1;
+/** Fixed, so that the same files give the same archive. */
+const ATTRIBUTES = { mode: 0o644, uid: 0, gid: 0, mtime: new Date(0) };
 
 /** Errors: `PackedDataError`. */
 export async function* filesInTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarFile> {
@@ -30,112 +55,164 @@ export async function* filesInTar(source: AsyncIterable<Buffer>): AsyncGenerator
 
 /** Errors: `PackedDataError`. */
 export async function* entriesInTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
-  const reader = new Reader(source);
+  const reader = new ByteReader(source);
+  const cursor = new TarCursor();
   try {
-    let long: { path?: string; link?: string; size?: number } = {};
-    for (;;) {
-      const header = await reader.exactly(BLOCK, true);
-      // Two empty blocks end it; one is enough for everybody.
-      if (header === undefined || header.every((byte) => byte === 0)) return;
-      const { type, ...own } = parseHeader(header);
-      const size = long.size ?? own.size;
-      if (type === 'x' || type === 'L' || type === 'K') {
-        if (own.size > HEADER_BYTES_MAX) throw PackedDataError.damaged('tar');
-        const text = ((await reader.exactly(own.size)) ?? Buffer.alloc(0)).toString('utf8');
-        const name = text.replace(/\0.*$/s, '');
-        long = { ...long, ...(type === 'x' ? paxFields(text) : type === 'L' ? { path: name } : { link: name }) };
-        await reader.skip(padding(own.size));
-        continue;
-      }
-      let left = size;
-      const content = reader.upTo(size, (bytes) => {
-        left -= bytes;
-      });
-      const path = long.path ?? own.path;
-      const kind = KINDS[type] ?? (path.endsWith('/') ? 'folder' : 'other');
-      if (type !== 'g') yield { kind, path, link: long.link ?? own.link, mode: own.mode, content };
-      await reader.skip(left + padding(size));
-      if (type !== 'g') long = {};
+    while (!cursor.isDone) {
+      await reader.skipTo(cursor.offset);
+      const bytes = await reader.read(cursor.length);
+      // GNU tar, too, accepts an archive without an end marker.
+      if (bytes.length === 0 && cursor.length === BLOCK_BYTES) return;
+      if (bytes.length < cursor.length) throw PackedDataError.cutOff('tar');
+      const header = cursor.advance(bytes);
+      if (header === undefined) continue;
+      const { kind, path, link, mode, start, size } = header;
+      yield { kind, path, link, mode, content: reader.streamTo(start + size) };
     }
   } finally {
     await reader.close();
   }
 }
 
-function parseHeader(header: Buffer): { path: string; link: string; mode: number; size: number; type: string } {
-  const text = (from: number, to: number) => header.toString('utf8', from, to).replace(/\0.*$/s, '');
-  const sum = header.reduce((all, byte, index) => all + (index >= 148 && index < 156 ? 32 : byte), 0);
-  if (Number.parseInt(text(148, 156).trim(), 8) !== sum) throw PackedDataError.damaged('tar');
-  const prefix = header.toString('latin1', 257, 263) === 'ustar\0' ? text(345, 500) : '';
-  const name = text(0, 100);
-  const flag = header.toString('latin1', 156, 157);
-  const isFile = ['0', '\0', '7'].includes(flag) && !name.endsWith('/');
-  // What a link or a folder says of its size is no content.
-  const size = /[1-6]/.test(flag) ? 0 : sizeIn(header);
-  const mode = Number.parseInt(text(100, 108).trim(), 8) || 0;
-  return { path: prefix ? `${prefix}/${name}` : name, link: text(157, 257), mode, size, type: isFile ? 'file' : flag };
+/** Streams an archive. A member is opened only when the consumer reaches it. */
+export async function* tarOf(members: Iterable<TarMember>): AsyncGenerator<Uint8Array, void, undefined> {
+  for (const { path, size, open } of members) {
+    yield encodeHeader(path, size);
+    let sent = 0;
+    for await (const chunk of await open()) {
+      sent += chunk.length;
+      yield chunk;
+    }
+    if (sent !== size) throw new Error('a file of an archive is not as long as it was said to be');
+    yield Buffer.alloc(paddedSize(size) - size);
+  }
+  yield Buffer.alloc(2 * BLOCK_BYTES);
 }
 
-/** Octal digits, or for what is too large for them the number itself. */
-function sizeIn(header: Buffer): number {
-  const field = header.subarray(124, 136);
-  const isBinary = ((field[0] ?? 0) & 0x80) !== 0;
-  const size = isBinary
-    ? Number(field.readBigUInt64BE(4))
-    : Number.parseInt(field.toString('latin1').replace(/\0.*$/s, '').trim() || '0', 8);
-  if (!Number.isSafeInteger(size) || size < 0) throw PackedDataError.damaged('tar');
-  return size;
+/**
+ * Steps through the headers of an archive without doing I/O, so that streams, files and buffers share one parser. Until `isDone`,
+ * the caller reads `length` bytes at `offset` and passes them to `advance`.
+ */
+export class TarCursor {
+  offset = 0;
+  isDone = false;
+  private extension: TarHeader | undefined;
+  private sparse: TarHeader | undefined;
+  private overrides: Overrides = {};
+
+  /** The body of an extended header is read together with the next header, which saves a read. */
+  get length(): number {
+    return paddedSize(this.extension?.size ?? 0) + BLOCK_BYTES;
+  }
+
+  /**
+   * @returns a member and the offset of its content, or undefined after an extended header or the end marker.
+   * @throws PackedDataError
+   */
+  advance(bytes: Buffer): (TarHeader & { start: number }) | undefined {
+    this.offset += this.length;
+    if (this.extension !== undefined) Object.assign(this.overrides, decodeExtension(this.extension, bytes));
+    this.extension = undefined;
+    const block = bytes.subarray(-BLOCK_BYTES);
+    const header = this.sparse ?? decodeHeader(block);
+    // The map of a GNU sparse file continues in further blocks for as long as their `isextended` byte is set.
+    this.sparse = header?.typeflag === 'S' && block[this.sparse ? 504 : 482] ? header : undefined;
+    if (this.sparse !== undefined) return undefined;
+    if (header === undefined) {
+      this.isDone = true;
+    } else if (header.typeflag === 'g') {
+      this.offset += paddedSize(header.size);
+    } else if ('xLK'.includes(header.typeflag)) {
+      if (header.size > EXTENSION_BYTES_MAX) throw PackedDataError.damaged('tar');
+      this.extension = header;
+    } else {
+      const member = { ...header, ...this.overrides, start: this.offset };
+      if (member.kind === 'other' && member.path.endsWith('/')) member.kind = 'folder';
+      this.overrides = {};
+      this.offset += paddedSize(member.size);
+      return member;
+    }
+    return undefined;
+  }
 }
 
-/** Lines `LENGTH KEY=VALUE`, the length counted in bytes. */
-function paxFields(text: string): { path?: string; link?: string; size?: number } {
-  const link = /(?:^|\n)\d+ linkpath=([^\n]*)\n/.exec(text)?.[1];
-  const path = /(?:^|\n)\d+ path=([^\n]*)\n/.exec(text)?.[1];
-  const size = /(?:^|\n)\d+ size=(\d{1,15})\n/.exec(text)?.[1];
-  return {
-    ...(link === undefined ? {} : { link }),
-    ...(path === undefined ? {} : { path }),
-    ...(size === undefined ? {} : { size: Number(size) }),
-  };
+/**
+ * @returns undefined for the end-of-archive marker.
+ * @throws PackedDataError
+ */
+export function decodeHeader(block: Buffer): TarHeader | undefined {
+  if (block.every((byte) => byte === 0)) return undefined;
+  let header: ReturnType<typeof codec.decode>;
+  try {
+    header = codec.decode(block, 'utf8', true);
+  } catch (cause) {
+    throw PackedDataError.damaged('tar', { cause });
+  }
+  // The codec reports all unknown types as null, so the flag is read here.
+  const typeflag = block[156] ? String.fromCharCode(block[156]) : '0';
+  // Links, devices and folders have no content, whatever their size field says.
+  const size = /[1-6]/.test(typeflag) ? 0 : (header?.size ?? -1);
+  if (header === null || !Number.isSafeInteger(size) || size < 0) throw PackedDataError.damaged('tar');
+  const kind = KINDS[typeflag] === 'file' && header.name.endsWith('/') ? 'other' : (KINDS[typeflag] ?? 'other');
+  return { kind, typeflag, size, path: header.name, link: header.linkname ?? '', mode: header.mode || 0 };
 }
 
-function padding(size: number): number {
-  return (BLOCK - (size % BLOCK)) % BLOCK;
+export function paddedSize(size: number): number {
+  return Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
 }
 
-class Reader {
-  private readonly chunks: AsyncIterator<Buffer>;
+function decodeExtension(header: TarHeader, bytes: Buffer): Overrides {
+  const body = bytes.subarray(0, header.size);
+  if (header.typeflag === 'L') return { path: codec.decodeLongPath(body) };
+  if (header.typeflag === 'K') return { link: codec.decodeLongPath(body) };
+  const { path, linkpath, size = '' } = codec.decodePax(body);
+  const overrides: Overrides = {};
+  if (path !== undefined) overrides.path = path;
+  if (linkpath !== undefined) overrides.link = linkpath;
+  if (/^\d{1,15}$/.test(size)) overrides.size = Number(size);
+  return overrides;
+}
+
+/** A name or size that does not fit a ustar header goes into a pax header before it. */
+function encodeHeader(path: string, size: number): Buffer {
+  // A shortened name must not end in a slash, which readers take for a folder.
+  const name = path.slice(0, USTAR_NAME_BYTES_MAX).replace(/[^ -~]|\/$/g, '_');
+  const header = codec.encode({ ...ATTRIBUTES, name, size, type: 'file' });
+  if (name === path && size <= USTAR_SIZE_MAX) return header;
+  const records = codec.encodePax({ name: path, pax: { size: String(size) } });
+  const pax = codec.encode({ ...ATTRIBUTES, name: 'pax', size: records.length, type: 'pax-header' });
+  return Buffer.concat([pax, records, Buffer.alloc(paddedSize(records.length) - records.length), header]);
+}
+
+/** Reads exact byte counts from chunks of any size. */
+export class ByteReader {
+  private offset = 0;
+  private readonly chunks: AsyncIterator<Uint8Array>;
   private rest: Buffer = Buffer.alloc(0);
 
-  constructor(source: AsyncIterable<Buffer>) {
+  constructor(source: AsyncIterable<Uint8Array>) {
     this.chunks = source[Symbol.asyncIterator]();
   }
 
-  async *upTo(bytes: number, onRead: (bytes: number) => void): AsyncGenerator<Buffer> {
-    let left = bytes;
-    while (left > 0) {
-      const chunk = await this.some(left);
+  async *streamTo(end: number): AsyncGenerator<Buffer> {
+    while (this.offset < end) {
+      const chunk = await this.some(end - this.offset);
       if (chunk === undefined) throw PackedDataError.cutOff('tar');
-      left -= chunk.length;
-      onRead(chunk.length);
       yield chunk;
     }
   }
 
-  async skip(bytes: number): Promise<void> {
-    for await (const _ of this.upTo(bytes, () => {}));
+  async skipTo(end: number): Promise<void> {
+    for await (const _ of this.streamTo(end));
   }
 
-  /** Undefined at the end, where that may be. */
-  async exactly(bytes: number, mayEnd = false): Promise<Buffer | undefined> {
+  /** Returns fewer bytes only at the end of the source. */
+  async read(length: number): Promise<Buffer> {
     const parts: Buffer[] = [];
-    let have = 0;
-    while (have < bytes) {
-      const chunk = await this.some(bytes - have);
-      if (chunk === undefined && have === 0 && mayEnd) return undefined;
-      if (chunk === undefined) throw PackedDataError.cutOff('tar');
+    for (const end = this.offset + length; this.offset < end; ) {
+      const chunk = await this.some(end - this.offset);
+      if (chunk === undefined) break;
       parts.push(chunk);
-      have += chunk.length;
     }
     return Buffer.concat(parts);
   }
@@ -148,10 +225,11 @@ class Reader {
     while (this.rest.length === 0) {
       const next = await this.chunks.next();
       if (next.done) return undefined;
-      this.rest = next.value;
+      this.rest = Buffer.from(next.value.buffer, next.value.byteOffset, next.value.length);
     }
     const chunk = this.rest.subarray(0, max);
     this.rest = this.rest.subarray(chunk.length);
+    this.offset += chunk.length;
     return chunk;
   }
 }

@@ -1,6 +1,8 @@
 /**
  * A zip archive written as it is sent: nothing of it is kept, whatever its size. Files are stored as they are, because
  * what is large is packed already, and their checksums follow them. https://pkware.cachefly.net/webdocs/casestudies/APPNOTE.TXT
+ * Rejected: `yazl`, which needs about five times the CPU time and omits ZIP64 fields from local headers. See
+ * docs/decisions/057-archive-libraries.md.
  */
 import { crc32 } from 'node:zlib';
 

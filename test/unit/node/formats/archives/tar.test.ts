@@ -1,0 +1,75 @@
+import { Readable } from 'node:stream';
+import { buffer, text } from 'node:stream/consumers';
+import { describe, expect, it } from 'vitest';
+import { entriesInTar, tarOf } from '../../../../../node/formats/archives/tar.js';
+import { tar } from '../../../../support/tar.js';
+
+async function read(bytes: Buffer): Promise<string[]> {
+  const found: string[] = [];
+  for await (const { path, content } of entriesInTar(Readable.from(bytes)))
+    found.push(`${path}:${await text(content)}`);
+  return found;
+}
+
+const file = { path: 'a', text: 'one' };
+const pax = (records: string) => ({ path: 'pax', type: 'x', text: records });
+
+describe('reading a tar archive', () => {
+  it('stops at the end marker', async () => {
+    expect(await read(Buffer.concat([tar([file]), tar([{ path: 'hidden' }])]))).toEqual(['a:one']);
+  });
+
+  it('applies pax records to the next member only', async () => {
+    expect(await read(tar([pax('9 path=b\n9 size=2\n'), file, file]))).toEqual(['b:on', 'a:one']);
+  });
+
+  it.each(['1', '2', '5'])('ignores the size field of type %s', async (type) => {
+    expect(await read(tar([{ path: 'b', type, size: 4096 }, file]))).toEqual(['b:', 'a:one']);
+  });
+
+  it.each([100, 512, 1024, 1100, 1537, 1600])('rejects an archive truncated to %i bytes', async (length) => {
+    await expect(read(tar([pax('9 path=b\n'), file]).subarray(0, length))).rejects.toThrow('ends too early');
+  });
+
+  it.each([
+    ['a wrong checksum', tar([file]).fill('b', 0, 1)],
+    ['a negative size', tar([{ path: 'a', size: -(8 ** 9) }])],
+    ['an extended header above 1 MiB', tar([{ ...pax(''), size: 2 ** 20 + 1 }])],
+  ])('rejects %s', async (_, bytes) => {
+    await expect(read(bytes)).rejects.toThrow('The tar data is damaged.');
+  });
+
+  it('closes the source when the consumer stops', async () => {
+    const source = Readable.from([tar([file, file]), Buffer.alloc(512)]);
+    for await (const _ of entriesInTar(source)) break;
+    expect(source.destroyed).toBe(true);
+  });
+});
+
+describe('writing a tar archive', () => {
+  it('reads no further than the consumer, and closes the member when the consumer stops', async () => {
+    const events: string[] = [];
+    async function* open() {
+      try {
+        for (;;) {
+          events.push('read');
+          yield Buffer.from('x');
+        }
+      } finally {
+        events.push('closed');
+      }
+    }
+    for await (const chunk of tarOf([{ path: 'a', size: 100, open }])) if (chunk.length === 1) break;
+    expect(events).toEqual(['read', 'closed']);
+  });
+
+  it.each([2, 4])('fails if a member of 3 bytes is declared with %i', async (size) => {
+    const open = () => Readable.from(Buffer.from('one'));
+    await expect(buffer(tarOf([{ path: 'a', size, open }]))).rejects.toThrow('not as long');
+  });
+
+  it('passes on the error of a source', async () => {
+    const error = new Error('read failed');
+    await expect(buffer(tarOf([{ path: 'a', size: 1, open: () => Promise.reject(error) }]))).rejects.toBe(error);
+  });
+});
