@@ -127,7 +127,7 @@ export class TarCursor {
       this.extension = header;
     } else {
       const member = { ...header, ...this.overrides, start: this.offset };
-      if (member.kind === 'other' && member.path.endsWith('/')) member.kind = 'folder';
+      if (['file', 'other'].includes(member.kind) && member.path.endsWith('/')) member.kind = 'folder';
       this.overrides = {};
       this.offset += paddedSize(member.size);
       return member;
@@ -153,7 +153,7 @@ export function decodeHeader(block: Buffer): TarHeader | undefined {
   // Links, devices and folders have no content, whatever their size field says.
   const size = /[1-6]/.test(typeflag) ? 0 : (header?.size ?? -1);
   if (header === null || !Number.isSafeInteger(size) || size < 0) throw PackedDataError.damaged('tar');
-  const kind = KINDS[typeflag] === 'file' && header.name.endsWith('/') ? 'other' : (KINDS[typeflag] ?? 'other');
+  const kind = KINDS[typeflag] ?? 'other';
   return { kind, typeflag, size, path: header.name, link: header.linkname ?? '', mode: header.mode || 0 };
 }
 

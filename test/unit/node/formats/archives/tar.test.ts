@@ -39,6 +39,13 @@ describe('reading a tar archive', () => {
     await expect(read(bytes)).rejects.toThrow('The tar data is damaged.');
   });
 
+  it('tells a file from a folder by the full name, not the shortened one', async () => {
+    const kinds = [];
+    const bytes = tar([pax('12 path=a/b\n'), { path: 'a/' }, { path: 'c/' }]);
+    for await (const { kind } of entriesInTar(Readable.from(bytes))) kinds.push(kind);
+    expect(kinds).toEqual(['file', 'folder']);
+  });
+
   it('closes the source when the consumer stops', async () => {
     const source = Readable.from([tar([file, file]), Buffer.alloc(512)]);
     for await (const _ of entriesInTar(source)) break;
