@@ -15,7 +15,6 @@ import {
   type ReadConfig,
   readConfig,
   renderConfig,
-  writeToConfig,
 } from '../../protocol/runtime/config/config.js';
 import { DataFolder, type FolderKind } from '../../protocol/runtime/data-folder.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
@@ -158,18 +157,6 @@ export function renderOptions<T extends OptionSpecs>(
     );
   }
   return lines.join('\n');
-}
-
-/** Sets one option in the file, which is made when it is not there. Gives the value as it was understood. */
-export function writeOption<T extends OptionSpecs>(
-  source: OptionSource<T>,
-  file: string,
-  name: string,
-  text: string,
-): unknown {
-  const value = optionValue(source, name, text);
-  writeToConfig(source.specs, file, name, value);
-  return value;
 }
 
 /** A text from the command line, as the option takes it. Errors: `flags/secret`, and as `checkedValue`. */

@@ -8,8 +8,6 @@ import type { FastifyReply } from 'fastify';
 import { type DomainError, type ErrorKind, isDomainError, printable } from '../../protocol/runtime/errors.js';
 import { escapeHtml } from '../../protocol/runtime/text/text.js';
 
-export { escapeHtml } from '../../protocol/runtime/text/text.js';
-
 const STATUS: Partial<Record<ErrorKind, { status: number; code: number }>> = {
   'bad-request': { status: 400, code: 400008 },
   unauthenticated: { status: 401, code: 401001 },

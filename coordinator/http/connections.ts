@@ -6,8 +6,6 @@ import type { RoomLimits } from '../../protocol/runtime/http/connection-room.js'
 import { keepRoom, ROOM_LIMITS } from '../../protocol/runtime/http/web-connections.js';
 import { KEEP_ALIVE_MS } from '../../protocol/runtime/p2p/listen.js';
 
-export { clientOf } from '../../protocol/runtime/addresses.js';
-
 export interface ConnectionLimits extends RoomLimits {
   /** From the first moment of a connection, or of its next request, to the end of the headers. */
   headersTimeoutMs: number;

@@ -7,8 +7,6 @@ import { hash } from 'node:crypto';
 import { hasControlCharacters } from '../../protocol/runtime/text/text.js';
 import { isSafe } from '../../protocol/wire/http-proxy.js';
 
-export { cookiesForNode, isSafe } from '../../protocol/wire/http-proxy.js';
-
 export interface RequestFacts {
   method: string;
   /** Path and query as they came. */

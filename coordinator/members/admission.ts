@@ -12,8 +12,6 @@ import { goesOnFrom, type Start } from '../../protocol/runtime/store/lineage.js'
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 import { type MemberVersion, versionRefusal } from './versions.js';
 
-export { compareVersions } from '../../protocol/wire/versions.js';
-
 export interface AdmissionRequest {
   peerId: string;
   boot: number;

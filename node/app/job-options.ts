@@ -1,4 +1,4 @@
-/** What a node's options mean for its jobs. Part of the composition root (domain.ts). */
+/** What a node's options mean for its jobs. Part of the composition root (services.ts). */
 import { totalmem } from 'node:os';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { JobManagerOptions, JobRules } from '../jobs/manager.js';

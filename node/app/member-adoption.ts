@@ -73,7 +73,7 @@ export class Adoption implements HomeFollower {
 
   /**
    * Jobs that another node has started, or taken as a stand-in, and that may still run there. It is asked soon, or
-   * waited for (jobs/elsewhere.ts). What a stand-in that is out of reach has not started, starts here.
+   * waited for (jobs/handover/remote-runs.ts). What a stand-in that is out of reach has not started, starts here.
    */
   private runningElsewhere(view: AccountView): RunsElsewhere {
     const { peers } = this.deps.network;

@@ -1,4 +1,4 @@
-/** Builds what serves users while the coordinator is away (detour/). Part of the composition root, beside joined.ts. */
+/** Builds what serves users while the coordinator is away (network/failover/). Part of the composition root, beside member.ts. */
 
 import { type DetourLine, Detours } from '../network/failover/detours.js';
 import type { Homes } from '../network/homes/homes.js';

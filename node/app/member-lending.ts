@@ -1,4 +1,4 @@
-/** Builds what sends jobs to other nodes and takes theirs (jobs/lending/). Part of the composition root, beside joined.ts. */
+/** Builds what sends jobs to other nodes and takes theirs (jobs/lending/). Part of the composition root, beside member.ts. */
 import { Lifecycle, type Part } from '../../protocol/runtime/lifecycle.js';
 import { checkLeaseFor } from '../../protocol/trust/lease.js';
 import type { Elsewhere } from '../jobs/handover/remote-runs.js';

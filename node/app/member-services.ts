@@ -1,6 +1,6 @@
 /**
  * The parts that a node has more of in a network, each built once and wired to the others, and the order in which they start.
- * Part of the composition root, beside joined.ts, which answers with them.
+ * Part of the composition root, beside member.ts, which answers with them.
  */
 
 import type { Command } from '../../protocol/calls/register.js';

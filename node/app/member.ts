@@ -1,6 +1,6 @@
 /**
  * A node's neighbours (neighbours.ts) once it belongs to a network: each question is answered with the parts of
- * joined-parts.ts. Part of the composition root (node.ts); built at start, or when a running node joins.
+ * member-services.ts. Part of the composition root (node.ts); built at start, or when a running node joins.
  */
 
 import type { OnComing } from '../../protocol/blobs/blob.js';
@@ -31,8 +31,6 @@ import type { Network } from '../peers/network.js';
 import type { JoinedDetours } from './member-failover.js';
 import { createNetwork, type JoinedDeps } from './member-peers.js';
 import { JoinedParts } from './member-services.js';
-
-export { DHT_BLOB_BYTES_MIN, type JoinedDeps } from './member-peers.js';
 
 /** Somebody waits for the prompt, or a supervisor for the process. */
 const BRING_AWAY_MS = 10_000;

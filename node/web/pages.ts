@@ -6,8 +6,6 @@
 import { escapeHtml } from '../../protocol/runtime/text/text.js';
 import { CLIENT_ASSET } from '../remote/assets/client-asset.js';
 
-export { escapeHtml } from '../../protocol/runtime/text/text.js';
-
 export interface ClientPage {
   /** Shown in the tab until the client sets its own. */
   title: string;

@@ -19,8 +19,6 @@ export const PROTOCOLS = {
   lending: '/galaxy/lending/1',
 } as const;
 
-export { DHT_PROTOCOL, STREAM_BUFFER_BYTES_MAX } from '../runtime/p2p/host.js';
-
 export type ProtocolName = keyof typeof PROTOCOLS;
 
 export interface ProtocolLimits {

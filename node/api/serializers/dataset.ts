@@ -10,8 +10,6 @@ import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { hashesOf, sourcesOf } from './dataset-details.js';
 import { galaxyTime } from './time.js';
 
-export { escapeHtml } from '../../../protocol/runtime/text/text.js';
-
 export type HDASummary = components['schemas']['HDASummary'];
 export type HDADetailed = components['schemas']['HDADetailed'];
 

@@ -8,8 +8,6 @@ import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { galaxyTime } from './time.js';
 
-export { GALAXY_VERSION } from '../../version.js';
-
 export type JobSummary = components['schemas']['JobSummary'];
 export type EncodedJobDetails = components['schemas']['EncodedJobDetails'];
 export type ShowFullJob = components['schemas']['ShowFullJobResponse'];

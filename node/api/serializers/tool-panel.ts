@@ -3,8 +3,6 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { LACKING_SECTION } from '../../toolbox/requirements/requirement-shown.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 
-export { toolRequirements } from './requirement.js';
-
 /** `GET /api/tools` : sections with their tools in them. */
 export function sectionsWithTools(toolbox: Toolbox, isAdmin = false): JsonObject[] {
   return visibleSections(toolbox, isAdmin).map(({ id, name, tools }) => ({

@@ -18,8 +18,6 @@ import { tagTexts } from '../http/tag-texts.js';
 import { flag, parse } from '../http/validation.js';
 import { nameOf, sourceFields, sourceOf } from './upload-source.js';
 
-export { planLegacyUpload } from './upload-form.js';
-
 export interface PlannedFetch {
   items: PlannedItem[];
   collections: FetchCollection[];

@@ -6,8 +6,6 @@ import { readFileSync, statSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { compressionOf } from '../../formats/datatypes/prefix.js';
 
-export { compressionOf } from '../../formats/datatypes/prefix.js';
-
 /** What a test may hold in memory of one file. */
 const BYTES_MAX = 512 * 2 ** 20;
 const PROBE_BYTES = 64 * 1024;

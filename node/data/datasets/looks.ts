@@ -89,10 +89,6 @@ export function seenFields(record: Pick<DatasetRecord, 'metadata'>, seen: Inspec
   return { inspected: seen, ...(said.length > 0 ? { metadata: Object.fromEntries(said) } : {}) };
 }
 
-export function primaryBlob(content: Pick<Content, 'files'> | undefined): string | undefined {
-  return mainFile(content && { files: content.files })?.id;
-}
-
 /** The datatype that the bytes speak for. They must be here. */
 export function sniff(
   { blobs, datatypes }: { blobs: Pick<BlobStore, 'path'>; datatypes: Pick<Datatypes, 'sniff'> },

@@ -24,8 +24,6 @@ import { asksForSize, type HistoryQuery, selectHistories } from './selection.js'
 import { type HistoryStats, historyChangedAt, historyStats } from './stats.js';
 import { catchUp } from './tallies.js';
 
-export type { Reader } from '../sharing/access.js';
-
 export interface IdSource {
   /** A new entity id; see docs/PROTOCOL.md. */
   next(): string;

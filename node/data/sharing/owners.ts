@@ -3,11 +3,8 @@
  * lists, so that no account is read that has nothing to do with it.
  */
 import { EVERYBODY } from '../../../protocol/account/kind.js';
-import type { AccountView, HistoryRecord, Records, ShownKind } from '../../../protocol/account/records.js';
+import type { AccountView, Records, ShownKind } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
-import { isShared } from './access.js';
-
-export { isShared } from './access.js';
 
 /** What one list of others' things looks at. */
 const LISTED_MAX = 10_000;
@@ -100,29 +97,5 @@ export class Owners {
       if (view.get('account', account)?.username === username) return account;
     }
     return undefined;
-  }
-}
-
-/** The histories that are known here, without a look at other homes. */
-export class HistoryOwners {
-  private readonly owners: Owners;
-
-  constructor(deps: Pick<OwnersDeps, 'log'>) {
-    this.owners = new Owners({ log: deps.log });
-  }
-
-  find(history: string): Promise<OwnedHistory | undefined> {
-    return this.owners.find('history', history);
-  }
-
-  async all(wanted: (record: HistoryRecord) => boolean): Promise<OwnedHistory[]> {
-    return (await this.owners.all('history')).filter(({ record }) => wanted(record));
-  }
-
-  /** The view in which a dataset stands in a history that is shared (or, with `any`, in any history). */
-  async holderOf(dataset: string, any: boolean): Promise<AccountView | undefined> {
-    const view = await this.owners.viewWith(dataset);
-    const history = view?.get('history', view.get('dataset', dataset)?.history ?? '');
-    return history && (any || isShared(history)) ? view : undefined;
   }
 }

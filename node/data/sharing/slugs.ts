@@ -1,6 +1,5 @@
 /** The last part of a shared thing's address, unique among its owner's of that kind. Settled by the home, in one append. */
-import type { AccountView, HistoryRecord, Shown, ShownKind } from '../../../protocol/account/records.js';
-import { historyErrors } from '../histories/errors.js';
+import type { AccountView, Shown, ShownKind } from '../../../protocol/account/records.js';
 
 const CHARS_MAX = 200;
 
@@ -26,16 +25,4 @@ export function slugsBeside(view: AccountView, kind: ShownKind, id: string): Set
     if (other.id !== id && slug && !deleted) taken.add(slug);
   }
   return taken;
-}
-
-/** For a history, by its name. */
-export function freeSlug(view: AccountView, { id, name }: Pick<HistoryRecord, 'id' | 'name'>): string {
-  return freeSlugFor(name, 'history', slugsBeside(view, 'history', id));
-}
-
-/** Errors: `histories/bad-slug`, `histories/slug-taken`. */
-export function checkedSlug(view: AccountView, { id }: Pick<HistoryRecord, 'id'>, slug: string): string {
-  if (!isSlug(slug)) throw historyErrors('bad-slug', { slug });
-  if (slugsBeside(view, 'history', id).has(slug)) throw historyErrors('slug-taken', { slug });
-  return slug;
 }

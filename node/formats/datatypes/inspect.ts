@@ -18,8 +18,6 @@ import { csvDelimiter } from './sniffing/csv.js';
 import { asUtf8, decodeText, type TextForm, textForm } from './text-encoding.js';
 import { vcfMetadata } from './vcf-header.js';
 
-export { niceSize } from '../../../protocol/runtime/text/amounts.js';
-
 export const INSPECT_DEFAULTS: InspectLimits = {
   countedBytesMax: 16 * 1024 ** 3,
   decompressedBytesMax: 1024 ** 3,

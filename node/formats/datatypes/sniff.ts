@@ -10,8 +10,6 @@ import { sqliteTables } from './sniffing/sqlite-tables.js';
 import { tarMembers } from './sniffing/tar-members.js';
 import { zipMembers } from './sniffing/zip-members.js';
 
-export { isText, PREFIX_BYTES_MAX, type Prefix, readGzipPrefix, readPrefix } from './prefix.js';
-
 const TAIL_BYTES = 28;
 const PACKED_NAMES = { gzip: 'gz', bzip2: 'bz2', xz: 'xz', zip: 'zip' } as const;
 

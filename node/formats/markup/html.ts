@@ -1,8 +1,6 @@
 /** The little HTML that help is made of. Text is escaped, links go to the web or to a mailbox and nowhere else. */
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
-export { escapeHtml } from '../../../protocol/runtime/text/text.js';
-
 export function safeAddress(address: string | undefined): string | undefined {
   const trimmed = address?.trim();
   return trimmed !== undefined && /^(?:https?:\/\/|mailto:)[^\s<>"'`]+$/i.test(trimmed) ? trimmed : undefined;

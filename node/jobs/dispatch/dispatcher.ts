@@ -41,8 +41,6 @@ import { isLacking, prepareRun } from './prepared-run.js';
 import { Router, type RouterDeps } from './router.js';
 import type { Programs } from './run-place.js';
 
-export { crashedTooOften } from '../tracked.js';
-
 export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   queue: JobQueue<TrackedJob>;
   executor: Executor;

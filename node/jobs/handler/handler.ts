@@ -38,8 +38,6 @@ import { environmentOf, isUnmade, makeRunFolder, makeToolFolder } from './run-en
 import { logsIn } from './run-log.js';
 import { damageOfRun, type KeptRun, keepRun, readKeptRun, readMarks } from './run-state.js';
 
-export { LOG_HEAD_BYTES } from './run-log.js';
-
 export interface HandlerChannel {
   send(message: FromHandler): void;
   onMessage(listener: (message: ToHandler) => void): void;

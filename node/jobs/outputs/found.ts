@@ -17,13 +17,11 @@ import { hidOf } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
-import { type LevelBase, levelDrafts, levelFrom, type Member } from '../../data/collections/collection-drafts.js';
+import { levelDrafts, levelFrom } from '../../data/collections/collection-drafts.js';
 import { fileDrafts, withFileDrafts } from '../../data/datasets/content-files.js';
 import { uuidOf } from '../../formats/uuid.js';
 import { jobErrors } from '../errors.js';
 import { inputNameTags } from '../submit/name-tags.js';
-
-export { elementDrafts, innerCollectionId, type Member } from '../../data/collections/collection-drafts.js';
 
 /** Datasets that one job may bring forth; what goes beyond is left out, and the job says so. */
 export const FOUND_MAX = 10_000;
@@ -190,9 +188,4 @@ function collectionDrafts(
     collectionType: record?.collectionType ?? 'list',
   };
   return levelDrafts(id, root, base, made);
-}
-
-/** Collections whose elements are known when they are made. */
-export function nestedDrafts(id: string, elements: readonly Member[], base: LevelBase): Draft[] {
-  return levelDrafts(id, levelFrom(elements), base);
 }

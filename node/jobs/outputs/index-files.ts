@@ -30,7 +30,7 @@ export interface IndexOptions {
   run: { readonly signal: AbortSignal; follow(run: LocalRun): void };
 }
 
-type Indexed = Pick<RunOutputResult, 'file' | 'extension' | 'state' | 'metadataFiles'>;
+export type Indexed = Pick<RunOutputResult, 'file' | 'extension' | 'state' | 'metadataFiles'>;
 
 /** Makes the indexes of one run, one after the other. */
 export class Indexer {
@@ -95,14 +95,4 @@ export class Indexer {
     this.deadline ??= now + INDEXES_MS_MAX;
     return this.deadline - now;
   }
-}
-
-/** One file by itself, with nobody who could cancel it. */
-export function withIndex<T extends Indexed>(
-  deps: { clock: Clock },
-  result: T,
-  { running, ...options }: Omit<IndexOptions, 'run'> & { running(run: LocalRun): void },
-): Promise<T> {
-  const run = { signal: new AbortController().signal, follow: running };
-  return new Indexer(deps, { ...options, run }).indexed(result);
 }

@@ -184,7 +184,3 @@ function infoOf(output: RunResult['outputs'][number], result: RunResult, { creat
 function failureInfo(result: RunResult): string {
   return [result.message ?? 'The tool failed.', result.stderr.head.slice(0, 1024)].filter(Boolean).join('\n');
 }
-
-export function filesOf(output: AdoptedOutput): ContentFile[] {
-  return heldIn(output).files;
-}

@@ -23,9 +23,6 @@ import { lastLines, scanText, TextEnd, TextLines, type TextScan } from './text-l
 import { type FetchOptions, removeUnpacked, unpackUpload } from './unpack-upload.js';
 import { checkClaim, isTextType, nulNotes } from './upload-claims.js';
 
-export { TextLines } from './text-lines.js';
-export type { FetchOptions } from './unpack-upload.js';
-
 /** What is looked at to say whether a file is text, and in which encoding. */
 const PROBE_BYTES = 64 * 1024;
 

@@ -11,8 +11,6 @@ import { drainErrors } from './errors.js';
 import type { Handover } from './handover.js';
 import type { Drainable, StepContext, StepResult } from './part.js';
 
-export type { LeavingHomes } from '../homes/hand-over.js';
-
 export interface AccountsDeps {
   log: Pick<AccountLog, 'accounts' | 'vector'>;
   leases: LeaseSource & { accounts(): string[] };

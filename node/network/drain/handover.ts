@@ -2,8 +2,6 @@
 import type { CompareAnswer, InventoryItem } from '../../../protocol/calls/handover.js';
 import type { NewHome } from '../homes/hand-over.js';
 
-export type { NewHome } from '../homes/hand-over.js';
-
 export interface UnsafeItem {
   kind: InventoryItem['kind'];
   id: string;

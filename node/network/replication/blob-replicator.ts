@@ -25,8 +25,6 @@ import { type PlacementRequest, place } from './placement.js';
 import { Pushes } from './pushes.js';
 import { isToCopy, type Need, needOf, type Situation } from './repair.js';
 
-export { BLOBS_PER_PUSH, BYTES_PER_PUSH } from './pushes.js';
-
 export interface BlobReplicatorOptions extends CopyLimits {
   copies: number;
   maySendTo: readonly string[] | null;

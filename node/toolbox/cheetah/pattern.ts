@@ -8,8 +8,6 @@ import { Input, runRegex } from './regex-machine.js';
 import { type Program, programOf } from './regex-program.js';
 import { FLAGS } from './regex-syntax.js';
 
-export { Input as Subject } from './regex-machine.js';
-
 /** Not a pattern, or one that this machine does not have: found when it is compiled. */
 export class PatternRefused extends Error {}
 

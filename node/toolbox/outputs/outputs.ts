@@ -13,8 +13,6 @@ import type { DiscoverRule, ExpandedJob, OutputPlan, PlannedOutput, ToolContext,
 import { type ActionsResult, runActions } from './output-actions.js';
 import { collectionAt, datasetAt } from './output-source.js';
 
-export type { OutputPlan } from '../tool.js';
-
 export interface PlanDeps {
   context: ToolContext;
   accepts: Accepts;

@@ -9,8 +9,6 @@ import type { MapOver, ToolContext, ToolElement } from '../tool.js';
 import { batchOf, type Reference, readReferences, referenceState } from './data-reference.js';
 import { collectionOf } from './scope.js';
 
-export { collectionOf } from './scope.js';
-
 export const JOBS_MAX = 1000;
 
 /** As `map_over_type`: each dataset by itself, also where many can be taken at once. */

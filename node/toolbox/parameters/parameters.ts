@@ -15,8 +15,6 @@ import { type Axis, axisOf, combine } from './map-over.js';
 import { checkValue, shown } from './parameter-value.js';
 import { collectionOf, datasetsIn, requestEffort, Scope } from './scope.js';
 
-export { JOBS_MAX } from './map-over.js';
-
 const REPEATS_MAX = 1000;
 /**
  * Values of all jobs of one request together: each is looked up, checked and kept. As many jobs as may be started of a

@@ -13,8 +13,6 @@ import { extensionOf, genomeBuildOf } from '../dataset-facts.js';
 import { nameSanitize, noSanitize, type Sanitize } from '../parameters/sanitizer.js';
 import type { ToolDataset } from '../tool.js';
 
-export { extensionOf, genomeBuildOf } from '../dataset-facts.js';
-
 /** Whether a dataset of `extension` is one of `formats`. */
 export type Accepts = (formats: readonly string[], extension: string) => boolean;
 

@@ -6,7 +6,7 @@
 import { createReadStream } from 'node:fs';
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { BLOBS_PER_PUSH, BYTES_PER_PUSH } from '../../../node/network/replication/blob-replicator.js';
+import { BLOBS_PER_PUSH, BYTES_PER_PUSH } from '../../../node/network/replication/pushes.js';
 import type { BlobFile, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../../protocol/blobs/blob-store.js';
 import { FastLane } from '../../../protocol/blobs/fast-lane.js';

@@ -6,12 +6,11 @@ import {
   boundConnections,
   CONNECTION_LIMITS,
   type ConnectionLimits,
-  clientOf,
   serverOptions,
 } from '../../../coordinator/http/connections.js';
 import type { Gateway } from '../../../coordinator/http/gateway.js';
 import { HttpDoor } from '../../../coordinator/http/server.js';
-import { type Cidr, parseCidr } from '../../../protocol/runtime/addresses.js';
+import { type Cidr, clientOf, parseCidr } from '../../../protocol/runtime/addresses.js';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import { systemRandom } from '../../../protocol/runtime/random.js';
 

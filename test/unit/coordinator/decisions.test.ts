@@ -3,11 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { covers, judgeInventory, orderProblem } from '../../../coordinator/drains/receipts.js';
 import { decideHomecoming } from '../../../coordinator/homes/failback.js';
 import { decideRehome, type RehomeQuestion } from '../../../coordinator/homes/rehome.js';
-import { type AdmissionRecord, admit, compareVersions } from '../../../coordinator/members/admission.js';
+import { type AdmissionRecord, admit } from '../../../coordinator/members/admission.js';
 import type { Peer } from '../../../coordinator/members/peer.js';
 import { presenceOf } from '../../../coordinator/members/presence.js';
 import type { RoutingNode } from '../../../coordinator/members/routing.js';
 import { type InventoryItem, inventoryLine } from '../../../protocol/calls/handover.js';
+import { compareVersions } from '../../../protocol/wire/versions.js';
 
 const NOW = 1_700_000_000_000;
 

@@ -18,6 +18,7 @@ interface Import {
  */
 const LAYERS: Record<string, string[][]> = {
   bin: [
+    ['legacy.ts'],
     ['galaxy-node.ts', 'galaxy-coordinator.ts', 'demo.ts'],
     ['build', 'demo'],
     ['node-commands', 'coordinator-commands'],
@@ -295,7 +296,13 @@ describe('dependency rules', () => {
 
   it('there is no import cycle at run time', () => {
     const targets = new Map<string, string[]>();
-    for (const { from, to, isType } of imports) if (!isType) targets.set(from, [...(targets.get(from) ?? []), to]);
+    // The build appends these re-exports, also to modules that are still in use.
+    const forwards = Array.from(
+      textOf('bin/build/moved.txt').matchAll(/^(\w\S+) +(\S+)/gm),
+      ([, from = '', to = '']) => ({ from, to, isType: false }),
+    ).filter(({ from, to }) => from !== to);
+    for (const { from, to, isType } of [...imports, ...forwards])
+      if (!isType) targets.set(from, [...(targets.get(from) ?? []), to]);
     const done = new Set<string>();
     const cycles: string[] = [];
     const visit = (file: string, chain: readonly string[]) => {

@@ -1,5 +1,7 @@
-/** Methods that only programs written against 0.1.0 call. The expected values are what that version's source gives. */
+/** Calls that only programs written against earlier releases make. The expected values come from those releases' sources. */
 import { afterAll, expect, it } from 'vitest';
+import { datasetErrors } from '../../../node/data/datasets/errors.js';
+import { jobErrors } from '../../../node/jobs/errors.js';
 import type { StoredRecord } from '../../../protocol/account/patch.js';
 import { FoldedView } from '../../../protocol/log/view.js';
 import { closeTestApis, openTestApi } from '../../fixtures/node/api/data-api.js';
@@ -22,4 +24,9 @@ it('bump changes only the time at which a record was applied', () => {
   expect(view.bump('history', 'h', 9)).toEqual({ ...record, applied: 9 });
   expect(view.appliedMax).toBe(9);
   expect(() => view.bump('history', 'other', 9)).toThrow('no history other');
+});
+
+it('an error factory still creates the errors of its area that are now declared in a lower layer', () => {
+  expect(jobErrors('not-accessible' as never)).toMatchObject({ code: 'jobs/not-accessible', kind: 'forbidden' });
+  expect(datasetErrors('not-seen' as never)).toMatchObject({ code: 'datasets/not-seen' });
 });

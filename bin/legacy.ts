@@ -1,0 +1,16 @@
+/** Exports that only programs written against earlier releases use. No source file imports this one. */
+
+import { type OptionSpecs, writeToConfig } from '../protocol/runtime/config/config.js';
+import { type OptionSource, optionValue } from './cli/options.js';
+
+/** Sets one option in the file, which is made when it is not there. Gives the value as it was understood. */
+export function writeOption<T extends OptionSpecs>(
+  source: OptionSource<T>,
+  file: string,
+  name: string,
+  text: string,
+): unknown {
+  const value = optionValue(source, name, text);
+  writeToConfig(source.specs, file, name, value);
+  return value;
+}

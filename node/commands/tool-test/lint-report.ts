@@ -1,1 +1,0 @@
-export { type LintReport, lintPaths, lintText } from '../tool-admin/lint-report.js';

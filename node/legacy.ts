@@ -1,0 +1,73 @@
+/** Exports that only programs written against earlier releases use. No source file imports this one. */
+
+import { type Content, type ContentFile, mainFile } from '../protocol/account/entries.js';
+import type { Draft } from '../protocol/account/entry.js';
+import type { AccountView, HistoryRecord } from '../protocol/account/records.js';
+import type { Clock } from '../protocol/runtime/clock.js';
+import { type LevelBase, levelDrafts, levelFrom, type Member } from './data/collections/collection-drafts.js';
+import { historyErrors } from './data/histories/errors.js';
+import { isShared } from './data/sharing/access.js';
+import { type OwnedHistory, Owners, type OwnersDeps } from './data/sharing/owners.js';
+import { freeSlugFor, isSlug, slugsBeside } from './data/sharing/slugs.js';
+import { type Indexed, Indexer, type IndexOptions } from './jobs/outputs/index-files.js';
+import { type AdoptedOutput, heldIn } from './jobs/outputs/outcome.js';
+import type { LocalRun } from './jobs/runners/local.js';
+
+export function primaryBlob(content: Pick<Content, 'files'> | undefined): string | undefined {
+  return mainFile(content && { files: content.files })?.id;
+}
+
+/** The histories that are known here, without a look at other homes. */
+export class HistoryOwners {
+  private readonly owners: Owners;
+
+  constructor(deps: Pick<OwnersDeps, 'log'>) {
+    this.owners = new Owners({ log: deps.log });
+  }
+
+  find(history: string): Promise<OwnedHistory | undefined> {
+    return this.owners.find('history', history);
+  }
+
+  async all(wanted: (record: HistoryRecord) => boolean): Promise<OwnedHistory[]> {
+    return (await this.owners.all('history')).filter(({ record }) => wanted(record));
+  }
+
+  /** The view in which a dataset stands in a history that is shared (or, with `any`, in any history). */
+  async holderOf(dataset: string, any: boolean): Promise<AccountView | undefined> {
+    const view = await this.owners.viewWith(dataset);
+    const history = view?.get('history', view.get('dataset', dataset)?.history ?? '');
+    return history && (any || isShared(history)) ? view : undefined;
+  }
+}
+
+/** An unused slug for a history, derived from its name. */
+export function freeSlug(view: AccountView, { id, name }: Pick<HistoryRecord, 'id' | 'name'>): string {
+  return freeSlugFor(name, 'history', slugsBeside(view, 'history', id));
+}
+
+/** Errors: `histories/bad-slug`, `histories/slug-taken`. */
+export function checkedSlug(view: AccountView, { id }: Pick<HistoryRecord, 'id'>, slug: string): string {
+  if (!isSlug(slug)) throw historyErrors('bad-slug', { slug });
+  if (slugsBeside(view, 'history', id).has(slug)) throw historyErrors('slug-taken', { slug });
+  return slug;
+}
+
+/** Collections whose elements are known when they are made. */
+export function nestedDrafts(id: string, elements: readonly Member[], base: LevelBase): Draft[] {
+  return levelDrafts(id, levelFrom(elements), base);
+}
+
+/** Indexes a single file, without cancellation. */
+export function withIndex<T extends Indexed>(
+  deps: { clock: Clock },
+  result: T,
+  { running, ...options }: Omit<IndexOptions, 'run'> & { running(run: LocalRun): void },
+): Promise<T> {
+  const run = { signal: new AbortController().signal, follow: running };
+  return new Indexer(deps, { ...options, run }).indexed(result);
+}
+
+export function filesOf(output: AdoptedOutput): ContentFile[] {
+  return heldIn(output).files;
+}

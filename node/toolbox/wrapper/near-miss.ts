@@ -1,1 +1,0 @@
-export { nearMiss } from '../../../protocol/runtime/text/near-miss.js';

@@ -1,2 +1,0 @@
-/** Where programs import it from. */
-export { Limit as Gate } from '../runtime/waiting/limit.js';
