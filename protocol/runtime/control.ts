@@ -319,7 +319,8 @@ function parseRequest(text: string): z.output<typeof request> {
 function socketPath(folder: string): string {
   const inside = join(folder, CONTROL_SOCKET);
   if (Buffer.byteLength(inside) <= SOCKET_PATH_MAX) return inside;
-  const { uid } = userInfo();
+  // `userInfo` throws for a user id without a passwd entry, as containers often have.
+  const uid = process.geteuid?.() ?? userInfo().uid;
   const outside = join(tmpdir(), `galaxy-${uid}`);
   const path = join(outside, outsideSocketName(folder));
   if (Buffer.byteLength(path) > SOCKET_PATH_MAX) {

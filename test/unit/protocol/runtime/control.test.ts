@@ -1,7 +1,6 @@
 import { once } from 'node:events';
 import { chmodSync, copyFileSync, existsSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createConnection, createServer, type Server, type Socket } from 'node:net';
-import { userInfo } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { type ControlHandler, ControlServer, callControl } from '../../../../protocol/runtime/control.js';
@@ -189,7 +188,7 @@ describe('the control socket', () => {
     const { folder, path, server } = await serve({ greet: async () => 'far' }, makeFolder(deep));
     expect(path.startsWith(deep)).toBe(false);
     expect(await callControl(folder.path, 'greet', {})).toBe('far');
-    const outside = join(scratch.path, `galaxy-${userInfo().uid}`);
+    const outside = join(scratch.path, `galaxy-${process.geteuid?.()}`);
     expect(path.startsWith(outside)).toBe(true);
     expect(statSync(outside).mode & 0o777).toBe(0o700);
     await server.stop();
