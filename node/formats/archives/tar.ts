@@ -1,9 +1,10 @@
 /**
- * Reads and writes tar archives: ustar, pax, GNU and v7. `tar-stream` encodes and decodes the headers; this module steps from one
+ * Reads ustar, pax, GNU and v7 archives, and writes ustar and pax. `tar-stream` codes the headers; this module steps from one
  * header to the next. The library's `extract` stream is not used, because it cannot seek or run synchronously, and it reads past
  * the end-of-archive marker. See docs/decisions/057-archive-libraries.md.
  * https://pubs.opengroup.org/onlinepubs/9799919799/utilities/pax.html
  */
+import { isAscii } from 'node:buffer';
 import codec from 'tar-stream/headers.js';
 import { PackedDataError } from './packed-data-error.js';
 
@@ -106,7 +107,7 @@ export class TarCursor {
   }
 
   /**
-   * @returns a member and the offset of its content, or undefined after an extended header or the end marker.
+   * @returns a member and the offset of its content, or undefined after an extended header, a sparse map or the end marker.
    * @throws PackedDataError
    */
   advance(bytes: Buffer): (TarHeader & { start: number }) | undefined {
@@ -144,7 +145,7 @@ export function decodeHeader(block: Buffer): TarHeader | undefined {
   if (block.every((byte) => byte === 0)) return undefined;
   let header: ReturnType<typeof codec.decode>;
   try {
-    header = codec.decode(block, 'utf8', true);
+    header = codec.decode(withUnsignedChecksum(block), 'utf8', true);
   } catch (cause) {
     throw PackedDataError.damaged('tar', { cause });
   }
@@ -161,10 +162,30 @@ export function paddedSize(size: number): number {
   return Math.ceil(size / BLOCK_BYTES) * BLOCK_BYTES;
 }
 
+/** Some old programs summed a header as signed bytes. GNU tar accepts both sums, but the codec only the unsigned one. */
+function withUnsignedChecksum(block: Buffer): Buffer {
+  if (isAscii(block)) return block;
+  const copy = Buffer.from(block).fill(' ', 148, 156);
+  const signed = Int8Array.from(copy).reduce((sum, byte) => sum + byte, 0);
+  if (Number.parseInt(block.toString('latin1', 148, 156), 8) !== signed) return block;
+  copy.write(copy.reduce((sum, byte) => sum + byte, 0).toString(8), 148);
+  return copy;
+}
+
+/** The codec trusts the length of each pax record, so a wrong one would silently shorten a name. */
+function checkPaxLengths(body: Buffer): void {
+  for (let offset = 0; body[offset]; ) {
+    const length = Number.parseInt(body.toString('latin1', offset, offset + 20), 10);
+    if (!(length > 0) || body[offset + length - 1] !== 0x0a) throw PackedDataError.damaged('tar');
+    offset += length;
+  }
+}
+
 function decodeExtension(header: TarHeader, bytes: Buffer): Overrides {
   const body = bytes.subarray(0, header.size);
   if (header.typeflag === 'L') return { path: codec.decodeLongPath(body) };
   if (header.typeflag === 'K') return { link: codec.decodeLongPath(body) };
+  checkPaxLengths(body);
   const { path, linkpath, size = '' } = codec.decodePax(body);
   const overrides: Overrides = {};
   if (path !== undefined) overrides.path = path;

@@ -57,10 +57,12 @@ export async function* readTar(source: AsyncIterable<Uint8Array>, limits: TarLim
 }
 
 function checkHeader(block: Buffer): TarHeader | undefined {
+  // npm writes only octal sizes, and the shared decoder is more lenient.
+  if (!/^ *[0-7]{0,11} *(\0|$)/.test(block.toString('latin1', 124, 136))) throw refuse('a header has an invalid size');
   try {
     return decodeHeader(block);
   } catch {
-    throw refuse('a header has a wrong checksum or size');
+    throw refuse('a header has a wrong checksum');
   }
 }
 

@@ -2,6 +2,7 @@ import { Readable } from 'node:stream';
 import { buffer, text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
 import { entriesInTar, tarOf } from '../../../../../node/formats/archives/tar.js';
+import { readTar } from '../../../../../node/remote/assets/tar.js';
 import { tar } from '../../../../support/tar.js';
 
 async function read(bytes: Buffer): Promise<string[]> {
@@ -33,10 +34,25 @@ describe('reading a tar archive', () => {
 
   it.each([
     ['a wrong checksum', tar([file]).fill('b', 0, 1)],
+    ['a pax record with a wrong length', tar([pax('12 path=longname.txt\n'), file])],
     ['a negative size', tar([{ path: 'a', size: -(8 ** 9) }])],
     ['an extended header above 1 MiB', tar([{ ...pax(''), size: 2 ** 20 + 1 }])],
   ])('rejects %s', async (_, bytes) => {
     await expect(read(bytes)).rejects.toThrow('The tar data is damaged.');
+  });
+
+  it('accepts a checksum over signed bytes, as GNU tar does', async () => {
+    const bytes = tar([{ path: 'é', text: 'one' }]);
+    // Each of the name's two bytes counts 256 less.
+    const signed = Number.parseInt(bytes.toString('latin1', 148, 154), 8) - 2 * 256;
+    bytes.write(signed.toString(8).padStart(6, '0'), 148);
+    expect(await read(bytes)).toEqual(['é:one']);
+  });
+
+  it('requires an octal size in an npm package', async () => {
+    const limits = { filesMax: 9, fileBytesMax: 9, totalBytesMax: 9 };
+    const files = readTar(Readable.from(tar([{ ...file, size: 2.5 }])), limits);
+    await expect(files.next()).rejects.toThrow('invalid size');
   });
 
   it('tells a file from a folder by the full name, not the shortened one', async () => {
