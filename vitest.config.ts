@@ -17,7 +17,7 @@ const IN_PROCESS = {
 };
 
 const SETTINGS: Record<Tier, TestProjectInlineConfiguration['test']> = {
-  unit: { ...IN_PROCESS, ...deadline(2) },
+  unit: { ...IN_PROCESS, globalSetup: [BUILD], ...deadline(2) },
   smoke: { globalSetup: [BUILD], ...deadline(6) },
   integration: { ...IN_PROCESS, globalSetup: [BUILD, './test/fixtures/compile.ts'], ...deadline(5) },
   e2e: { globalSetup: [BUILD], ...deadline(15) },

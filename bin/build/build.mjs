@@ -8,12 +8,14 @@ import { setTimeout } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { fingerprintOutputs, fingerprintSources } from './fingerprint.mjs';
+import { withLock } from './lock.mjs';
 
 const COMPILER = 'node_modules/typescript-native/bin/tsc';
 const POLL_MS = 1000;
 
 const root = fileURLToPath(new URL('../../', import.meta.url));
 const stampFile = join(root, '.cache/build-stamp');
+const lockFile = join(root, '.cache/build-lock');
 const inRoot = { cwd: root, stdio: 'inherit' };
 const { values: flags } = parseArgs({ options: { 'if-stale': { type: 'boolean' }, watch: { type: 'boolean' } } });
 
@@ -53,9 +55,10 @@ async function watch() {
     const sources = fingerprintSources(root);
     if (sources === built) continue;
     built = sources;
-    process.stderr.write(`${buildIfStale() ? 'dist/ is up to date' : 'The build failed'}; waiting for changes.\n`);
+    const isBuilt = await withLock(lockFile, buildIfStale);
+    process.stderr.write(`${isBuilt ? 'dist/ is up to date' : 'The build failed'}; waiting for changes.\n`);
   }
 }
 
 if (flags.watch) await watch();
-else if (!(flags['if-stale'] ? buildIfStale() : build())) process.exitCode = 1;
+else if (!(await withLock(lockFile, flags['if-stale'] ? buildIfStale : build))) process.exitCode = 1;

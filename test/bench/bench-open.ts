@@ -5,7 +5,7 @@
  */
 import type { Draft } from '../../protocol/account/entry.js';
 import { sleep, systemClock } from '../../protocol/runtime/clock.js';
-import { ACCOUNT, type TestNode, World } from '../fixtures/node/network/homes/world.js';
+import { ACCOUNT, type TestNode, World } from '../support/homes-world.js';
 import { longUsedAccount } from './open/entries.js';
 import { Figures, type Row } from './rows.js';
 

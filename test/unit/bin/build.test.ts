@@ -59,3 +59,17 @@ it('takes an edited, renamed or deleted source for a change, but not a test or a
   expect(isChange(() => renameSync(join(root, 'node/app/new.ts'), join(root, 'node/new.ts')))).toBe(true);
   expect(isChange(() => rmSync(join(root, 'node/new.ts')))).toBe(true);
 });
+
+it('runs one build at a time, and takes over the lock of a process that has exited', async () => {
+  const { withLock } = await import(join(packageRoot(), 'bin/build/lock.mjs'));
+  const lock = join(root, 'lock');
+  write('lock', String(node('--version').pid));
+  const events: string[] = [];
+  let second: Promise<void> | undefined;
+  await withLock(lock, () => {
+    second = withLock(lock, () => events.push('second'));
+    events.push('first');
+  });
+  await second;
+  expect(events).toEqual(['first', 'second']);
+});

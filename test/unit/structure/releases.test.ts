@@ -4,7 +4,7 @@
  */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { packageRoot } from '../../../protocol/runtime/package.js';
-import { setup as ensureBuilt } from '../../support/ensure-built.js';
+import { BUILD_MS, ensureBuilt } from '../../support/ensure-built.js';
 import {
   type Aspect,
   DESCRIBERS,
@@ -15,7 +15,7 @@ import {
 } from '../../support/releases/interface.js';
 
 // No other unit test reads dist/, so the tier as a whole needs no build.
-beforeAll(ensureBuilt);
+beforeAll(ensureBuilt, BUILD_MS);
 
 describe.each(Object.keys(DESCRIBERS) as Aspect[])('the built package has the %s', (aspect) => {
   let current: Listing;

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from 'vitest';
-import { ACCOUNT, until, World } from '../../../../fixtures/node/network/homes/world.js';
 import { HANG_MS } from '../../../../support/deadlines.js';
+import { ACCOUNT, until, World } from '../../../../support/homes-world.js';
 
 let world: World;
 afterEach(() => world.end());

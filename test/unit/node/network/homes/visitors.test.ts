@@ -5,7 +5,7 @@ import { Visitors } from '../../../../../node/accounts/visitors.js';
 import { AccountCalls } from '../../../../../node/peers/account-calls.js';
 import { type Clock, systemClock } from '../../../../../protocol/runtime/clock.js';
 import { silentLogger } from '../../../../../protocol/runtime/logging/logger.js';
-import { ACCOUNT, type TestNode, until, World } from '../../../../fixtures/node/network/homes/world.js';
+import { ACCOUNT, type TestNode, until, World } from '../../../../support/homes-world.js';
 import { MemoryStore } from '../../../../support/memory-store.js';
 
 const VISITOR = '00000000000000d1';
