@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs, stripVTControlCharacters } from 'node:util';
 import { inTime } from '../protocol/runtime/text/amounts.js';
-import { runStage } from './support/stages/run-stage.js';
+import { LEFTOVERS, runStage } from './support/stages/run-stage.js';
 import { NOT_ALLOWED, type StageCount } from './support/stages/stage-count.js';
 import { GROUPS, listStages, type Stage, selectStages } from './support/stages/stages.js';
 
@@ -18,6 +18,7 @@ const PROGRESS_MS = process.stdout.isTTY ? 1000 : 60_000;
 const CLEAR_LINE = process.stdout.isTTY ? '\r\u001b[K' : '';
 /** The line that vitest prints when a file has finished. */
 const FILE_DONE = /\.test\.ts \(\d+ tests?\b/g;
+const TEST_FAILED = /^ +× .*/gm;
 
 const patience = Math.max(1, Number(process.env.GALAXY_TEST_PATIENCE) || 1);
 const endsAt = (Number(process.env.GALAXY_TEST_MINUTES) || Number.POSITIVE_INFINITY) * patience * 60_000;
@@ -51,7 +52,6 @@ async function main(): Promise<number> {
   }
   await Promise.all(background);
 
-  printFailures();
   printOmitted(stages.filter((stage) => !results.has(stage)));
   const total = sumResults();
   print(countText(total));
@@ -76,6 +76,7 @@ async function run(stage: Stage, isVerbose: boolean): Promise<void> {
     files += text.match(FILE_DONE)?.length ?? 0;
     appendFileSync(logOf(stage), text);
     if (isVerbose) process.stdout.write(text);
+    else for (const line of text.match(TEST_FAILED) ?? []) print(line);
   });
   clearTimeout(deadline);
   clearInterval(progress);
@@ -84,23 +85,16 @@ async function run(stage: Stage, isVerbose: boolean): Promise<void> {
   if (exitCode !== 0) count.failed ||= 1;
   results.set(stage, count);
   print(`${count.failed === 0 ? 'ok  ' : 'FAIL'}  ${stage.name}: ${countText(count)}, ${elapsed()}`);
+  const lines = readFileSync(logOf(stage), 'utf8').trimEnd().split('\n');
+  if (count.failed > 0) printFailure(stage, lines);
+  else if (stage.inBackground || lines.at(-1)?.endsWith(LEFTOVERS)) print(`      ${lines.at(-1)}`);
 }
 
-function failedStages(): Stage[] {
-  return [...results].filter(([, { failed }]) => failed > 0).map(([stage]) => stage);
-}
-
-function printFailures(): void {
-  for (const stage of failedStages()) {
-    const lines = readFileSync(logOf(stage), 'utf8').trimEnd().split('\n');
-    print(`\n== ${stage.name} failed. The end of ${logOf(stage)}, without the tests that passed:`);
-    print(
-      lines
-        .filter((line) => !/^\s*✓/.test(line))
-        .slice(-LAST_LINES)
-        .join('\n'),
-    );
-  }
+/** Printed as soon as the stage ends, because a CI service may end the whole run before the summary. */
+function printFailure(stage: Stage, lines: string[]): void {
+  print(`\nThe end of ${logOf(stage)}, without the tests that passed:`);
+  const relevant = lines.filter((line) => !/^\s*✓/.test(line));
+  print(`${relevant.slice(-LAST_LINES).join('\n')}\n`);
 }
 
 function printOmitted(omitted: Stage[]): void {
@@ -133,4 +127,5 @@ process.exitCode = await main().catch((error: Error) => {
   process.stderr.write(`${error.message}\n`);
   return 1;
 });
-if (keptLogs !== undefined || failedStages().length === 0) rmSync(scratch, { recursive: true, force: true });
+const hasFailed = [...results.values()].some(({ failed }) => failed > 0);
+if (keptLogs !== undefined || !hasFailed) rmSync(scratch, { recursive: true, force: true });

@@ -4,7 +4,7 @@
  * passed according to bioblend.json no longer does. `--update` writes the file, and finds out which tests pass against a
  * server that does nothing.
  *
- * With `--count=FILE` the count goes to a file, for `npm test`.
+ * With `--count=FILE` the count goes to a file, for test/run.ts.
  */
 import '../../protocol/runtime/polyfill.js';
 import { spawn } from 'node:child_process';

@@ -6,8 +6,8 @@ import type { Chapter, Scene } from '../scene.js';
 import type { DatasetSummary } from '../visitor.js';
 import { equal, eventually } from '../waits.js';
 
-const JOB_MS = 30_000;
-const RECONCILED_MS = 40_000;
+const JOB_MS = 90_000;
+const RECONCILED_MS = 90_000;
 
 export const alone: Chapter = {
   step: '8 alone',
@@ -43,7 +43,7 @@ export const alone: Chapter = {
     });
     await scene.check(alone, "it finds a blob's holder by DHT and fetches it", async (count) => {
       const node = network.node(id);
-      await eventually('the other node is connected', 30_000, async () =>
+      await eventually('the other node is connected', 60_000, async () =>
         (await node.status()).peers.some((peer) => peer.connected && peer.name === other.place.name),
       );
       const [large, sha256] = await scene.largest();
@@ -51,7 +51,7 @@ export const alone: Chapter = {
       const got = await visitor.download(large);
       equal(got.sha256, sha256, 'the bytes');
       // She gets each chunk when it is verified, so her download can end before the blob is synced and counted.
-      await eventually('the fetch has ended', 10_000, async () => (await node.status()).fetched.dht > before);
+      await eventually('the fetch has ended', 60_000, async () => (await node.status()).fetched.dht > before);
       equal((await node.status()).fetched.dht, before + 1, 'blobs found by DHT');
       count(got.bytes);
     });

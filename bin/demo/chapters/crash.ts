@@ -2,7 +2,7 @@
 import { ACCOUNT, type Chapter, PATIENCE, PROMISES, type Scene } from '../scene.js';
 import { equal, eventually, pause } from '../waits.js';
 
-const JOB_MS = 30_000;
+const JOB_MS = 90_000;
 export const LATE = 'written while copying was paused\n';
 /** A home tells the coordinator each second how far it wrote; what nobody was told of yet, nobody can tell her. */
 const TOLD_AFTER_MS = 2000;

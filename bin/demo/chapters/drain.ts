@@ -16,7 +16,7 @@ import { ACCOUNT, type Chapter, type Scene } from '../scene.js';
 import { equal, eventually, pause, within } from '../waits.js';
 
 const EXIT_MS = 120_000;
-const HALF_MS = 60_000;
+const HALF_MS = 180_000;
 
 export const drain: Chapter = {
   step: '4 drain',

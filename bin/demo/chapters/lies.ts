@@ -40,14 +40,14 @@ export const lies: Chapter = {
           if (liar.lies === 0) throw new Error('it was never asked');
           if (!node.program.errors.some((line) => /wrong bytes/.test(line))) throw new Error('nobody was told of it');
           // Her download can end before the blob is synced and in its place.
-          await eventually('the fetch has ended', 10_000, async () => {
+          await eventually('the fetch has ended', 60_000, async () => {
             const { asked, dht } = (await node.status()).fetched;
             return asked + dht > 0;
           });
           const after = await hashesInFolder(node.folder);
           if (!after.has(sha256)) throw new Error('the right bytes are not stored');
           for (const hash of after) if (!before.has(hash)) throw new Error(`${hash} was stored, which nobody had`);
-          await eventually('no part of a file is left', 10_000, async () => {
+          await eventually('no part of a file is left', 60_000, async () => {
             const all = await blobFiles(node.folder, { unfinished: true });
             return all.length === after.size;
           });

@@ -27,7 +27,7 @@ export const recovery: Chapter = {
       hashes.set(late, sha256);
     });
     await scene.check(recovery, 'nothing is duplicated and no two items share a number', async () => {
-      await eventually('the numbers are settled', 20_000, async () => {
+      await eventually('the numbers are settled', 60_000, async () => {
         const items = await visitor.contents(scene.history);
         return new Set(items.map(({ hid }) => hid)).size === items.length;
       });

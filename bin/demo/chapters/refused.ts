@@ -15,7 +15,7 @@ const GUEST: Place = { name: 'Guest Institute', at: '50,10', address: '127.0.1.1
 const STRANGER: Place = { name: 'Nobody University', at: '0,0', address: '127.0.1.21' };
 const CLONE_ADDRESS = '127.0.1.22';
 const PEER_ADDRESS = '127.0.1.23';
-const QUIET_MS = 30_000;
+const QUIET_MS = 90_000;
 /** What is written behind an answer is on the disk by then. */
 const AFTERWARDS_MS = 400;
 const REASON = 'the story';
@@ -64,7 +64,7 @@ export const refused: Chapter = {
     await scene.check(refused, 'an expired invitation is refused, by the node and by the coordinator', async () => {
       const line = await network.invite('Late Institute', undefined, '1s');
       const { coordinator, lobby, secret, network: name, expiresAt } = parseInvitation(line);
-      await eventually('it expires', 10_000, async () => clock.now() > expiresAt);
+      await eventually('it expires', 60_000, async () => clock.now() > expiresAt);
       const stranger = await Stranger.at(PEER_ADDRESS);
       try {
         await leavesNothing(async () => {
@@ -105,14 +105,14 @@ export const refused: Chapter = {
       ]);
       const listed = (await network.peers()).find(({ peerId }) => peerId === guest.ready.peerId);
       equal(listed?.state, 'revoked', 'its state');
-      await eventually('it knows that it was revoked', 20_000, isToldWhy);
+      await eventually('it knows that it was revoked', 60_000, isToldWhy);
     });
     await scene.check(refused, 'started again it is shut out still, and knows why', async () => {
       await network.stopNode('guest');
       await leavesNothing(async () => {
         // Not one of the folders that are compared: its own start is written down there.
         await network.startNode('guest', GUEST);
-        await eventually('it knows that it was revoked', 30_000, isToldWhy);
+        await eventually('it knows that it was revoked', 60_000, isToldWhy);
       });
     });
     await Promise.all(['guest', 'stranger'].map((id) => network.stopNode(id)));

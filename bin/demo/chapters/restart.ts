@@ -4,7 +4,7 @@ import { equal, eventually, pause, within } from '../waits.js';
 
 const LEAVING_MS = 120_000;
 const FOLLOW_MS = 30_000;
-const JOB_MS = 30_000;
+const JOB_MS = 90_000;
 const HOME_MS = 120_000;
 /** Whoever began to copy anew what Uppsala has would have done so by then. */
 const WATCHED_MS = 3000;

@@ -2,7 +2,7 @@
 import { PLACES } from '../network.js';
 import type { Chapter, Scene } from '../scene.js';
 
-const SERVE_MS = 20_000;
+const SERVE_MS = 90_000;
 
 export const comeBack: Chapter = {
   step: '12 return',

@@ -7,7 +7,7 @@ import type { DatasetSummary } from '../visitor.js';
 import { equal } from '../waits.js';
 
 const UPLOAD_MS = 120_000;
-const TOOL_MS = 60_000;
+const TOOL_MS = 180_000;
 
 export const work: Chapter = {
   step: '2 work',

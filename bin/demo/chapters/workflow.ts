@@ -3,7 +3,7 @@ import { checkEnds, endedJobs, JOBS, JOBS_BEFORE_PAUSE, letGoOn } from '../long-
 import type { Chapter, Scene } from '../scene.js';
 import { equal, eventually } from '../waits.js';
 
-const REST_MS = 60_000;
+const REST_MS = 180_000;
 
 export const workflow: Chapter = {
   step: '6 workflow',

@@ -1,25 +1,27 @@
-/** `node dist/test/support/releases/record.js [CHECKOUT]`: records the interface of a built release in test/data/releases. */
+/** `node dist/test/support/releases/record.js`: records the interface of this built checkout as a release in test/data/releases. */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import ts from 'typescript';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { DESCRIBERS, formatRecord, type Listing, RECORDS } from './interface.js';
 
-const checkout = resolve(process.argv[2] ?? packageRoot());
+const checkout = packageRoot();
 const { version } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')) as { version: string };
 
 mkdirSync(join(RECORDS, version), { recursive: true });
 for (const [aspect, describe] of Object.entries(DESCRIBERS)) {
   const listing = await describe(checkout);
-  const record = formatRecord(aspect === 'modules' ? withoutPrivateMembers(listing) : listing);
+  const record = formatRecord(aspect === 'modules' ? supportedPart(listing) : listing);
   // A release's record is a promise, so an existing file is never replaced.
   writeFileSync(join(RECORDS, version, `${aspect}.tsv`), record, { flag: 'wx' });
 }
 
-/** Compiled code does not say which members are private, so the source decides. */
-function withoutPrivateMembers(modules: Listing): Listing {
+/** A new release promises only the modules of docs/EMBEDDING.md, without the members that the source declares private. */
+function supportedPart(modules: Listing): Listing {
+  const manual = readFileSync(join(checkout, 'docs/EMBEDDING.md'), 'utf8');
+  const supported = Object.entries(modules).filter(([path]) => manual.includes(`\`dist/${path}\``));
   return Object.fromEntries(
-    Object.entries(modules).map(([path, names]) => {
+    supported.map(([path, names]) => {
       const members = publicMembers(join(checkout, path.replace(/\.js$/, '.ts')));
       return [path, names.filter((name) => !/[.#]/.test(name) || members.includes(name))];
     }),

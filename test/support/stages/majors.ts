@@ -8,6 +8,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { packageRoot } from '../../../protocol/runtime/package.js';
 import { countOf, type StageCount } from './stage-count.js';
 
 const FETCH_MS = 300_000;
@@ -30,6 +31,11 @@ const E2E = ['test/e2e/members.test.ts', 'test/e2e/process.test.ts'];
 const E2E_NAMES = 'takes its node number|invitation that was used|keeps sessions, API keys';
 
 function main(): number {
+  // vitest ignores a filter that matches nothing, so a moved file would silently drop out.
+  const exists = (path: string) =>
+    ['.', 'test/unit', 'test/integration'].some((tier) => existsSync(join(packageRoot(), tier, path)));
+  const moved = [...IN_PROCESS, ...E2E].filter((path) => !exists(path));
+  if (moved.length > 0) throw new Error(`no tests at ${moved.join(', ')}`);
   const major = Number(process.argv[2]);
   const countFile = process.argv.find((argument) => argument.startsWith('--count='))?.slice('--count='.length);
   const total: StageCount = { passed: 0, failed: 0, skipped: [] };
@@ -51,7 +57,7 @@ function main(): number {
             ...['--reporter=dot', '--reporter=json', `--outputFile.json=${report}`],
           ],
           {
-            cwd: new URL('../../../../', import.meta.url).pathname,
+            cwd: packageRoot(),
             stdio: 'inherit',
             timeout: RUN_MS,
             killSignal: 'SIGTERM',

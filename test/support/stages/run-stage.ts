@@ -9,6 +9,7 @@ import { setPriority } from 'node:os';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import type { Stage } from './stages.js';
 
+export const LEFTOVERS = 'leftover processes were killed.';
 const MARK = 'GALAXY_TEST_RUN';
 const LOWEST_PRIORITY = 19;
 /** The time between SIGTERM and SIGKILL. */
@@ -41,7 +42,7 @@ export function runStage(stage: Stage, abort: AbortSignal, onOutput: (text: stri
       clearTimeout(killTimer);
       abort.removeEventListener('abort', terminate);
       const killed = endLeftovers(mark);
-      if (killed > 0) onOutput(`The stage left ${killed} processes behind, which were killed.\n`);
+      if (killed > 0) onOutput(`${killed} ${LEFTOVERS}\n`);
       if (abort.aborted) onOutput(`The stage was stopped: ${abort.reason}.\n`);
       resolve(abort.aborted ? 1 : (code ?? 1));
     });

@@ -20,7 +20,7 @@ export interface Stage {
   args: string[];
   /** Only catches a hang: at least four times what the stage takes on two cores, unless the stage limits its own time. */
   deadlineMinutes: number;
-  /** Runs at the lowest priority beside the stages that follow. */
+  /** Runs at the lowest priority beside the stages that follow. Its last line, which says how much it got done, is shown. */
   inBackground?: boolean;
   /** Reads the stage's own count; without it the stage counts as one check. */
   count?: (exitCode: number) => StageCount;

@@ -2,8 +2,10 @@
  * A program written against a release keeps working: the built package offers everything that test/data/releases records.
  * A module or name that moves needs a row in bin/build/moved.txt.
  */
+import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { packageRoot } from '../../../protocol/runtime/package.js';
+import { textOf } from '../../fixtures/docs/markdown.js';
 import { BUILD_MS, ensureBuilt } from '../../support/ensure-built.js';
 import {
   type Aspect,
@@ -25,10 +27,22 @@ describe.each(Object.keys(DESCRIBERS) as Aspect[])('the built package has the %s
 
   it.each(RELEASES)('of version %s', (release) => {
     const recorded = readRecord(release, aspect);
-    expect(Object.keys(recorded).length).toBeGreaterThan(20);
+    expect(Object.keys(recorded).length).toBeGreaterThan(10);
     expect(missingFrom(current, recorded)).toEqual([]);
   });
 });
+
+it.each(textOf('docs/EMBEDDING.md').match(/^\| `dist\/.*/gm) ?? [''])(
+  'the documented exports exist: %s',
+  async (row) => {
+    const [, paths = [], names = []] = row
+      .split('|')
+      .map((cell) => Array.from(cell.matchAll(/`(?:dist\/)?(.+?)`/g), ([, word = '']) => word));
+    expect(paths).not.toEqual([]);
+    const modules = await Promise.all(paths.map((path) => import(join(packageRoot(), path.replace(/js$/, 'ts')))));
+    expect(modules.flatMap(Object.keys)).toEqual(expect.arrayContaining(names));
+  },
+);
 
 it('both earlier releases are recorded', () => {
   expect(RELEASES).toEqual(expect.arrayContaining(['0.1.0', '0.2.0']));

@@ -14,6 +14,7 @@ import { Shelf } from '../../../../protocol/blobs/shelf.js';
 import { silentLogger as log } from '../../../../protocol/runtime/logging/logger.js';
 import { systemRandom as random } from '../../../../protocol/runtime/random.js';
 import { content, enospc, put, someBytes } from '../../../fixtures/protocol/blobs/fixture.js';
+import { HANG_MS } from '../../../support/deadlines.js';
 import { ForgetfulDisk } from '../../../support/forgetful-disk.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryStore, Rows } from '../../../support/memory-store.js';
@@ -329,12 +330,12 @@ describe('the bytes in the store', () => {
     try {
       at = (step) => (step === 'folder' ? Promise.reject(new Error('EIO')) : undefined);
       await stored();
-      await vi.waitUntil(() => steps.includes('folder'), 30_000);
+      await vi.waitUntil(() => steps.includes('folder'), HANG_MS);
       at = () => {};
       await vi.waitUntil(() => {
         clock.advance(SETTLE_MS);
         return withRows().length === 0;
-      }, 30_000);
+      }, HANG_MS);
     } finally {
       BACKLOG_MAX.blobs = usual;
     }
