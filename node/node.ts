@@ -118,7 +118,8 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
   const takePart = (record: NetworkRecord) =>
     startMember(services, { identity, api, onClone: (error) => shutdown.fail(error) }, record);
 
-  // The server listens before the node registers, because the network may need its port. Requests wait until after that.
+  // The server listens before the node registers, because the network may need its port.
+  // Requests wait until the first attempt to register has ended.
   lifecycle.add('api', { start: async () => site.onListening((await api.start()).url), stop: () => api.stop() });
   lifecycle.add('taking part', {
     start: async () => {

@@ -1,4 +1,4 @@
-/** Builds the network's door (peers/) of a node that has joined. Part of the composition root, beside member.ts. */
+/** Builds the peer adapter (peers/) of a node that has joined. Part of the composition root, beside member.ts. */
 
 import type { Command } from '../../protocol/calls/register.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';

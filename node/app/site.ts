@@ -12,7 +12,7 @@ interface SiteDeps {
 }
 
 export class Site {
-  /** Requests wait until this has ended. */
+  /** `opening.ended` resolves when the node starts to serve requests. */
   readonly opening = waited();
   /** Empty until the server listens. */
   listenUrl = '';

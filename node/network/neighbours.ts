@@ -56,12 +56,12 @@ export interface NetworkFigures {
 
 /** Fetching, replicating and deleting data that other nodes hold too. */
 export interface NetworkData {
-  /** Into the own store. Errors: `node/alone`, `blobs/unavailable`. `from`: a peer that is known to have it. */
+  /** Fetches a blob into this node's store. Errors: `node/alone`, `blobs/unavailable`. `from`: a peer that is known to have it. */
   bringBlob(blob: string, signal: AbortSignal, onComing?: OnComing, from?: string): Promise<void>;
   /** Whether another holder says now that it has the blob. */
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
   readonly mayDelete: OtherJudge;
-  /** What becomes of entries that other nodes wrote for accounts at home here. */
+  /** The replication state of entries that other nodes wrote for accounts at home here. */
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
   /** Whether replication is paused. */
   isPaused(): boolean;
@@ -70,18 +70,18 @@ export interface NetworkData {
 
 /** Accounts and their home nodes. */
 export interface NetworkAccounts {
-  /** What the home of an account does for its owner, or a visitor, who is here. */
+  /** Calls to an account's home on behalf of a user who is at this node. */
   readonly accountCalls: PasswordsElsewhere & EntranceElsewhere & VisitorsElsewhere & LandingsElsewhere;
-  /** Whose a thing is that is not here, and what is new of it. */
+  /** Finds the owner of an item at another home, and fetches that account's latest entries. */
   readonly otherHomes: AtOtherHomes;
-  /** A request in the name of that account begins; what is returned is called at its end. `isWork`: it is no GET of a page. */
+  /** Records the start of an account's request; call the result when it ends. `isWork` is false for a page's GET. */
   asks(account: string, isWork: boolean): () => void;
   /** The node that an account at home here prefers; with `node` its user chooses it. Errors: `directory/…`. */
   prefer(account: string, node?: string): Promise<Preference>;
 }
 
 export interface NetworkJobs {
-  /** Where outcomes and give-ups of jobs go whose account is at home elsewhere. */
+  /** Reports finished and abandoned jobs to their account's home. */
   readonly jobCalls: HomeLine;
 }
 
@@ -89,9 +89,9 @@ export interface NetworkJobs {
 export interface NetworkRouting {
   /** How requests get to other nodes while the coordinator is away; undefined where there are none. */
   readonly detour: DetourLine | undefined;
-  /** Whether other members speak for users at the moment. */
+  /** Whether other members may currently forward users' requests to this node. */
   readonly takesDetours: boolean;
-  /** By the member list. */
+  /** Whether the member list has the peer. */
   admits(peer: string): boolean;
   /** The network's address for users. */
   readonly networkUrl: string | undefined;

@@ -6,7 +6,7 @@ import type { RepairCount } from './replication/blob-replicator.js';
 import type { MissingHolder } from './replication/holder-watch.js';
 import type { Holder } from './replication/holders.js';
 
-/** What the network's door knows; plain values, so that nothing of it is held on to. */
+/** A snapshot of the peer adapter's state, in plain values that keep no connection alive. */
 export interface NetworkFacts {
   name: string;
   /** The network's address for users. */

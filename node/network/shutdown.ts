@@ -48,7 +48,7 @@ export interface ShutdownOptions {
 }
 
 export class Shutdown {
-  /** Settles when the process should exit without having received a signal. */
+  /** Settles when the process should exit after a command, a drain or a fatal error. An interrupted drain rejects it. */
   readonly done: Promise<void>;
   private resolve: () => void = () => {};
   private reject: (error: Error) => void = () => {};

@@ -71,7 +71,7 @@ export function defineErrors<const T extends Record<string, ErrorSpec>>(area: st
     if (registry.has(code)) throw new Error(`error ${code} is declared twice`);
     registry.set(code, spec);
   }
-  // The registry also has the area's errors that moved to another file, which older programs still create here.
+  // The code is looked up in the registry, so that a released factory still creates errors now declared in another file.
   return (name: keyof T & string, data: ErrorData = {}, options?: { cause?: unknown }): DomainError =>
     new DomainError(`${area}/${name}`, registry.get(`${area}/${name}`) as ErrorSpec, data, options);
 }

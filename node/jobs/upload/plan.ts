@@ -44,8 +44,8 @@ export async function resolveUpload(
       sourcePlace(options['uploads.fileSources'], one.url);
     }
   }
-  const isDeferred = planned.map(mayWait);
-  const isLinked = planned.map((one, index) => !isDeferred[index] && staysThere(options['uploads.fileSources'], one));
+  const isDeferred = planned.map(shouldDefer);
+  const isLinked = planned.map((one, index) => !isDeferred[index] && shouldLink(options['uploads.fileSources'], one));
   const resolved = async (source: PlannedSource): Promise<{ source: UploadSource; name?: string }> => {
     if (source.kind !== 'upload') return { source };
     const file = await request.claimFile(source.index);
@@ -73,10 +73,10 @@ export async function resolveUpload(
 }
 
 /**
- * Whether a file is left behind its URL until somebody needs it. What was sent along is here already, and there is nothing
- * to wait for. Error: `uploads/bad-request` for what could not be fetched later.
+ * Whether the download is deferred until the data is needed. Only a URL can be deferred.
+ * @throws `uploads/bad-request` if the item could not be fetched later.
  */
-function mayWait({ isDeferred, source, archive, extra = [] }: PlannedItem): boolean {
+function shouldDefer({ isDeferred, source, archive, extra = [] }: PlannedItem): boolean {
   if (!isDeferred || source.kind !== 'url') return false;
   const refuse = (reason: string) => uploadErrors('bad-request', { reason });
   if (archive || extra.length > 0) throw refuse('an archive, or a file with others beside it, cannot be deferred');
@@ -89,10 +89,10 @@ function mayWait({ isDeferred, source, archive, extra = [] }: PlannedItem): bool
 }
 
 /**
- * Whether a file is linked and not copied: as the request has it, or as its source. Error: `file-sources/not-linked` for
- * what has no place of its own to stay at.
+ * Whether the file is linked instead of copied. The request decides, or else the file source's setting.
+ * @throws `file-sources/not-linked` unless the item is a single file in a folder of this server.
  */
-function staysThere(sources: readonly FileSource[], { source, link, archive, extra = [], name }: PlannedItem): boolean {
+function shouldLink(sources: readonly FileSource[], { source, link, archive, extra = [], name }: PlannedItem): boolean {
   if (link === false) return false;
   const uri = source.kind === 'url' && isSourceUri(source.url) ? source.url : undefined;
   const isWhole = archive === undefined && extra.length === 0;
@@ -111,7 +111,7 @@ function placeOf({ around, isNamed, inLibrary: _inLibrary, ...place }: PlannedPl
   return { ...place, identifiers: isNamed ? [...around, name] : around };
 }
 
-/** What can be known before the files are here. Error: `datasets/bad-collection`. */
+/** Checks a collection's structure before its files arrive. Error: `datasets/bad-collection`. */
 export function checkShape(collection: string, type: string, items: readonly FetchItem[]): void {
   const members = items.filter(({ place }) => place?.collection === collection);
   if (members.some(({ archive }) => archive !== undefined)) return;
@@ -122,7 +122,7 @@ export function checkShape(collection: string, type: string, items: readonly Fet
   if (misfit !== undefined) throw datasetErrors('bad-collection', { reason: misfit });
 }
 
-/** As the datatype itself is written. */
+/** Returns the extension in the spelling of its datatype. */
 function knownExtension(datatypes: Pick<Datatypes, 'get'>, extension: string): string {
   if (extension === 'auto' || extension === '_sniff_') return 'auto';
   const known = datatypes.get(extension);
@@ -130,7 +130,7 @@ function knownExtension(datatypes: Pick<Datatypes, 'get'>, extension: string): s
   return known.extension;
 }
 
-/** An address that nobody needs to look up is judged before anything is begun. Error: `uploads/by-url`. */
+/** Rejects a private address before the job is created, if that needs no DNS lookup. Error: `uploads/by-url`. */
 export function refusePrivate(source: PlannedSource, privateHosts: readonly string[]): void {
   const url = source.kind === 'url' ? webUrl(source.url) : undefined;
   if (url === undefined) return;
