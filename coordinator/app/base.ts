@@ -28,13 +28,13 @@ export interface CoreDeps {
   fetch: typeof fetch;
   createHost: CreateHost;
   openBlobs: typeof openBlobStore;
-  /** The caller closes it. */
+  /** The open store, which the caller closes. */
   opened: Store;
   storeFolder: string;
-  /** The parts are added to it. */
+  /** The lifecycle to which the services are added. */
   lifecycle: Lifecycle;
   followsUsage?: boolean;
-  /** Every node has to be welcomed again. It is not called before the start. */
+  /** Called when every node must register again; never before the coordinator has started. */
   onRenewed: () => void;
 }
 

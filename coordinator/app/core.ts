@@ -52,7 +52,7 @@ export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log'
   trustedProxies: Cidr[];
   /** Where a user's IP address is on the map. */
   locationOf: (address: string) => Located['location'];
-  /** The same with its reason. */
+  /** The location of an IP address, with an explanation of how it was found. */
   locate: (address: string) => Located;
   lineage: Lineage;
   networkKey: NetworkKey;

@@ -46,7 +46,7 @@ import { type NetworkRecord, readNetworkRecord } from '../network/network-record
 import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
 import { NODE_MIGRATIONS } from './migrations.js';
 
-/** What time, chance and the log are, and what stands between a node and its machine; tests pass their own. */
+/** The clock, randomness, logger and machine interfaces of a node. Tests pass their own. */
 export interface NodeRuntime {
   clock: Clock;
   random: Random;
@@ -58,13 +58,13 @@ export interface NodeRuntime {
   openBlobs?: typeof openBlobStore;
   /** False: the node has only the tools of `tools.folders`, and installed ones. */
   bundledTools?: boolean;
-  /** False: it neither offers nor fetches visualisations. */
+  /** False: the node neither offers nor fetches visualisations. */
   visualizations?: boolean;
   /** True: the usage tables follow the log from the start on, and not only once somebody has asked. */
   followsUsage?: boolean;
-  /** Without it the event loop is not watched. */
+  /** Opens the event loop monitor. If absent, the event loop is not monitored. */
   eventLoop?: OpenEventLoop | undefined;
-  /** Of passwords. */
+  /** Hashes and verifies passwords. */
   hasher?: Hasher | undefined;
   /** Runs the jobs. */
   createExecutor?: (deps: { clock: Clock; log: Logger }, options: HandlerPoolOptions) => Executor & Part;
@@ -95,7 +95,7 @@ export interface NodeCore {
   log: AccountLog;
   blobs: BlobStore;
   leases: HeldLeases;
-  /** `leases`, and those of accounts for whose home this node stands in. */
+  /** `leases`, plus the leases of accounts for which this node is a temporary home. */
   guests: GuestLeases;
   unmerged: Unmerged;
   origins: Origins;
@@ -103,12 +103,12 @@ export interface NodeCore {
   localDirectory: LocalDirectory;
   keyRing: KeyRing;
   accounts: Accounts;
-  /** Whose word on who somebody is counts here. */
+  /** The issuers whose sessions this node accepts. */
   sessionTrust: () => SessionIssuers;
   membership: Membership;
   /** Undefined for commands beside a stopped node. */
   monitor: Monitor | undefined;
-  /** Registers parts; the root adds its doors to the same list, so that one stop reverses it all. */
+  /** Starts services in order and stops them in reverse. The composition root adds its adapters here too. */
   lifecycle: Lifecycle;
 }
 
@@ -163,10 +163,10 @@ export async function openNodeCore(
   folder.lock(new Date(clock.now()).toISOString());
   const lifecycle = new Lifecycle({ log: logger });
   lifecycle.add('folder', { stop: async () => folder.unlock() });
-  // Opening a large folder takes a while, and whoever watches is told that it is starting.
+  // Opening a large folder takes a while, so the monitor reports that the node is starting.
   if (monitor) lifecycle.add('monitor', monitor);
   try {
-    // Each part is there as soon as it is registered; what failed to open leaves nothing running behind it.
+    // Each service starts as soon as it is registered, and a failed start stops the earlier services.
     await lifecycle.start();
     const base = { options, live, runtime, folder, key, monitor, lifecycle };
     const storage = await openStorage(base);
@@ -193,7 +193,7 @@ async function openStorage({ options, runtime, folder, key, monitor, lifecycle }
   const { clock, random, logger, stores } = runtime;
   await upgradeFolder({ folder, migrations: NODE_MIGRATIONS, stores, clock, log: logger });
   const storeFolder = folder.file('store');
-  // What may refuse this start comes before the first change.
+  // Checks that can reject the start run before the folder is changed.
   stores.refuseDamaged(storeFolder, { mustExist: folder.info.boot > 0, tables: false });
   const sealer = await openSealer(folder.file('sealing.key'), { random });
   const sharedFolder = options['storage.sharedFolder'];

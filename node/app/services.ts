@@ -30,7 +30,7 @@ export interface DomainDeps {
   ledger: Ledger;
   /** Where browsers reach this Galaxy. */
   siteUrl: () => string;
-  /** No bytes are deleted meanwhile. */
+  /** Whether the deletion of blobs is paused. */
   isDeletionPaused: () => boolean;
 }
 

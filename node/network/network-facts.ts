@@ -11,13 +11,13 @@ export interface NetworkFacts {
   name: string;
   /** The network's address for users. */
   url: string;
-  /** The coordinator hears this node, and is heard. */
+  /** Whether this node has a working registration with the coordinator. */
   registered: boolean;
   /** When the coordinator was last heard, ms since 1970; 0: never since the start. */
   heardAt: number;
   /** Why the coordinator refuses this node, while it does. */
   problem: string | undefined;
-  /** Undefined until it has welcomed this start. */
+  /** The coordinator's version; undefined until this process has registered. */
   coordinatorVersion?: string | undefined;
   /** Whether browsers reach this node's own address, by the coordinator's trial. */
   reachable: { ok: boolean; reason: string } | undefined;
@@ -28,7 +28,7 @@ export interface NetworkFacts {
   guests?: number;
   statuses: readonly PeerStatus[];
   repair?: RepairStatus;
-  /** By the coordinator's word, and while it is away by that of the members. */
+  /** As reported by the coordinator, or by the members while the coordinator is down. */
   livenessOf?: (peer: string) => Liveness | undefined;
   /** Changes of an account at home here that only another node has, as far as it is known. */
   waitingFor?: (account: string) => readonly WaitingElsewhere[];
@@ -48,12 +48,12 @@ export interface Diagnosis {
 export interface RepairStatus extends RepairCount {
   /** Holders whose copies do not count, because they do not answer. */
   missing: MissingHolder[];
-  /** Since a holder was last asked about all that it has confirmed; null: none was yet. Older versions do not say. */
+  /** Time since a holder's confirmed copies were last checked; null if never. Older versions omit the field. */
   comparedAgoMs?: number | null;
 }
 
 export interface WaitingElsewhere {
-  /** Who has them. */
+  /** The name of the node that holds the changes. */
   name: string;
   changes: number;
   /** For people: "2 datasets and 1 history". */

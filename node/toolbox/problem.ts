@@ -7,17 +7,17 @@ export function problemOf(file: string, error: unknown): ToolProblem {
   const { line, file: named } = error.data;
   const place = { line: typeof line === 'number' ? line : undefined, message: describeError(error) };
   if (typeof named !== 'string' || named === '' || named === file) return { file, ...place };
-  // Nobody knows by heart which tools import a macro file.
+  // The wrapper is named too, because a macro file does not show which tools import it.
   const message = `${place.message} The tool of ${printable(basename(file))} needs it.`;
   return { file: named, wrapper: file, ...place, message };
 }
 
 export interface ToolProblem {
   file: string;
-  /** The wrapper that is not there because of it, when `file` is one that it imports. */
+  /** The wrapper that failed to load, when `file` is one of its imports. */
   wrapper?: string;
   line: number | undefined;
-  /** What is not supported or wrong, by name, and the mend. */
+  /** Names the unsupported or invalid construct, and suggests a fix. */
   message: string;
 }
 
@@ -26,6 +26,6 @@ export interface Note {
   file: string;
   line: number;
   message: string;
-  /** Where the author has something to do. */
+  /** A suggested fix, if the wrapper's author needs to act. */
   mend?: string;
 }

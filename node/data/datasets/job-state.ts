@@ -21,7 +21,7 @@ export interface LocalJobState {
   state: 'new' | 'waiting' | 'queued' | 'running' | 'paused';
   /** For people: "waiting for dataset 3", "second in the queue". */
   reason: string;
-  /** A sentence that is shown beside its datasets: why it does not go on by itself soon. */
+  /** Explains why the job is blocked; shown beside the job's datasets. */
   notice?: string;
 }
 
@@ -31,7 +31,7 @@ export function jobState(job: JobRecord, local: LocalJobState | undefined): JobS
   return local?.state ?? (Object.keys(job.attempts).length > 0 ? 'queued' : 'new');
 }
 
-/** Whether the job brings in files of its user's. */
+/** Whether the job uploads a user's files. */
 export function isUpload({ tool }: { tool: string }): boolean {
   return tool === 'upload1' || tool === '__DATA_FETCH__';
 }

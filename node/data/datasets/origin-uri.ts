@@ -3,7 +3,7 @@
 import { webUrl } from '../../remote/reach.js';
 import { isSourceUri } from '../file-sources/file-sources.js';
 
-/** What an outcome says of its uploads must fit into one entry. */
+/** Limits the length of a source URI, because a job's outcome must fit into one log entry. */
 export const ORIGIN_CHARS_MAX = 1024;
 
 /** An address that may be kept and shown to whoever may see the dataset; undefined: it holds a password, or is too long. */

@@ -2,7 +2,7 @@
 import type { Content, JobOutcome } from '../../../protocol/account/entries.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 
-/** Room for what the log adds around a payload. */
+/** Allows for the bytes that the log adds around a payload. */
 export const OUTCOME_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 2 * 1024;
 
 /**

@@ -13,7 +13,7 @@ import { planInTurns } from './tool-run.js';
 
 export interface ToolRunResult {
   jobs: readonly SubmittedJob[];
-  /** Output name → the collection that all of them make together. */
+  /** Output name → the implicit collection that the jobs fill together. */
   implicit?: Record<string, string> | undefined;
 }
 

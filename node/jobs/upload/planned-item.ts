@@ -9,24 +9,24 @@ export type PlannedSource =
   | ({ kind: 'url' } & Remote);
 
 export type PlannedItem = Omit<FetchItem, 'source' | 'name' | 'extra' | 'place' | 'history' | 'link'> & {
-  /** Empty: the file's own. */
+  /** The dataset's name. If empty, the file's name is used. */
   name: string;
   source: PlannedSource;
   extra?: ExtraFile<PlannedSource>[];
   place?: PlannedPlace | undefined;
-  /** Whether it is to stay where it is. Undefined: as its file source has it. */
+  /** Whether the file is linked instead of copied. If undefined, the file source decides. */
   link?: boolean | undefined;
-  /** In a library: the names of the folders around it, from the one that is uploaded into. */
+  /** For a library upload: the item's folder path, relative to the target folder. */
   folders?: string[];
 };
 
 export interface PlannedPlace {
   collection?: string;
-  /** It goes into a library, where the lists around it are folders. */
+  /** Whether the item goes into a library, where the enclosing lists become folders. */
   inLibrary?: boolean;
-  /** The lists around it, from the outermost. */
+  /** The identifiers of the enclosing lists, outermost first. */
   around: string[];
-  /** Its own name is one more; an archive may be a list itself. */
+  /** Whether the item's name is the last identifier. An archive may instead be a list itself. */
   isNamed: boolean;
   mayFail?: boolean;
 }

@@ -6,5 +6,5 @@ export type Schemas = components['schemas'];
 export type Inputs =
   GalaxyApiPaths['/api/tools/{tool_id}/inputs']['get']['responses'][200]['content']['application/json'];
 
-/** Those of CWL are left out: a node runs none. */
+/** CWL parameter types are omitted, because a node runs no CWL tools. */
 export type ParameterDefinition = Extract<Inputs[number], { parameter_type: `gx_${string}` }>;

@@ -80,7 +80,7 @@ export function option<S extends z.ZodType>(
   return { schema, default: value, doc, ...extra };
 }
 
-/** Whoever declares one sees to it that the parts follow it, and adds it to test/integration/options. */
+/** Declares an option that can change at run time. Its consumers must apply changes; test that in test/integration/options. */
 export function liveOption<S extends z.ZodType>(...declared: Parameters<typeof option<S>>): OptionSpec<S> {
   return { ...option(...declared), live: true };
 }

@@ -5,7 +5,7 @@ import type { Member } from './sample.js';
 
 const MEMBERS_MAX = 1000;
 
-/** Stops where the bytes end: of a packed archive only the beginning is there. */
+/** Lists members until the bytes end, because only the beginning of a compressed archive is available. */
 export async function tarMembers(file: Window): Promise<Member[]> {
   const members: Member[] = [];
   const cursor = new TarCursor();
