@@ -44,7 +44,11 @@ it.each(textOf('docs/EMBEDDING.md').match(/^\| `dist\/.*/gm) ?? [''])(
   },
 );
 
-it('both earlier releases are recorded', () => {
+it('both earlier releases are recorded in full', () => {
+  const aspects = ['modules', 'commands', 'options', 'routes'] as const;
+  const sizes = (release: string) => aspects.map((aspect) => Object.keys(readRecord(release, aspect)).length);
+  expect(sizes('0.1.0')).toEqual([583, 35, 59, 188]);
+  expect(sizes('0.2.0')).toEqual([1421, 100, 131, 504]);
   expect(RELEASES).toEqual(expect.arrayContaining(['0.1.0', '0.2.0']));
 });
 
