@@ -34,6 +34,7 @@ import type { SessionIssuers } from '../accounts/auth/session.js';
 import { HeldLeases } from '../accounts/held-leases.js';
 import { LocalDirectory } from '../accounts/local-directory.js';
 import { LocalLeases } from '../accounts/local-leases.js';
+import { isOwnUser, type OwnUserFacts } from '../accounts/own-users.js';
 import { admitsVisitors, visitorsIn } from '../accounts/visitors.js';
 import { HandlerPool, type HandlerPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { Executor } from '../jobs/run-spec.js';
@@ -106,6 +107,8 @@ export interface NodeCore {
   /** The issuers whose sessions this node accepts. */
   sessionTrust: () => SessionIssuers;
   membership: Membership;
+  /** Whether the user signed up at this node's institution, wherever her home is now. */
+  isOwnUser: (account: string) => boolean;
   /** Undefined for commands beside a stopped node. */
   monitor: Monitor | undefined;
   /** Starts services in order and stops them in reverse. The composition root adds its adapters here too. */
@@ -114,6 +117,8 @@ export interface NodeCore {
 
 /** Whether this node belongs to a network; changes once, when it joins. */
 export class Membership {
+  /** The network's member list, once the network client exists. */
+  members: OwnUserFacts['members'];
   private isListed: (peer: string) => boolean = () => false;
 
   constructor(private current: NetworkRecord | undefined) {}
@@ -176,8 +181,15 @@ export async function openNodeCore(
     const { unclaimed, ...ownership } = await openOwnership(base, storage);
     const data = await openData(base, storage, ownership);
     const accounts = createAccounts(base, storage, { ...ownership, unclaimed }, data.log);
+    const isOwn = (account: string) =>
+      isOwnUser(account, {
+        self: ownership.membership.record,
+        isFromBeforeJoining: unclaimed.has(account),
+        origin: data.origins.of(account),
+        members: ownership.membership.members,
+      });
     await lifecycle.start();
-    return { ...base, store, lineage, info, ...ownership, ...data, ...accounts };
+    return { ...base, store, lineage, info, ...ownership, ...data, ...accounts, isOwnUser: isOwn };
   } catch (error) {
     await lifecycle.stop();
     throw error;

@@ -108,6 +108,7 @@ export async function startMember(
     },
   });
   neighbours.use(joined);
+  membership.members = joined.network.members;
   joined.network.registration.onChange(() => drain.wake());
   // A resumed drain must close its gate before peers can connect.
   await drain.start();

@@ -116,6 +116,11 @@ export class MemberList {
     return this.members.get(peer);
   }
 
+  /** The name of a member's institution, also after the member was revoked. */
+  institutionOf(peer: string): string | undefined {
+    return this.get(peer)?.credential.name ?? this.revocationOf(peer)?.name;
+  }
+
   revocationOf(peer: string): Revocation | undefined {
     return this.revocations.get(peer)?.revocation;
   }

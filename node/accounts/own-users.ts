@@ -1,0 +1,22 @@
+/** Decides whether a user signed up at this node's institution. Her present home does not matter. */
+import type { MemberList } from '../../protocol/trust/members.js';
+import { nodeNumberOf } from '../../protocol/wire/ids.js';
+
+export interface OwnUserFacts {
+  /** This node's name and number in its network. Undefined while it stands alone. */
+  self: { name: string; nodeNumber: number } | undefined;
+  /** Whether this node created the account before it joined. Such an id carries a randomly drawn number. */
+  isFromBeforeJoining: boolean;
+  /** PeerId of the node that registered the account, if a lease of the coordinator has named it. */
+  origin: string | undefined;
+  /** Undefined until the network client has started. */
+  members: Pick<MemberList, 'list' | 'institutionOf'> | undefined;
+}
+
+/** Nodes with the same name are one institution. If the facts do not tell, the answer is false. */
+export function isOwnUser(account: string, { self, isFromBeforeJoining, origin, members }: OwnUserFacts): boolean {
+  if (self === undefined || isFromBeforeJoining) return true;
+  if (origin !== undefined && members !== undefined) return members.institutionOf(origin) === self.name;
+  const number = nodeNumberOf(account);
+  return [self, ...(members?.list() ?? [])].some(({ nodeNumber, name }) => nodeNumber === number && name === self.name);
+}
