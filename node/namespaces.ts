@@ -11,6 +11,7 @@ export const NODE_NAMESPACE = {
   unmerged: 'unmerged',
   /** E-mail that waits to be sent. */
   mail: 'mail',
+  audit: 'audit',
   broadcasts: 'broadcasts',
   landings: 'landings',
   /** Tools that administrators added by the API. */

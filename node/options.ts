@@ -9,6 +9,7 @@ import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.j
 import { addressRange } from '../protocol/runtime/addresses.js';
 import { liveOption, type OptionValues, option } from '../protocol/runtime/config/config.js';
 import type { LiveOptions } from '../protocol/runtime/config/live-options.js';
+import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
 import { openIdProviders } from './accounts/openid/options.js';
 import { fileSources } from './data/file-sources/file-sources.js';
 import { BOUNDS } from './jobs/runners/bounds.js';
@@ -65,6 +66,11 @@ export const NODE_OPTIONS = {
     openIdProviders,
     [],
     'OpenID Connect providers by which users may sign in: [{id: institute, label: Institute login,\nissuer: "https://login.institute.example", clientId: galaxy, secretFile: /etc/galaxy-node/openid-secret}]. The provider must know\nthe address to come back to: that of this Galaxy with /authnz/ID/callback. `scopes` and the URL of an `icon` may be said as well.',
+  ),
+  'audit.eventsMax': option(
+    z.number().int().min(1000).max(10_000_000),
+    AUDIT_EVENTS_MAX,
+    'How many events of each type the audit log keeps. An event takes about 200 bytes. `galaxy-node audit` prints them.',
   ),
   allowUserImpersonation: liveOption(
     z.boolean(),

@@ -27,6 +27,7 @@ import { loadNodeKey, type NodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { IdSource } from '../../protocol/wire/ids.js';
 import { Accounts } from '../accounts/accounts.js';
+import { AuditLog } from '../accounts/audit-log.js';
 import { openSealer } from '../accounts/auth/api-keys.js';
 import { KeyRing } from '../accounts/auth/key-ring.js';
 import type { Hasher } from '../accounts/auth/passwords.js';
@@ -104,6 +105,7 @@ export interface NodeCore {
   localDirectory: LocalDirectory;
   keyRing: KeyRing;
   accounts: Accounts;
+  audit: AuditLog;
   /** The issuers whose sessions this node accepts. */
   sessionTrust: () => SessionIssuers;
   membership: Membership;
@@ -314,6 +316,10 @@ function createAccounts(
       takesDetours: neighbours.now.takesDetours,
     };
   };
+  const audit = lifecycle.add(
+    'audit log',
+    new AuditLog({ store, clock, log: logger }, { eventsMax: options['audit.eventsMax'] }),
+  );
   const accounts = lifecycle.add(
     'accounts',
     new Accounts(
@@ -340,5 +346,5 @@ function createAccounts(
       live.follow(() => ({ passwordHashing: options.passwordHashing, sessionHours: options.sessionHours })),
     ),
   );
-  return { keyRing, sessionTrust, accounts };
+  return { keyRing, sessionTrust, accounts, audit };
 }

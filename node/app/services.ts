@@ -73,6 +73,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     ...maintenance,
     ...historyServices,
     ...site,
+    audit: core.audit,
     homes: neighbours.homes,
     toolRequests: new ToolRequests({ log, ids, clock }),
     invocations: new Invocations({ log, ids, clock, definition: definitionOf }),

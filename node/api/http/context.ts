@@ -10,6 +10,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import type { Accounts } from '../../accounts/accounts.js';
+import type { AuditLog } from '../../accounts/audit-log.js';
 import type { Identities } from '../../accounts/auth/identities.js';
 import type { Impersonations } from '../../accounts/auth/impersonations.js';
 import type { PasswordLinks } from '../../accounts/auth/password-links.js';
@@ -53,6 +54,7 @@ export interface ApiDeps {
   /** Name and PeerId of this node; every answer carries `X-Galaxy-Node`. */
   identity: { name: string; peerId: string };
   accounts: Accounts;
+  audit?: AuditLog | undefined;
   passwords: PasswordLinks;
   impersonations: Impersonations;
   identities: Identities;

@@ -1,0 +1,162 @@
+/**
+ * The audit log of a node: who signed up, signed in, administered, changed a permission or read another user's data.
+ *
+ * An event holds only ids and names from our source code, so erasing a user never has to rewrite the log. Each type of
+ * event has its own bound, so a flood of reads or failed sign-ins cannot displace the actions of administrators.
+ *
+ * Namespace `audit`: TYPE/POSITION → JSON of an AuditRecord.
+ */
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { Recent } from '../../protocol/runtime/recent.js';
+import type { Store, StoreOp } from '../../protocol/runtime/store/store.js';
+import { NODE_NAMESPACE } from '../namespaces.js';
+
+export const AUDIT_TYPES = ['sign-up', 'sign-in', 'sign-in-failed', 'account', 'admin', 'permission', 'read'] as const;
+export type AuditType = (typeof AUDIT_TYPES)[number];
+
+/** No field may hold text that a user wrote. A `read` has `actor`, `owner`, `kind` and `id`. */
+export interface AuditEvent {
+  type: AuditType;
+  /** The account that acted. Undefined for an anonymous caller, the master key and the command line. */
+  actor?: string | undefined;
+  /** The account whose data or settings were affected. */
+  owner?: string | undefined;
+  /** The kind of the affected record, such as `dataset`. */
+  kind?: string | undefined;
+  id?: string | undefined;
+  /** A route pattern, a command name or a type of log entry. */
+  action?: string | undefined;
+  /** How the actor was authenticated. */
+  via?: string | undefined;
+  details?: Record<string, boolean | number | string | string[]> | undefined;
+}
+
+export interface AuditRecord extends AuditEvent {
+  /** Increases with each event of this node. */
+  seq: number;
+  /** Milliseconds since 1970. */
+  at: number;
+}
+
+export interface AuditQuery {
+  limit: number;
+  types?: readonly AuditType[] | undefined;
+  /** Selects the events that mention this id in any field. */
+  id?: string | undefined;
+  since?: number | undefined;
+  beforeSeq?: number | undefined;
+}
+
+export interface AuditLogDeps {
+  store: Pick<Store, 'iterate' | 'commit'>;
+  clock: Pick<Clock, 'now'>;
+  log: Logger;
+}
+
+export const AUDIT_EVENTS_MAX = 200_000;
+/** The web client polls, so identical reads within this time are recorded once. */
+export const FOLD_MS = 3_600_000;
+const FOLDED_MAX = 10_000;
+const TRIM_BATCH = 5000;
+const NS = NODE_NAMESPACE.audit;
+
+export class AuditLog implements Part {
+  /** The position of the newest event of each type. */
+  private readonly positions = new Map<AuditType, number>();
+  private readonly foldedUntil = new Recent<string, number>(FOLDED_MAX);
+  private seq = 0;
+  private lastWrite: Promise<void> = Promise.resolve();
+
+  /** `eventsMax` applies to each type of event. */
+  constructor(
+    private readonly deps: AuditLogDeps,
+    private readonly options = { eventsMax: AUDIT_EVENTS_MAX },
+  ) {}
+
+  async start(): Promise<void> {
+    for (const type of AUDIT_TYPES) {
+      for await (const [key, value] of this.deps.store.iterate(NS, { ...newestFirst(type), limit: 1 })) {
+        const position = Number(key.slice(type.length + 1));
+        this.positions.set(type, position);
+        this.seq = Math.max(this.seq, decode(value).seq);
+        await this.trim(type, position - this.options.eventsMax);
+      }
+    }
+  }
+
+  stop(): Promise<void> {
+    return this.flush();
+  }
+
+  /** Resolves when all events so far are written. The store commits in order. */
+  flush(): Promise<void> {
+    return this.lastWrite;
+  }
+
+  /**
+   * Resolves when the event is on disk. It never rejects, because an administrator must be able to sign in when the disk is
+   * full. An event that cannot be stored goes to the process log.
+   */
+  record(event: AuditEvent, { fold = event.type === 'read' } = {}): Promise<void> {
+    const { store, clock, log } = this.deps;
+    const at = clock.now();
+    if (fold && this.isRepeated(event, at)) return Promise.resolve();
+    const position = (this.positions.get(event.type) ?? 0) + 1;
+    this.positions.set(event.type, position);
+    this.seq += 1;
+    const record: AuditRecord = { seq: this.seq, at, ...event };
+    const ops: StoreOp[] = [{ ns: NS, key: keyOf(event.type, position), value: JSON.stringify(record) }];
+    const expired = position - this.options.eventsMax;
+    if (expired > 0) ops.push({ ns: NS, key: keyOf(event.type, expired), delete: true });
+    this.lastWrite = store.commit(ops).catch((err: unknown) => log.error({ err, record }, 'audit event not stored'));
+    return this.lastWrite;
+  }
+
+  /** The newest events that match, newest first. */
+  async find({ limit, types = AUDIT_TYPES, id, since = 0, beforeSeq = Infinity }: AuditQuery): Promise<AuditRecord[]> {
+    await this.flush();
+    const found: AuditRecord[] = [];
+    for (const type of new Set(types)) {
+      const enough = found.length + limit;
+      for await (const [, value] of this.deps.store.iterate(NS, newestFirst(type))) {
+        if (found.length >= enough) break;
+        if (id !== undefined && !Buffer.from(value).includes(`"${id}"`)) continue;
+        const record = decode(value);
+        if (record.at >= since && record.seq < beforeSeq) found.push(record);
+      }
+    }
+    return found.sort((a, b) => b.seq - a.seq).slice(0, limit);
+  }
+
+  private isRepeated(event: AuditEvent, now: number): boolean {
+    const key = JSON.stringify(event);
+    if (now < (this.foldedUntil.get(key) ?? 0)) return true;
+    this.foldedUntil.set(key, now + FOLD_MS);
+    return false;
+  }
+
+  /** Deletes the events up to `position`, which remain after the bound was lowered or a write failed. */
+  private async trim(type: AuditType, position: number): Promise<void> {
+    const range = { gt: keyOf(type, 0), lte: keyOf(type, Math.max(0, position)), limit: TRIM_BATCH };
+    for (;;) {
+      const ops: StoreOp[] = [];
+      for await (const [key] of this.deps.store.iterate(NS, range)) ops.push({ ns: NS, key, delete: true });
+      if (ops.length === 0) return;
+      await this.deps.store.commit(ops);
+    }
+  }
+}
+
+function decode(value: Uint8Array): AuditRecord {
+  return JSON.parse(Buffer.from(value).toString('utf8')) as AuditRecord;
+}
+
+function keyOf(type: AuditType, position: number): string {
+  return `${type}/${String(position).padStart(16, '0')}`;
+}
+
+function newestFirst(type: AuditType) {
+  return { gt: keyOf(type, 0), lte: keyOf(type, Number.MAX_SAFE_INTEGER), reverse: true };
+}
