@@ -87,6 +87,11 @@ export const NODE_OPTIONS = {
     true,
     'Whether visitors who are not signed in may read what users share by link or publish.',
   ),
+  'sharing.readById': option(
+    z.boolean(),
+    false,
+    "Restores the rule of 0.2.0 for the data of this institution's own users: every signed-in user of this node may read an\nunrestricted dataset and its job by id, and an id replaces a sharing link. Ids can be guessed, so use it only in a closed lab.",
+  ),
   passwordHashing: option(
     z.object({
       memoryKiB: z.number().int().min(8),

@@ -6,9 +6,10 @@
  * An account whose name was claimed and whose first entries were not written (a crash between the two) is finished at
  * its first sign-in.
  */
+
 import type { EntryPayload } from '../../protocol/account/entries.js';
 import type { Draft, JsonObject, JsonValue } from '../../protocol/account/entry.js';
-import { type AccountRecord, type AccountView, isVisitor } from '../../protocol/account/records.js';
+import { type AccountRecord, type AccountView, isPurged, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type DomainError, isDomainError } from '../../protocol/runtime/errors.js';
@@ -25,6 +26,7 @@ import type { Sealer } from './auth/api-keys.js';
 import { Identities } from './auth/identities.js';
 import { Logins } from './auth/logins.js';
 import type { Hasher, PasswordOptions } from './auth/passwords.js';
+import { PresentedLinks } from './auth/presented-links.js';
 import { isRevoked, LIFE_MS_MAX, type Session, type SessionIssuers, Sessions } from './auth/session.js';
 import type { Directory, DirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
@@ -72,6 +74,7 @@ const LISTED_MAX = 1000;
 
 export class Accounts implements Part {
   readonly sessions: Sessions;
+  readonly links: PresentedLinks;
   readonly admins: Admins;
   readonly keys: AccountKeys;
   readonly identities: Identities;
@@ -90,6 +93,7 @@ export class Accounts implements Part {
     const { clock, random, signer, leases, store } = deps;
     const trust = deps.trust ?? (() => ({ issuers: [signer.peerId], coordinator: undefined, admits: () => false }));
     this.sessions = new Sessions({ clock, random, signer, leases, trust }, options);
+    this.links = new PresentedLinks(deps.sealer);
     this.admins = new Admins({ store, clock });
     this.roles = new Roles(deps);
     this.quotas = new Quotas({ ...deps, roles: this.roles });
@@ -308,8 +312,16 @@ export class Accounts implements Part {
     return view;
   }
 
+  /** As `viewOf`, for answers to requests: a purged account counts as missing. */
+  async servedViewOf(account: string): Promise<AccountView> {
+    const view = await this.viewOf(account);
+    if (isPurged(view)) throw accountErrors('not-found', { id: account });
+    return view;
+  }
+
+  /** The record of a purged account is redacted. */
   async record(account: string): Promise<AccountRecord> {
-    return (await this.viewOf(account)).get('account', account) as AccountRecord;
+    return redacted((await this.viewOf(account)).get('account', account) as AccountRecord);
   }
 
   byLogin(login: string): Promise<DirectoryAccount | undefined> {
@@ -346,7 +358,8 @@ export class Accounts implements Part {
   /** Accounts at home here, oldest first, at most 1000. */
   async list(filter: { deleted: boolean; email?: string; name?: string; any?: string }): Promise<AccountRecord[]> {
     const found: AccountRecord[] = [];
-    for await (const { record } of this.homed.users()) {
+    for await (const user of this.homed.users()) {
+      const record = redacted(user.record);
       if ((record.deleted ?? false) !== filter.deleted || !matches(record, filter)) continue;
       found.push(record);
       if (found.length >= LISTED_MAX) break;
@@ -429,6 +442,12 @@ type OwnEntry = 'account.created' | 'account.updated' | 'account.purged' | 'key.
 
 function draft<T extends OwnEntry>(type: T, payload: EntryPayload<T>): Draft {
   return { type, payload: payload as JsonObject };
+}
+
+/** Administrators still see that a purged account existed, but not whose it was. */
+function redacted(record: AccountRecord): AccountRecord {
+  const username = `purged-${record.id}`;
+  return record.purged ? { ...record, username, email: `${username}@purged.invalid`, preferences: {} } : record;
 }
 
 function matches(record: AccountRecord, filter: { email?: string; name?: string; any?: string }): boolean {

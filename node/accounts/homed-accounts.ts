@@ -2,7 +2,7 @@
  * Passes over the accounts that are at home here, for administrators. Each begins with the small rows of the census, loads
  * only the accounts that can have what is looked for, and pushes nobody who is at work out of memory.
  */
-import { type AccountRecord, type AccountView, isVisitor } from '../../protocol/account/records.js';
+import { type AccountRecord, type AccountView, isPurged, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
 import type { Counted } from '../../protocol/log/census.js';
 import type { Tally } from '../../protocol/log/tally.js';
@@ -39,7 +39,7 @@ export class HomedAccounts {
   async *views({ ownerOf, has = () => true, changedSince }: Sought = {}): AsyncIterable<AccountView> {
     if (ownerOf) {
       const account = await this.deps.accountLog.ownerOf(ownerOf);
-      if (account !== undefined && this.isHome(account)) yield await this.view(account);
+      if (account !== undefined && this.isHome(account)) yield* this.unlessPurged(account);
       return;
     }
     const found: Counted[] = [];
@@ -50,12 +50,17 @@ export class HomedAccounts {
       if (changedSince && changedUntil < changedSince()) return;
       // Accounts that are in memory come without a wait, and others must get their turn.
       if (index % VIEWS_PER_TURN === VIEWS_PER_TURN - 1) await nextTurn();
-      yield await this.view(account);
+      yield* this.unlessPurged(account);
     }
   }
 
   view(account: string): Promise<AccountView> {
     return this.deps.accountLog.view(account, { inPassing: true });
+  }
+
+  private async *unlessPurged(account: string): AsyncIterable<AccountView> {
+    const view = await this.view(account);
+    if (!isPurged(view)) yield view;
   }
 
   private async *counted(): AsyncIterable<Counted> {

@@ -11,6 +11,7 @@ import { Checksums } from '../data/datasets/checksums.js';
 import { Datasets } from '../data/datasets/datasets.js';
 import { LinkedFiles } from '../data/file-sources/linked-files.js';
 import { Histories } from '../data/histories/histories.js';
+import type { Community } from '../data/sharing/access.js';
 import { Uploads } from '../data/uploads/uploads.js';
 import { lookInThread } from '../formats/datatypes/look-thread.js';
 import type { UnwantedJobs } from '../jobs/dispatch/unwanted.js';
@@ -64,10 +65,14 @@ export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaus
 export function createSharing(core: NodeCore) {
   const { options, live, ids, log, accounts, neighbours } = core;
   const { clock } = core.runtime;
-  const community = live.follow(() => ({
-    rolesOf: (account: string) => accounts.roles.of(account),
-    admitsVisitors: options['sharing.visitors'],
-  }));
+  const community = live.follow(
+    (): Community => ({
+      rolesOf: (account: string) => accounts.roles.of(account),
+      admitsVisitors: options['sharing.visitors'],
+      isReadById: (owner) => options['sharing.readById'] && core.isOwnUser(owner),
+      onRead: (read) => void core.audit.record({ type: 'read', ...read }),
+    }),
+  );
   return {
     log,
     ids,
@@ -75,6 +80,7 @@ export function createSharing(core: NodeCore) {
     community,
     named: (username: string) => accounts.named(username),
     otherHomes: () => neighbours.now.otherHomes,
+    elsewhere: () => neighbours.now.accountCalls,
   };
 }
 

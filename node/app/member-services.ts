@@ -197,6 +197,7 @@ export class JoinedParts implements NetworkListener, Part {
     this.accountCalls = new AccountCalls({
       ...{ host, passwords, entrance, landings, courier: lanes, clock, log: logger },
       visitors: core.accounts.visitors,
+      copies: deps.domain.histories.sharing.copies,
       member,
       homeOf: (account) => this.homeOf(account),
       isHome: (account) => core.accounts.isHome(account),

@@ -17,6 +17,7 @@ import { accountErrors } from '../accounts/errors.js';
 import type { EntranceElsewhere } from '../accounts/openid/entrance.js';
 import type { VisitorsElsewhere } from '../accounts/visitors.js';
 import type { LandingsElsewhere } from '../data/landings/landings.js';
+import type { LibrariesElsewhere } from '../data/sharing/copy-restrictions.js';
 import type { AtOtherHomes } from '../data/sharing/owners.js';
 import { type HomeLine, noOtherHome } from '../jobs/handover/outbox.js';
 import type { Absence } from './away/absence.js';
@@ -71,7 +72,11 @@ export interface NetworkData {
 /** Accounts and their home nodes. */
 export interface NetworkAccounts {
   /** Calls to an account's home on behalf of a user who is at this node. */
-  readonly accountCalls: PasswordsElsewhere & EntranceElsewhere & VisitorsElsewhere & LandingsElsewhere;
+  readonly accountCalls: PasswordsElsewhere &
+    EntranceElsewhere &
+    VisitorsElsewhere &
+    LandingsElsewhere &
+    LibrariesElsewhere;
   /** Finds the owner of an item at another home, and fetches that account's latest entries. */
   readonly otherHomes: AtOtherHomes;
   /** Records the start of an account's request; call the result when it ends. `isWork` is false for a page's GET. */
@@ -155,6 +160,7 @@ export const alone: Neighbours = {
     enter: () => Promise.reject(accountErrors('elsewhere')),
     takeVisitor: () => Promise.reject(accountErrors('elsewhere')),
     landing: async () => undefined,
+    restrictCopies: () => Promise.reject(accountErrors('elsewhere')),
   },
   jobCalls: noOtherHome,
   otherHomes: {

@@ -1,7 +1,7 @@
 /** Between nodes, over `/galaxy/account/1`: what an account's home does for its owner while she is at another node. */
 
 import type { LandingContent } from '../../protocol/account/kinds/landing.js';
-import { accountCalls } from '../../protocol/calls/account.js';
+import { accountCalls, type RestrictionChange } from '../../protocol/calls/account.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
@@ -12,6 +12,7 @@ import { accountErrors } from '../accounts/errors.js';
 import type { Entrance, EntranceElsewhere } from '../accounts/openid/entrance.js';
 import type { Visitors, VisitorsElsewhere } from '../accounts/visitors.js';
 import type { LandingQuestion, Landings, LandingsElsewhere } from '../data/landings/landings.js';
+import type { CopyRestrictions } from '../data/sharing/copy-restrictions.js';
 import type { LogCourier } from '../network/homes/gathering.js';
 
 export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, VisitorsElsewhere, LandingsElsewhere {
@@ -22,6 +23,7 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
       entrance: Pick<Entrance, 'enter'>;
       visitors: Pick<Visitors, 'takeIn'>;
       landings: Pick<Landings, 'answer'>;
+      copies?: Pick<CopyRestrictions, 'inLibrariesOf'>;
       courier: Pick<LogCourier, 'pull'>;
       /** The PeerId of the member with this number. */
       member: (node: number) => string | undefined;
@@ -60,6 +62,12 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
         const content = await landings.answer(question);
         return content === undefined ? {} : { content };
       }),
+      answer(accountCalls.restrictCopies, async ({ account, changes }) => {
+        this.mustBeHome(account);
+        if (this.deps.copies === undefined) throw accountErrors('elsewhere');
+        await this.deps.copies.inLibrariesOf(account, changes);
+        return {};
+      }),
     ]);
   }
 
@@ -91,6 +99,10 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
     const peer = this.deps.member(node);
     if (peer === undefined) return undefined;
     return (await call(this.deps.host, peer, accountCalls.landing, question)).content;
+  }
+
+  async restrictCopies(account: string, changes: RestrictionChange[]): Promise<void> {
+    await call(this.deps.host, await this.home(account), accountCalls.restrictCopies, { account, changes });
   }
 
   private mustBeHome(account: string): void {

@@ -3,7 +3,11 @@ import { defineErrors } from '../../protocol/runtime/errors.js';
 
 export const workflowErrors = defineErrors('workflows', {
   'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} here.', mend: 'Check the id.' },
-  'not-accessible': { kind: 'forbidden', say: 'You may not read this workflow.', mend: 'Ask its owner to share it.' },
+  'not-accessible': {
+    kind: 'forbidden',
+    say: 'You may not read this workflow.',
+    mend: 'If you were sent a link to it, open that link first. Otherwise ask its owner to share it.',
+  },
   'not-owner': { kind: 'not-owner', say: 'You do not own this workflow.', mend: 'Import it, and change your copy.' },
   'no-name': { kind: 'bad-request', say: 'A workflow needs a name.', mend: 'Send a name that is not empty.' },
   'bad-slug': {

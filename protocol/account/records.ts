@@ -105,6 +105,10 @@ export function keyHashesOf(view: Pick<AccountView, 'list'>): { hash: string; re
   return [...view.list('key'), ...view.list('identity')];
 }
 
+export function isPurged(view: AccountView): boolean {
+  return view.get('account', view.account)?.purged ?? false;
+}
+
 export function hidOf(item: { hid: number; settledHid?: number }): number {
   return item.settledHid ?? item.hid;
 }

@@ -3,12 +3,17 @@
  * has signed in. See docs/protocol/account.md.
  */
 import { z } from 'zod';
+import { roles } from '../account/kind.js';
 import { landingContent } from '../account/kinds/landing.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, peerId, token } from './shapes.js';
 
 /** What lets her browser in: a hand-off of the network's, as after a sign-in with a password. */
 const letIn = z.object({ home: peerId, handOff: token.optional() });
+
+const restrictionChange = z.object({ dataset: entityId, before: roles, access: roles });
+export type RestrictionChange = z.output<typeof restrictionChange>;
+export const RESTRICTIONS_PER_CALL = 100;
 
 export const accountCalls = {
   /** Sends its owner a link to choose a new password, if the home can send e-mail. */
@@ -61,5 +66,12 @@ export const accountCalls = {
       claim: z.object({ secret: z.string().max(1024).optional() }).optional(),
     }),
     response: z.object({ content: landingContent.optional() }),
+  }),
+  /** An owner changed the restrictions of her datasets. The home of `account` updates their copies in its libraries. */
+  restrictCopies: defineCall({
+    protocol: 'account',
+    name: 'restrict-copies',
+    request: z.object({ account: entityId, changes: z.array(restrictionChange).max(RESTRICTIONS_PER_CALL) }),
+    response: z.object({}),
   }),
 };

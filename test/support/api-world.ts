@@ -87,26 +87,27 @@ export interface ApiWorld extends StandAlone {
 export async function openApiWorld(options: StandAloneOptions): Promise<ApiWorld> {
   const node = await startStandAlone(options);
   const served = [...servedEndpoints(), ...OWN.map((path) => ({ method: 'GET', path }))];
-  return {
-    ...node,
-    served,
-    async newPerson(name, { admin = false } = {}) {
-      const { visitor } = await newVisitor(node.url, name);
-      const { id: account } = await visitor.whoAmI();
-      const key = await visitor.api<string>(`/api/users/${account}/api_key`, {
-        method: 'POST',
-        headers: { origin: node.url },
-      });
-      if (admin) {
-        const args = ['--admin', '--email', `${name}@example.org`, '--password-stdin', '--data', options.folder];
-        const { code, stderr } = await runToEnd('galaxy-node', ['user', 'create', ...args], { input: 'unused here\n' });
-        if (code !== 0) throw new Error(stderr);
-      }
-      const person = personOf(node.url, name, account, key);
-      await makeThings(person, served, admin);
-      return person;
-    },
-  };
+  const newPerson: ApiWorld['newPerson'] = (name, rights) => personAt({ ...options, url: node.url }, name, rights);
+  return { ...node, served, newPerson };
+}
+
+/** Signs a user up at a running node, and gives her one of everything, with default permissions. */
+export async function personAt(
+  { url, folder }: { url: string; folder: string },
+  name: string,
+  { admin = false } = {},
+): Promise<Person> {
+  const { visitor } = await newVisitor(url, name);
+  const { id: account } = await visitor.whoAmI();
+  const key = await visitor.api<string>(`/api/users/${account}/api_key`, { method: 'POST', headers: { origin: url } });
+  if (admin) {
+    const args = ['--admin', '--email', `${name}@example.org`, '--password-stdin', '--data', folder];
+    const { code, stderr } = await runToEnd('galaxy-node', ['user', 'create', ...args], { input: 'unused here\n' });
+    if (code !== 0) throw new Error(stderr);
+  }
+  const person = personOf(url, name, account, key);
+  await makeThings(person, servedEndpoints(), admin);
+  return person;
 }
 
 function personOf(url: string, name: string, account: string, key: string): Person {
@@ -286,15 +287,6 @@ async function makeThings(person: Person, served: readonly Endpoint[], isAdmin: 
     things.set(part, id);
   }
   const isServed = (endpoint: string) => served.some(({ method, path }) => `${method} ${path}` === endpoint);
-  // What is not private is everybody's to read, as in Galaxy.
-  if (isServed('PUT /api/datasets/{dataset_id}/permissions')) {
-    const contents = await person.get<(Made & { history_content_type: string })[]>(
-      `/api/histories/${history}/contents`,
-    );
-    for (const { id } of contents.filter((one) => one.history_content_type === 'dataset')) {
-      await person.send('PUT', `/api/datasets/${id}/permissions`, { action: 'make_private' });
-    }
-  }
   for (const { endpoint, thing, admin = false, body } of MAKERS) {
     if (!isServed(endpoint) || (admin && !isAdmin)) continue;
     const [method, path] = endpoint.split(' ') as [string, string];

@@ -99,7 +99,9 @@ function edit(
     async permission() {
       if (isNobody(caller)) throw apiErrors('sign-in-needed');
       const chosen = chosenRoles(accounts, caller.view, form);
-      await histories.sharing.setPermissions(caller, caller.view, facts.id, chosen);
+      // The form starts with an empty list, and saving that must not publish the dataset.
+      const grants = chosen.access.length > 0;
+      await histories.sharing.setPermissions(caller, caller.view, facts.id, { ...chosen, grants });
       return success('Your changes completed successfully.');
     },
   };

@@ -158,12 +158,13 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/datasets/:id/parameters_display', async (request) => {
     const { view, facts: found } = await facts(request);
-    return parametersDisplay(view, found.job, deps.toolbox);
+    const visible = histories.items.visibleTo(request.caller, view);
+    return parametersDisplay(visible, found.job && visible.get('job', found.job.id), deps.toolbox);
   });
 
   app.get('/api/datasets/:id/inheritance_chain', async (request) => {
     const { view, facts: found } = await facts(request);
-    return inheritanceChain(view, found);
+    return inheritanceChain(histories.items.visibleTo(request.caller, view), found);
   });
 
   app.get('/api/datasets/:id/get_content_as_text', async (request) => {

@@ -36,11 +36,11 @@ export const permissionFormRoutes: Routes<'histories' | 'accounts'> = (app, { hi
   });
 
   app.get('/api/users/:id/permissions/inputs', async (request) => {
-    const view = await accounts.viewOf(ownOrAny(request));
+    const view = await accounts.servedViewOf(ownOrAny(request));
     return { inputs: permissionInputs(accounts, view, { access: view.get('account', view.account)?.newAccess }) };
   });
   app.put('/api/users/:id/permissions/inputs', async (request) => {
-    const view = await accounts.viewOf(ownOrAny(request));
+    const view = await accounts.servedViewOf(ownOrAny(request));
     await accounts.setNewAccess(view.account, chosenRoles(accounts, view, request.body).access);
     return { message: 'Permissions have been saved.' };
   });
@@ -73,7 +73,7 @@ export function permissionInputs(
     input(
       'DATASET_ACCESS',
       'access',
-      'Users with all of these roles can read a dataset. None: everybody.',
+      'Users with all of these roles can read a dataset. With no role, only those you share its history with can.',
       access ?? [],
     ),
   ];

@@ -245,7 +245,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     const { view, record } = await readable(request);
     const { follow } = parse(z.object({ follow: flag.optional() }), request.query);
     const { id } = openDataset(request, view, record.id);
-    return provenanceOf(view, id, follow ?? false);
+    return provenanceOf(histories.items.visibleTo(request.caller, view), id, follow ?? false);
   });
 
   app.get('/api/histories/:history/contents/:id/extra_files', async (request) => {

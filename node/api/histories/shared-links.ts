@@ -1,6 +1,9 @@
 /** The links that "Share or publish" shows: /u/NAME/h/…, /p/…, /v/… and /w/… lead to the client's page of the thing. */
+
 import { z } from 'zod';
+import { linkKey } from '../../data/sharing/access.js';
 import { writeGa } from '../../workflows/ga.js';
+import { rememberLink } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { entryPage } from '../http/entry-page.js';
 import { apiErrors } from '../http/errors.js';
@@ -8,7 +11,9 @@ import { parse } from '../http/validation.js';
 
 const link = z.object({ user: z.string().max(255), slug: z.string().max(255) });
 
-export const sharedLinkRoutes: Routes<'histories' | 'pages' | 'savedVisualizations' | 'workflows'> = (app, deps) => {
+type Uses = 'histories' | 'pages' | 'savedVisualizations' | 'workflows' | 'accounts' | 'options';
+
+export const sharedLinkRoutes: Routes<Uses> = (app, deps) => {
   for (const { letter, things, what, page, list } of [
     { letter: 'h', things: () => deps.histories, what: 'history', page: 'history', list: 'histories' },
     { letter: 'p', things: () => deps.pages.shown, what: 'page', page: 'page', list: 'pages' },
@@ -24,7 +29,10 @@ export const sharedLinkRoutes: Routes<'histories' | 'pages' | 'savedVisualizatio
     app.get(`/u/:user/${letter}/:slug`, async (request, reply) => {
       const { user, slug } = parse(link, request.params);
       const found = await things().byLink(request.caller, user, slug);
-      if (found) return reply.redirect(`/published/${page}?id=${found.record.id}`, 302);
+      if (found) {
+        rememberLink(request, reply, deps, linkKey(found.record));
+        return reply.redirect(`/published/${page}?id=${found.record.id}`, 302);
+      }
       reply.code(404).type('text/html; charset=utf-8');
       return entryPage({
         title: `There is no such ${what}`,

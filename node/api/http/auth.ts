@@ -22,6 +22,8 @@ import { forgetMoves, goesInCircles } from './moved.js';
 export const SESSION_COOKIE = 'galaxysession';
 /** Before sign-in: a random value to which the sign-in form is bound. */
 const VISIT_COOKIE = 'galaxyvisit';
+/** The sharing links that this browser has opened. */
+export const LINKS_COOKIE = 'galaxylinks';
 
 const ANONYMOUS: Caller = { account: undefined, view: undefined, admin: false, via: 'anonymous' };
 const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
@@ -78,8 +80,24 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     const key = keyOf(request);
     if (key !== undefined) request.caller = await callerByKey(deps, request, key, options);
     else await callerBySession(deps, request, reply, options);
-    request.caller = { ...request.caller, request: request.id };
+    const links = deps.accounts.links.of(request.cookies[LINKS_COOKIE], scriptOf(request.caller));
+    request.caller = { ...request.caller, request: request.id, ...(links ? { links } : {}) };
   });
+}
+
+/** Lets the caller read by id what a sharing link leads to, until the browser is closed or the user signs out. */
+export function rememberLink(
+  request: FastifyRequest,
+  reply: FastifyReply,
+  { accounts, options }: Pick<ApiDeps, 'accounts' | 'options'>,
+  link: string,
+): void {
+  const sealed = accounts.links.add(request.caller.links, link, scriptOf(request.caller));
+  reply.header('cache-control', 'no-store').setCookie(LINKS_COOKIE, sealed, cookieOptions(request, options.publicUrl));
+}
+
+function scriptOf({ account, via }: Caller): string | undefined {
+  return via === 'api-key' || via === 'master-key' ? account : undefined;
 }
 
 type Owner = Caller & { account: string; view: AccountView };
@@ -234,7 +252,7 @@ async function runAs(deps: AuthDeps, request: FastifyRequest, caller: Caller): P
   if (!caller.admin) throw apiErrors('cannot-run-as');
   if (typeof named !== 'string' || !/^[0-9a-f]{16}$/.test(named))
     throw apiErrors('malformed-id', { id: String(named) });
-  const view = await deps.accounts.viewOf(named).catch((error: unknown) => {
+  const view = await deps.accounts.servedViewOf(named).catch((error: unknown) => {
     if (isDomainError(error, 'accounts/not-found')) throw apiErrors('bad-run-as', { id: named });
     throw error;
   });

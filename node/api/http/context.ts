@@ -103,6 +103,8 @@ export interface Caller {
   via: 'session' | 'api-key' | 'master-key' | 'visitor' | 'anonymous';
   /** The id of the request, which its jobs carry. */
   request?: string;
+  /** The sharing links that the caller has opened. */
+  links?: ReadonlySet<string> | undefined;
 }
 
 export type Routes<K extends keyof ApiDeps> = (app: FastifyInstance, deps: Pick<ApiDeps, K>) => void;

@@ -142,7 +142,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/jobs/:id/parameters_display', async (request) => {
     const { view, record } = await facts(request);
-    return parametersDisplay(view, record, toolbox);
+    return parametersDisplay(histories.items.visibleTo(request.caller, view), record, toolbox);
   });
 
   app.get('/api/jobs/:id/destination_params', async (request) => {

@@ -22,7 +22,10 @@ const change = z.object({
   tags: tagTexts.nullish(),
 });
 
-export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' | 'datatypes'> = (app, deps) => {
+export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' | 'datatypes' | 'histories'> = (
+  app,
+  deps,
+) => {
   const { libraries, accounts, datasets } = deps;
   const one = (request: FastifyRequest) => libraries.dataset(request.caller, entityIdParam(request.params));
   const page = (caller: Caller, place: LibraryDataset, facts: DatasetFacts) =>
@@ -82,7 +85,8 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
       make_private: { access: [caller.account ?? place.view.account] },
       set_permissions: { access: given.access, modify: given.modify, manage: given.manage },
     };
-    return permissions(place, await datasets.update(place.view.account, place.dataset.id, wishes[given.action]));
+    await deps.histories.sharing.setPermissions(caller, place.view, place.dataset.id, wishes[given.action]);
+    return permissions(place, datasets.get(place.view, place.dataset.id));
   });
 };
 

@@ -62,7 +62,7 @@ function storageOfLink({ nodeName, uri }: LinkedFile) {
   };
 }
 
-export function inheritanceChain(view: AccountView, facts: DatasetFacts): ChainEntry[] {
+export function inheritanceChain(view: Pick<AccountView, 'account' | 'get'>, facts: DatasetFacts): ChainEntry[] {
   const chain: ChainEntry[] = [];
   let from = facts.record.copiedFrom;
   while (from !== undefined && chain.length < CHAIN_MAX) {

@@ -142,7 +142,7 @@ type ParametersDisplay = components['schemas']['JobDisplayParametersSummary'];
 
 /** The parameters with their labels, as the details page shows them. */
 export function parametersDisplay(
-  view: AccountView,
+  view: Pick<AccountView, 'get'>,
   record: JobRecord | undefined,
   toolbox: Pick<Toolbox, 'tool'>,
 ): ParametersDisplay {
@@ -159,7 +159,7 @@ export function parametersDisplay(
 const DEPTH_MAX = 20;
 
 function describeState(
-  view: AccountView,
+  view: Pick<AccountView, 'get'>,
   state: JsonObject,
   inputs: readonly ToolParameter[],
   depth: number,
@@ -203,9 +203,9 @@ function shownValue(value: JsonValue, input: ToolParameter | undefined): string 
   return Array.isArray(value) ? value.map(label).join(', ') : label(value);
 }
 
-function datasetParameter(view: AccountView, id: string) {
+function datasetParameter(view: Pick<AccountView, 'get'>, id: string) {
   const dataset = view.get('dataset', id);
-  return { src: 'hda' as const, id, hid: dataset ? hidOf(dataset) : null, name: dataset?.name ?? '(not here)' };
+  return { src: 'hda' as const, id, hid: dataset ? hidOf(dataset) : null, name: dataset?.name ?? '(not available)' };
 }
 
 /** `{src: 'hda', id}`, `{values: […]}` and lists of them. */

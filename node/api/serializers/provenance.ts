@@ -8,12 +8,12 @@ import { jobParams, shownStderr } from './job.js';
 const DEPTH_MAX = 50;
 const STEPS_MAX = 1000;
 
-export function provenanceOf(view: AccountView, dataset: string, follow: boolean): JsonObject {
+export function provenanceOf(view: Pick<AccountView, 'get'>, dataset: string, follow: boolean): JsonObject {
   const budget = { steps: STEPS_MAX };
   return describe(view, dataset, follow ? DEPTH_MAX : 1, budget);
 }
 
-function describe(view: AccountView, id: string, depth: number, budget: { steps: number }): JsonObject {
+function describe(view: Pick<AccountView, 'get'>, id: string, depth: number, budget: { steps: number }): JsonObject {
   const dataset = view.get('dataset', id);
   const job = dataset?.job === undefined ? undefined : view.get('job', dataset.job);
   const brief: JsonObject = { id, uuid: dataset?.uuid ?? null };

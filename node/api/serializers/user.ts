@@ -42,7 +42,7 @@ export function detailedUser(record: AccountRecord, view: AccountView, accounts:
     total_disk_usage: bytes,
     nice_total_disk_usage: niceSize(bytes),
     ...quota,
-    tags_used: tags,
+    tags_used: record.purged ? [] : tags,
   };
 }
 

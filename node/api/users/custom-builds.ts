@@ -19,7 +19,7 @@ const buildBody = z.object({
 
 export const customBuildRoutes: Routes<'accounts' | 'histories' | 'datasets' | 'genomeBuilds'> = (app, deps) => {
   const { accounts, histories, datasets, genomeBuilds } = deps;
-  const owner = (request: FastifyRequest) => accounts.viewOf(ownOrAny(request));
+  const owner = (request: FastifyRequest) => accounts.servedViewOf(ownOrAny(request));
 
   app.get('/api/users/:id/custom_builds', async (request) => buildsOf(await owner(request)).map(customBuild));
 

@@ -14,13 +14,13 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
   const { accounts } = deps;
   const create = async (request: FastifyRequest) => {
     const account = ownOrAny(request);
-    await accounts.viewOf(account);
+    await accounts.servedViewOf(account);
     return accounts.keys.create(account);
   };
 
   app.get('/api/users/:id/api_key', async (request, reply) => {
     const account = ownOrAny(request);
-    await accounts.viewOf(account);
+    await accounts.servedViewOf(account);
     return sendText(reply, (await accounts.keys.newest(account))?.key ?? (await accounts.keys.create(account)));
   });
   app.get('/api/users/:id/api_key/detailed', async (request, reply) => {

@@ -10,6 +10,7 @@ import { accountErrors } from '../../accounts/errors.js';
 import {
   clearSessionCookie,
   hasCsrfToken,
+  LINKS_COOKIE,
   letIn,
   refuseForeign,
   refuseForeignForm,
@@ -121,6 +122,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
             await impersonations.end(session);
             await accounts.signOut({ account: session.actor.account, id: session.actor.session });
           }
+          if (request.caller.links) reply.clearCookie(LINKS_COOKIE, { path: '/' });
           context.log.info({ account: session.account, at: clock.now() }, 'signed out');
         }
         clearSessionCookie(request, reply, options.publicUrl);

@@ -114,7 +114,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
 
   app.get('/api/users/:id/roles', async (request) => {
     const account = ownOrAny(request);
-    const own = choosableRoles(accounts, await accounts.viewOf(account));
+    const own = choosableRoles(accounts, await accounts.servedViewOf(account));
     const given = accounts.roles.of(account);
     return own.filter(({ id, type }) => type === 'private' || type === 'sharing' || given.has(id)).map(roleAnswer);
   });
@@ -173,14 +173,14 @@ export function ownOrAny(request: FastifyRequest): string {
 
 /** Whose things a list shows: one's own; to an administrator those of the user that is named, or of everybody at home here. */
 export async function* viewsAsked(
-  accounts: Pick<Accounts, 'viewOf' | 'views'>,
+  accounts: Pick<Accounts, 'servedViewOf' | 'views'>,
   { view, admin }: Caller,
   user: string | null | undefined,
   sought: Sought,
 ): AsyncIterable<AccountView> {
   if (!admin) {
     if (view !== undefined) yield view;
-  } else if (user) yield await accounts.viewOf(user);
+  } else if (user) yield await accounts.servedViewOf(user);
   else yield* accounts.views(sought);
 }
 
@@ -190,7 +190,7 @@ function isCurrent(request: FastifyRequest): boolean {
 
 async function shown(accounts: Accounts, account: string): Promise<DetailedUser> {
   const view = await accounts.viewOf(account);
-  return detailedUser(view.get('account', account) as AccountRecord, view, accounts);
+  return detailedUser(await accounts.record(account), view, accounts);
 }
 
 function ownRecord(

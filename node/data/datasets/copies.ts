@@ -1,9 +1,11 @@
 /** The entry that copies a dataset: pure, used by single copies and by copies of whole histories. */
+
 import { type Content, draftOf } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { contentOf, metadataOf } from '../../../protocol/account/records.js';
 import { uuidOf } from '../../formats/uuid.js';
+import { restrictionOf } from '../sharing/restrictions.js';
 import { checksumsOf } from './checksums.js';
 
 /**
@@ -22,7 +24,9 @@ export function copyDraft(
       ? { job: dataset.job, output: dataset.output }
       : undefined;
   if (decided === undefined) return undefined;
-  const { genomeBuild, info, annotation, tags, visible, deleted, access } = dataset;
+  const { genomeBuild, info, annotation, tags, visible, deleted } = dataset;
+  const roles = restrictionOf(source, dataset);
+  const access = roles.length > 0 ? [...roles] : dataset.access;
   return draftOf('dataset.created', {
     id: to.id,
     history: to.history,

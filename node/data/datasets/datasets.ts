@@ -16,6 +16,7 @@ import { type ChangeWriter, writerOf } from '../bulk/changes.js';
 import { datasetsIn } from '../collections/places.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
+import { withDefaultAccess } from '../sharing/restrictions.js';
 import { type BulkOperation, type BulkResult, bulkSteps, deletion, type ItemRef } from './bulk.js';
 import { withFileDrafts } from './content-files.js';
 import type { ContentsPage, ContentsQuery } from './contents.js';
@@ -248,7 +249,7 @@ export class Datasets {
       if (draft === undefined) {
         throw datasetErrors('not-ready', { name: original.name, state: this.facts(source, original).state });
       }
-      return withFileDrafts([draft]);
+      return withFileDrafts([withDefaultAccess(draft, now.get('history', history)?.newAccess)]);
     });
     return this.get(view, copy);
   }

@@ -42,10 +42,15 @@ export const datasetErrors = defineErrors('datasets', {
     say: 'The item {id} is not in that history.',
     mend: 'Check both ids.',
   },
+  'library-copy-open': {
+    kind: 'unavailable',
+    say: 'Your permissions were saved, but a copy in a data library could not be updated and keeps its former permissions.',
+    mend: "Save the permissions again later. The library's node must be running, with version 0.3.0 or later.",
+  },
   'not-accessible': {
     kind: 'forbidden',
     say: 'You are not allowed to access this dataset.',
-    mend: 'Ask its owner to share it with you.',
+    mend: 'If you were sent a link to its history, open that link first. Otherwise ask its owner to share it with you.',
   },
   'not-manageable': { kind: 'forbidden', say: 'You may not see or change who can access this dataset.', mend: '' },
   purged: {

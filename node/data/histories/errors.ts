@@ -10,7 +10,7 @@ export const historyErrors = defineErrors('histories', {
   'not-accessible': {
     kind: 'forbidden',
     say: 'History is not accessible by user.',
-    mend: 'Ask its owner to share it.',
+    mend: 'If you were sent a link to it, open that link first. Otherwise ask its owner to share it.',
   },
   'not-owner': { kind: 'not-owner', say: 'You do not own this history.', mend: 'Import a copy and change that.' },
   'too-many-shares': {

@@ -12,8 +12,10 @@ import { type ChangeWriter, writerOf } from '../bulk/changes.js';
 import type { JobActivity } from '../datasets/facts.js';
 import { HistoryImports } from '../model-store/history-imports.js';
 import type { Community, Reader } from '../sharing/access.js';
+import type { LibrariesElsewhere } from '../sharing/copy-restrictions.js';
 import { ItemAccess } from '../sharing/item-access.js';
 import { type AtOtherHomes, type OwnedHistory, Owners } from '../sharing/owners.js';
+import { withDefaultAccess } from '../sharing/restrictions.js';
 import { ShownThings } from '../sharing/shareables.js';
 import { Sharing } from '../sharing/sharing.js';
 import { historyErrors } from './errors.js';
@@ -41,6 +43,7 @@ export interface HistoriesDeps {
   named?: (username: string) => Promise<string | undefined>;
   /** Undefined outside a network. */
   otherHomes?: () => AtOtherHomes;
+  elsewhere?: () => LibrariesElsewhere;
 }
 
 export type { HistoryQuery };
@@ -189,7 +192,8 @@ export class Histories {
       makes: { kind: 'history', id },
       *steps(now) {
         yield creation(now);
-        yield* copies;
+        const roles = now.get('account', account)?.newAccess;
+        for (const step of copies) yield step && withDefaultAccess(step, roles);
       },
     });
     return own(view, id);

@@ -3,6 +3,7 @@
  * account that made it, with its folders and datasets; docs/decisions/023-libraries.md says why. Others find it by the
  * account log's lists, so no account is read that has nothing to do with it.
  */
+
 import type { EntryPayload } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import { EVERYBODY } from '../../../protocol/account/kind.js';
@@ -18,7 +19,8 @@ import { copyDraft } from '../datasets/copies.js';
 import type { Discarded } from '../model-store/import.js';
 import type { ReadStore } from '../model-store/read.js';
 import { type Community, hasRole, mayEnterLibrary, mayReadDataset, type Reader } from '../sharing/access.js';
-import { type AtOtherHomes, Owners } from '../sharing/owners.js';
+import { type AtOtherHomes, noteRead, Owners } from '../sharing/owners.js';
+import { withDefaultAccess } from '../sharing/restrictions.js';
 import { libraryErrors } from './errors.js';
 import { libraryDrafts } from './import.js';
 
@@ -121,6 +123,7 @@ export class Libraries {
     if (place === undefined || dataset === undefined || !this.mayRead(reader, place.view, dataset)) {
       throw libraryErrors('not-found', { what: 'library dataset', id });
     }
+    noteRead(this.deps.community, reader, place.view, 'dataset', id);
     return { ...place, dataset };
   }
 
@@ -278,6 +281,7 @@ export class Libraries {
       for (const inner of children.get(id) ?? []) walk(inner, folders);
     };
     walk(folder, []);
+    noteRead(this.deps.community, reader, view, 'libraryFolder', folder.id);
     return found;
   }
 
@@ -317,7 +321,8 @@ export class Libraries {
         if (draft === undefined) throw libraryErrors('not-ready', { name: record.name });
         // How it was shown where it comes from says nothing here.
         const { deleted: _deleted, visible: _visible, ...payload } = draft.payload;
-        return { type: draft.type, payload: { ...payload, ...fields } };
+        const copy = { type: draft.type, payload: { ...payload, ...fields } };
+        return withDefaultAccess(copy, now.get('history', history)?.newAccess);
       });
     });
     return ids.flatMap((id) => view.get('dataset', id) ?? []);

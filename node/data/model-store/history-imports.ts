@@ -1,9 +1,11 @@
 /** Writes what was read of an archive into an account. */
+
 import type { HistoryRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { type ChangeWriter, writerOf } from '../bulk/changes.js';
 import { own, requireMutable } from '../histories/mutable.js';
+import { withDefaultAccess } from '../sharing/restrictions.js';
 import { type Discarded, type ItemDrafts, itemDrafts, storeDrafts } from './import.js';
 import { importJob } from './import-job.js';
 import type { ReadStore } from './read.js';
@@ -30,10 +32,11 @@ export class HistoryImports {
     const view = await writerOf(this.deps).write(account, {
       name: 'importing a history',
       makes: { kind: 'history', id },
-      steps: () => [
-        ...storeDrafts(store, { ...said, history: id, now, nextId: () => ids.next() }),
-        ...importJob(job, id, now, said.node),
-      ],
+      steps: (before) =>
+        [
+          ...storeDrafts(store, { ...said, history: id, now, nextId: () => ids.next() }),
+          ...importJob(job, id, now, said.node),
+        ].map((draft) => withDefaultAccess(draft, before.get('account', account)?.newAccess)),
     });
     return own(view, id);
   }
@@ -51,7 +54,7 @@ export class HistoryImports {
     await log.append(account, (before) => {
       requireMutable(own(before, history));
       made = itemDrafts(store, { ...place, firstHid: before.nextHid(history) });
-      return made.drafts;
+      return made.drafts.map((draft) => withDefaultAccess(draft, own(before, history).newAccess));
     });
     return made ?? { datasets: [], collections: [] };
   }

@@ -3,7 +3,11 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const pageErrors = defineErrors('pages', {
   'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} here.', mend: 'Check the id.' },
-  'not-accessible': { kind: 'forbidden', say: 'Page is not accessible by user.', mend: 'Ask its owner to share it.' },
+  'not-accessible': {
+    kind: 'forbidden',
+    say: 'Page is not accessible by user.',
+    mend: 'If you were sent a link to it, open that link first. Otherwise ask its owner to share it.',
+  },
   'not-owner': { kind: 'not-owner', say: 'You do not own this page.', mend: '' },
   'no-title': { kind: 'bad-request', say: 'A page needs a title.', mend: 'Send a title that is not empty.' },
   'no-content': { kind: 'bad-request', say: 'The text of the page is missing.', mend: 'Send it as "content".' },

@@ -1,76 +1,141 @@
 /**
- * Who may read and share what: pure. Galaxy's rules: a history is read by whom its owner names, or by who has its link; a
- * dataset by every user unless its owner has restricted it, and then by who has all of the roles that it asks for, also in
- * a shared history.
+ * Decides who may read another user's data. All functions are pure.
  *
- * An id says when and where a thing was made, so it can be guessed. Therefore a visitor reads only what somebody has said
- * to be for everybody: a dataset by itself, or the history that it is in.
+ * Ids can be counted, so an id alone grants nothing. A reader needs a path to an item (a history, page, visualization or
+ * library that she may read, or a permission that the owner set), and she must pass the item's restriction.
+ * `mayReadItem` makes that decision for every route. The reasons are in docs/decisions/058-private-unless-shared.md.
  */
 import {
   type AccountView,
   type DatasetRecord,
+  isPurged,
   isVisitor,
   type LibraryRecord,
   type Shown,
 } from '../../../protocol/account/records.js';
+import { derivedId } from '../../../protocol/wire/ids.js';
+import { isReferenced } from './references.js';
+import { isGrant, restrictionOf } from './restrictions.js';
 
-/** Who reads. */
+export type ItemKind = 'dataset' | 'collection' | 'job' | 'invocation';
+
 export interface Reader {
-  /** Undefined: nobody of whom there is anything here. */
+  /** The reader's own account. Undefined for an anonymous caller and for the master key. */
   view: AccountView | undefined;
   admin: boolean;
+  /** The `linkKey` of each sharing link that the reader's session has presented. */
+  links?: ReadonlySet<string> | undefined;
 }
 
-/** What reading goes by that stands in no log. */
+/** The node's own part in access decisions: what no account log holds. */
 export interface Community {
-  /** Roles that this node's administrators gave an account, also by its groups. */
+  /** The roles that this node's administrators gave an account, directly or through its groups. */
   rolesOf(account: string): ReadonlySet<string>;
-  /** Whether visitors may read what is for everybody. */
+  /** Whether visitors may read what is published or shared by link. */
   admitsVisitors: boolean;
+  /** Whether an id alone opens this owner's unrestricted data, as in 0.2.0 (`sharing.readById`). */
+  isReadById?(owner: string): boolean;
+  /** Records that a record of another user was served. Called by the services, never by the decisions in this file. */
+  onRead?(read: { actor: string | undefined; owner: string; kind: string; id: string }): void;
 }
 
-/** Her account, when she has signed in. What is not her own, a visitor reads as somebody without a history here does. */
+/** The account of a signed-in reader. A visitor reads other users' data as an anonymous caller does. */
 export function userOf({ view }: Pick<Reader, 'view'>): string | undefined {
   const record = view?.get('account', view.account);
   return record && isVisitor(record) ? undefined : view?.account;
 }
 
-/** Whether everyone who knows its address may read it. */
+/** Whether the record is published or accessible by link. */
 export function isShared(record: Omit<Shown, 'sharedWith'>): boolean {
   return Boolean(record.importable || record.published) && !record.deleted && !record.purged;
 }
 
-/** A history, a page, a visualisation. */
+/** Identifies a sharing link. It includes the slug, so changing the slug locks out the sessions that used the old link. */
+export function linkKey({ id = '', slug }: Pick<Shown, 'slug'> & { id?: string }): string {
+  return id + derivedId(id, 'link', slug ?? '').slice(0, 8);
+}
+
+/** Whether the reader may read a history, page, visualization or workflow. */
 export function mayRead(
   reader: Reader,
   owner: string,
-  record: Shown,
-  { admitsVisitors }: Pick<Community, 'admitsVisitors'>,
+  record: Shown & { id?: string },
+  community: Pick<Community, 'admitsVisitors' | 'isReadById'>,
 ): boolean {
   if (reader.admin || reader.view?.account === owner) return true;
+  if (record.deleted || record.purged) return false;
   const account = userOf(reader);
-  if (account === undefined) return admitsVisitors && isShared(record);
-  const isNamed = Object.hasOwn(record.sharedWith, account);
-  return isShared(record) || (isNamed && !record.deleted && !record.purged);
+  if (account === undefined && !community.admitsVisitors) return false;
+  if (record.published || (account !== undefined && Object.hasOwn(record.sharedWith, account))) return true;
+  return Boolean(record.importable && (reader.links?.has(linkKey(record)) || community.isReadById?.(owner)));
 }
 
-/** `view`: the owner's. */
+/** Whether the reader may read a dataset, collection, job or invocation in its owner's `view`. */
+export function mayReadItem(
+  reader: Reader,
+  view: AccountView,
+  kind: ItemKind,
+  id: string,
+  community: Community,
+): boolean {
+  const record = view.get(kind, id);
+  if (record === undefined || !isServed(view, id)) return false;
+  if (reader.admin || reader.view?.account === view.account) return true;
+  const isReadable = (shown: Shown | undefined) =>
+    shown !== undefined && mayRead(reader, view.account, shown, community);
+  const hasPathTo = (dataset: DatasetRecord) =>
+    isReadable(view.get('history', dataset.history)) ||
+    libraryAround(view, dataset.history) !== undefined ||
+    isGrant(view, dataset) ||
+    mayManage(reader, view, dataset, community) ||
+    community.isReadById?.(view.account) ||
+    isReferenced(view, dataset.id, isReadable);
+  const isOpen = (datasetId: string, hasPath = false) => {
+    const dataset = view.get('dataset', datasetId);
+    return dataset !== undefined && passes(reader, view, dataset, community) && (hasPath || hasPathTo(dataset));
+  };
+  switch (kind) {
+    case 'dataset':
+      return isOpen(id);
+    case 'collection':
+      return isReadable(view.get('history', record.history));
+    case 'job': {
+      // A job's parameters and console output can reveal any of its outputs.
+      const outputs = Object.values(view.get('job', id)?.outputs ?? {});
+      const isEmbedded = isReferenced(view, id, isReadable);
+      return outputs.length > 0 && outputs.every((output) => isOpen(output, isEmbedded));
+    }
+    case 'invocation':
+      // An invocation reveals its workflow, which is shared separately.
+      return false;
+  }
+}
+
 export function mayReadDataset(
   reader: Reader,
   view: AccountView,
-  record: DatasetRecord,
+  { id }: DatasetRecord,
   community: Community,
 ): boolean {
-  if (reader.admin || reader.view?.account === view.account) return true;
+  return mayReadItem(reader, view, 'dataset', id, community);
+}
+
+/** Nothing of a purged user is served, except the libraries that she created: they belong to the institution. */
+export function isServed(view: AccountView, id: string): boolean {
+  if (!isPurged(view)) return true;
+  return Boolean(view.get('library', id) ?? libraryAround(view, view.get('dataset', id)?.history ?? id));
+}
+
+/** Whether the restrictions of a dataset and of its library admit the reader. */
+function passes(reader: Reader, view: AccountView, record: DatasetRecord, community: Community): boolean {
   const account = userOf(reader);
   const library = libraryAround(view, record.history);
   if (library && !mayEnterLibrary(reader, view, library, community)) return false;
   if (account !== undefined) return hasAccess(account, view, record, community);
-  if (!community.admitsVisitors || record.access?.length) return false;
-  // An open library is for everybody, and so is what stands in it.
-  if (library) return true;
+  if (!community.admitsVisitors || restrictionOf(view, record).length > 0) return false;
+  // A reference in a page or collection is not enough for a visitor: the owner must have opened the data itself.
   const history = view.get('history', record.history);
-  return record.access !== undefined || (history !== undefined && isShared(history));
+  return library !== undefined || record.access !== undefined || (history !== undefined && isShared(history));
 }
 
 /** The library that a dataset is in, by the folder that stands as its history. */
@@ -93,14 +158,14 @@ export function mayEnterLibrary(
   return account !== undefined && access.some((role) => hasRole(account, view, role, community));
 }
 
-/** Another account than the owner's. */
+/** Whether an account other than the owner's has all the roles of a dataset's restriction. */
 export function hasAccess(
   account: string,
   view: AccountView,
-  { access }: Pick<DatasetRecord, 'access'>,
+  record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
   community: Pick<Community, 'rolesOf'>,
 ): boolean {
-  return (access ?? []).every((role) => hasRole(account, view, role, community));
+  return restrictionOf(view, record).every((role) => hasRole(account, view, role, community));
 }
 
 /** Whether an account may say who reads a dataset. */

@@ -3,8 +3,9 @@
  * lists, so that no account is read that has nothing to do with it.
  */
 import { EVERYBODY } from '../../../protocol/account/kind.js';
-import type { AccountView, Records, ShownKind } from '../../../protocol/account/records.js';
+import { type AccountView, isPurged, type Records, type ShownKind } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { type Community, isServed, type Reader } from './access.js';
 
 /** What one list of others' things looks at. */
 const LISTED_MAX = 10_000;
@@ -19,8 +20,8 @@ export type OwnedHistory = Owned<'history'>;
 /** What a network adds: things of accounts that are at home on other nodes. */
 export interface AtOtherHomes {
   ownerOf(id: string): Promise<string | undefined>;
-  /** Brings what is new of an account, as far as its home can be reached. */
-  refresh(account: string): Promise<void>;
+  /** Brings what is new of an account, as far as its home can be reached. A copy younger than `freshMs` is kept. */
+  refresh(account: string, freshMs?: number): Promise<void>;
   refreshSharedWith(account: string): Promise<void>;
   refreshPublished(): Promise<void>;
 }
@@ -32,13 +33,20 @@ export interface OwnersDeps {
   otherHomes?: () => AtOtherHomes;
 }
 
+/** Adds a read to the audit log, unless the reader is the owner. */
+export function noteRead(community: Community, reader: Reader, owner: AccountView, kind: string, id: string): void {
+  const actor = reader.view?.account;
+  if (actor !== owner.account) community.onRead?.({ actor, owner: owner.account, kind, id });
+}
+
 export class Owners {
   constructor(private readonly deps: OwnersDeps) {}
 
   /** The view of whoever has the thing with this id. */
   async viewWith(id: string): Promise<AccountView | undefined> {
     const account = (await this.deps.log.ownerOf(id)) ?? (await this.deps.otherHomes?.().ownerOf(id));
-    return account === undefined ? undefined : this.viewOf(account);
+    const view = account === undefined ? undefined : await this.viewOf(account);
+    return view && isServed(view, id) ? view : undefined;
   }
 
   /** As it is at her home, wherever that is. */
@@ -74,7 +82,7 @@ export class Owners {
     for await (const { id, account } of this.deps.log.listedFor(whom, kind)) {
       const view = await this.deps.log.view(account, { inPassing: true });
       const record = view.get(kind, id);
-      if (record) found.push({ account, view, record });
+      if (record && !isPurged(view)) found.push({ account, view, record });
       if (found.length >= LISTED_MAX) break;
     }
     return found;
@@ -85,7 +93,7 @@ export class Owners {
     const found: Owned<K>[] = [];
     for await (const account of this.deps.log.accounts()) {
       const view = await this.deps.log.view(account, { inPassing: true });
-      for (const record of view.list(kind)) found.push({ account, view, record });
+      if (!isPurged(view)) for (const record of view.list(kind)) found.push({ account, view, record });
     }
     return found;
   }

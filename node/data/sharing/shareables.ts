@@ -4,11 +4,17 @@
  */
 
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
-import type { AccountView, Records, Shown, ShownKind } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  isPurged,
+  type Records,
+  type Shown,
+  type ShownKind,
+} from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { historyErrors } from '../histories/errors.js';
-import { type Community, mayRead, type Reader, userOf } from './access.js';
-import { type Owned, Owners, type OwnersDeps } from './owners.js';
+import { type Community, linkKey, mayRead, type Reader, userOf } from './access.js';
+import { noteRead, type Owned, Owners, type OwnersDeps } from './owners.js';
 import { freeSlugFor, isSlug, slugsBeside } from './slugs.js';
 
 export interface ShownThingsDeps extends OwnersDeps {
@@ -59,8 +65,9 @@ export class ShownThings<K extends ShownKind> {
     if (reader.view && mine) return { account: reader.view.account, view: reader.view, record: mine };
     const found = await this.owners.find(this.kind, id);
     if (found === undefined) throw this.errors.notFound(id);
-    if (mayRead(reader, found.account, found.record, this.deps.community)) return found;
-    throw this.errors.notAccessible();
+    if (!mayRead(reader, found.account, found.record, this.deps.community)) throw this.errors.notAccessible();
+    noteRead(this.deps.community, reader, found.view, this.kind, id);
+    return found;
   }
 
   /** For changes: her own, or an error that says whose it is not. */
@@ -76,10 +83,13 @@ export class ShownThings<K extends ShownKind> {
     const account = await this.owners.named(username);
     if (account === undefined) return undefined;
     const view = await this.owners.viewOf(account);
+    if (isPurged(view)) return undefined;
     for (const record of view.list(this.kind)) {
       const { slug: own, deleted, purged } = record as Shown;
       if (own !== slug || deleted || purged) continue;
-      if (mayRead(reader, account, record, this.deps.community)) return { account, view, record };
+      if (!mayRead({ ...reader, links: new Set([linkKey(record)]) }, account, record, this.deps.community)) continue;
+      noteRead(this.deps.community, reader, view, this.kind, record.id);
+      return { account, view, record };
     }
     return undefined;
   }

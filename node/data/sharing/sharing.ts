@@ -7,15 +7,17 @@
 
 import type { Draft } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
-import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { RestrictionChange } from '../../../protocol/calls/account.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
-import { type ChangeWriter, writerOf } from '../bulk/changes.js';
+import { writerOf } from '../bulk/changes.js';
 import type { Step } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import { itemsIn } from '../histories/item-walk.js';
 import { type Community, hasAccess, mayManage, type Reader } from './access.js';
+import { CopyRestrictions, type CopyRestrictionsDeps, ownCopySteps } from './copy-restrictions.js';
+import { restrictionDraft, restrictionOf } from './restrictions.js';
 import type { Person, ShownThings } from './shareables.js';
 
 export type ShareOption = 'make_public' | 'make_accessible_to_shared' | 'no_changes';
@@ -38,15 +40,17 @@ export interface Permissions {
 const DATASETS_MAX = 50_000;
 
 export class Sharing {
+  readonly copies: CopyRestrictions;
+
   constructor(
-    private readonly deps: {
-      log: Pick<AccountLog, 'append' | 'view'>;
-      changes?: ChangeWriter;
+    private readonly deps: CopyRestrictionsDeps & {
       clock: Clock;
       community: Community;
       shown: Pick<ShownThings<'history'>, 'sharing'>;
     },
-  ) {}
+  ) {
+    this.copies = new CopyRestrictions(deps);
+  }
 
   /** The whole list of users, so who is not in it loses it. */
   async shareWith(
@@ -93,7 +97,7 @@ export class Sharing {
       *steps(now) {
         owned(now, id);
         for (const one of itemsIn(now, id, 'dataset')) {
-          yield !one.purged && one.access?.length ? withAccess([one], [])[0] : undefined;
+          yield !one.purged && restrictionOf(now, one).length > 0 ? withAccess([one], [])[0] : undefined;
         }
       },
     });
@@ -105,6 +109,7 @@ export class Sharing {
    */
   async closeHistories(account: string, id: string | undefined): Promise<boolean> {
     let wasShared = false;
+    let changes: RestrictionChange[] = [];
     function* steps(now: AccountView): Iterable<Step | undefined> {
       const histories = id === undefined ? [...now.list('history')] : [owned(now, id)];
       // The histories are closed first: that takes most from other people, and what is made meanwhile is closed too.
@@ -121,18 +126,21 @@ export class Sharing {
         };
         yield { type: 'history.updated', payload };
       }
-      let datasets = 0;
+      const datasets: DatasetRecord[] = [];
       for (const history of histories) {
         for (const one of itemsIn(now, history.id, 'dataset')) {
-          if (!one.purged && ++datasets > DATASETS_MAX) throw historyErrors('too-many-datasets', { max: DATASETS_MAX });
+          if (!one.purged && datasets.push(one) > DATASETS_MAX)
+            throw historyErrors('too-many-datasets', { max: DATASETS_MAX });
           yield one.purged ? undefined : withAccess([one], [account])[0];
         }
       }
+      changes = yield* ownCopySteps(now, datasets, [account]);
     }
     const write = () => writerOf(this.deps).write(account, { name: 'closing histories', steps });
     await write();
     // A dataset may have been made while the first plan was.
     await write();
+    await this.copies.inLibraries(account, changes);
     return wasShared;
   }
 
@@ -142,19 +150,30 @@ export class Sharing {
     return permissionsOf(owner, record);
   }
 
-  /** Errors: `datasets/not-found`, `datasets/not-manageable`, and `log/not-home` when its owner is elsewhere. */
+  /**
+   * Changes a dataset's permissions; its copies follow the restriction. `access` is a grant unless `grants` is false.
+   * Errors: `datasets/not-found`, `datasets/not-manageable`, `datasets/library-copy-open`, and `log/not-home` when the owner's
+   * home is another node.
+   */
   async setPermissions(
     reader: Reader,
     owner: AccountView,
     id: string,
-    change: Partial<Permissions>,
+    { grants = true, ...change }: Partial<Permissions> & { modify?: string[]; grants?: boolean },
   ): Promise<Permissions> {
-    const { view } = await this.deps.log.append(owner.account, (now) => {
-      const record = now.get('dataset', id);
-      if (record === undefined) throw datasetErrors('not-found', { id });
-      if (!mayManage(reader, now, record, this.deps.community)) throw datasetErrors('not-manageable');
-      return [{ type: 'dataset.updated', payload: { id, ...change } }];
+    const { community } = this.deps;
+    let changes: RestrictionChange[] = [];
+    const view = await writerOf(this.deps).write(owner.account, {
+      name: 'changing the permissions of a dataset',
+      *steps(now) {
+        const record = now.get('dataset', id);
+        if (record === undefined) throw datasetErrors('not-found', { id });
+        if (!mayManage(reader, now, record, community)) throw datasetErrors('not-manageable');
+        if (change.access) changes = yield* ownCopySteps(now, [record], change.access);
+        yield { type: 'dataset.updated', payload: { id, ...change, ...(change.access ? { grants } : {}) } };
+      },
     });
+    if (changes.length > 0) await this.copies.inLibraries(owner.account, changes);
     return permissionsOf(view, view.get('dataset', id) ?? {});
   }
 
@@ -174,9 +193,14 @@ export class Sharing {
   }
 }
 
-/** Roles are ids; no role at all means everybody. */
-function permissionsOf(view: AccountView, { access, manage }: Pick<DatasetRecord, 'access' | 'manage'>): Permissions {
-  return { access: [...(access ?? [])], manage: manage?.length ? [...manage] : [view.account] };
+function permissionsOf(
+  view: AccountView,
+  record: Pick<DatasetRecord, 'access' | 'manage' | 'copiedFrom'>,
+): Permissions {
+  return {
+    access: [...restrictionOf(view, record)],
+    manage: record.manage?.length ? [...record.manage] : [view.account],
+  };
 }
 
 function owned(view: AccountView, id: string): HistoryRecord {
@@ -186,9 +210,7 @@ function owned(view: AccountView, id: string): HistoryRecord {
 }
 
 function withAccess(datasets: readonly DatasetRecord[], access: string[]): Draft[] {
-  return datasets
-    .filter((one) => one.access?.join() !== access.join())
-    .map(({ id }) => ({ type: 'dataset.updated', payload: { id, access } }));
+  return datasets.filter((one) => one.access?.join() !== access.join()).map(({ id }) => restrictionDraft(id, access));
 }
 
 function asNull(accounts: readonly string[]): { [account: string]: null } {

@@ -18,7 +18,7 @@ export const savedErrors = defineErrors('saved-visualizations', {
   'not-accessible': {
     kind: 'forbidden',
     say: 'Visualization is not accessible by user.',
-    mend: 'Ask its owner to share it.',
+    mend: 'If you were sent a link to it, open that link first. Otherwise ask its owner to share it.',
   },
   'not-owner': { kind: 'not-owner', say: 'You do not own this visualization.', mend: 'Save a copy and change that.' },
   'no-title': {

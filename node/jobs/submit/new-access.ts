@@ -6,6 +6,7 @@
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { datasetsIn } from '../../data/collections/places.js';
+import { restrictionOf } from '../../data/sharing/restrictions.js';
 
 type Inputs = { [name: string]: readonly { kind: 'dataset' | 'collection'; id: string }[] };
 
@@ -34,7 +35,7 @@ function accessOf(view: AccountView, { kind, id }: Inputs[string][number], known
   if (before) return before;
   const collection = kind === 'collection' ? view.get('collection', id) : undefined;
   const datasets = collection ? [...datasetsIn(view, collection)] : [view.get('dataset', id)];
-  const access = [...new Set(datasets.flatMap((dataset) => dataset?.access ?? []))];
+  const access = [...new Set(datasets.flatMap((dataset) => (dataset ? restrictionOf(view, dataset) : [])))];
   known.set(id, access);
   return access;
 }

@@ -1,4 +1,5 @@
 /** Runs of workflows as their owner sees them: begun, looked at, answered after a pause, cancelled. */
+
 import { draftOf, type EntryPayload } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
@@ -6,6 +7,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Into } from '../../data/model-store/import.js';
 import type { ReadStore } from '../../data/model-store/read.js';
+import { withDefaultAccess } from '../../data/sharing/restrictions.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { invocationErrors } from './errors.js';
 import { type KeptWorkflow, runDrafts } from './import.js';
@@ -93,7 +95,7 @@ export class Invocations {
       const place = { history, now: clock.now(), nextId: () => ids.next(), firstHid: before.nextHid(history) };
       const planned = runDrafts(store, { ...said, ...place }, (definition) => keep(before, definition));
       made = planned.invocations;
-      return planned.drafts;
+      return planned.drafts.map((draft) => withDefaultAccess(draft, before.get('history', history)?.newAccess));
     });
     return made.flatMap((id) => view.get('invocation', id) ?? []);
   }

@@ -36,7 +36,7 @@ const fields = {
   tags: tags.optional(),
   deleted: z.boolean().optional(),
   visible: z.boolean().optional(),
-  /** Who besides the owner may read it: who has all of these roles. None: everybody. Never said: every user. */
+  /** A reader other than the owner must have all of these roles. */
   access: roles.optional(),
   /** Who besides the owner may say so: who has one of these. */
   manage: roles.optional(),
@@ -67,6 +67,8 @@ type Created = Omit<z.output<typeof created>, 'id'>;
 
 export interface DatasetRecord extends Folded, Created {
   purged: boolean;
+  /** Whether the last change of `access` was a grant. `unknown` if 0.2.0 wrote it; undefined if there was no change. */
+  grants?: boolean | 'unknown';
   /** Set by the home after a merge; wins over `hid`. */
   settledHid?: number;
   /** What users changed of the datatype's metadata; an empty text: they said that there is none. */
@@ -78,6 +80,11 @@ export interface DatasetRecord extends Folded, Created {
   /** Files of its content, after those that stand there, from the run of this [epoch, attempt], which may have lost since. */
   moreFiles?: ContentFile[];
   moreFilesRank?: Rank;
+}
+
+/** Every change of `access` sets `grants` too, so that a merge never pairs the values of two different changes. */
+function withGrants<P extends { access?: unknown; grants?: boolean | undefined }>(payload: P) {
+  return payload.access === undefined ? payload : { ...payload, grants: payload.grants ?? 'unknown' };
 }
 
 export const dataset = defineKind<DatasetRecord, Created>()({
@@ -111,12 +118,14 @@ export const dataset = defineKind<DatasetRecord, Created>()({
       schema: z.object({
         id: entityId,
         ...fields,
+        /** True if `access` was chosen for this dataset, so that it also admits readers outside shared histories. */
+        grants: z.boolean().optional(),
         metadata: jsonObject.optional(),
         inspected: inspected.optional(),
       }),
       patches: (payload) => [
         {
-          ...upsert('dataset', payload, { omit: ['metadata'] }),
+          ...upsert('dataset', withGrants(payload), { omit: ['metadata'] }),
           ...(payload.metadata ? { keys: { metadata: payload.metadata } } : {}),
         },
       ],

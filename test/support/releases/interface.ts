@@ -59,7 +59,7 @@ async function inspect(aspect: string, packageFolder: string): Promise<Listing> 
 }
 
 /** Starts both programs, and collects the routes that they register. */
-async function describeRoutes(packageFolder: string): Promise<Listing> {
+export async function describeRoutes(packageFolder: string): Promise<Listing> {
   const nodeFlags = ['--import', join(packageRoot(), 'dist/test/support/releases/print-routes.js')];
   const onLoopback = (option: string) => ['--set', `${option}=["/ip4/127.0.0.1/tcp/0"]`];
   const routes: Listing = {};

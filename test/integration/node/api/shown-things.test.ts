@@ -32,7 +32,7 @@ describe.each(KINDS)('$path', ({ path, letter, page, made, shown }) => {
   }
 
   it('is open to who has its link, as long as its owner wants', async () => {
-    const { ana, bob, anonymous, id, url } = await withThing();
+    const { ana, bob, browser, id, url } = await withThing();
     const link = `/u/ana/${letter}/what-we-found`;
     expect(await bob.get(url)).toMatchObject({ status: 403 });
     expect(await bob.get(link)).toMatchObject({ status: 404 });
@@ -42,7 +42,8 @@ describe.each(KINDS)('$path', ({ path, letter, page, made, shown }) => {
       published: false,
       username_and_slug: link.slice(1),
     });
-    for (const somebody of [bob, anonymous]) {
+    for (const somebody of [bob, browser()]) {
+      expect(await somebody.get(url)).toMatchObject({ status: 403 });
       expect(await somebody.get(link)).toMatchObject({
         status: 302,
         headers: { location: `/published/${page}?id=${id}` },

@@ -78,6 +78,7 @@ describe('a visitor', () => {
     expect((await visitor.get(`/api/histories/${own.id}`)).status).toBe(403);
     expect((await visitor.get(`/api/datasets/${hers.id}/display`)).status).toBe(403);
     await ana.put(`/api/histories/${own.id}/enable_link_access`);
+    await visitor.get('/u/ana/h/of-ana');
     expect((await visitor.get(`/api/datasets/${hers.id}/display`)).text).toBe('of Ana\n');
     const copy = (await visitor.post('/api/histories', { history_id: own.id })).body;
     expect(copy.name).toBe("Copy of 'Of Ana'");
@@ -118,7 +119,7 @@ describe('a visitor', () => {
     const [moved] = (await mia.get(`/api/histories/${now.id}/contents`)).body;
     expect((await mia.get(`/api/datasets/${moved?.id}/display`)).text).toBe('mine\n');
     expect((await mia.get(`/api/jobs?history_id=${now.id}`)).body).toMatchObject([{ tool_id: 'upload1', state: 'ok' }]);
-    expect((await mia.get(`/api/datasets/${dataset.id}`)).body).toMatchObject({ purged: true });
+    expect(await mia.get(`/api/datasets/${dataset.id}`)).toMatchObject({ status: 404 });
   });
 
   it('finds an upload that was under way when she signed in as soon as it has ended', async () => {

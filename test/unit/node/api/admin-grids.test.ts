@@ -26,7 +26,7 @@ it('shows users with what they use, as many as a page has', async () => {
   const deleted = '/admin/users_list?search=is%3Adeleted';
   expect(await rowsOf(deleted)).toMatchObject({ rows: [{ username: 'ben', purged: false }] });
   await admin.delete(`/api/users/${user.account}?purge=true`);
-  expect(await rowsOf(deleted)).toMatchObject({ rows: [{ username: 'ben', purged: true }] });
+  expect(await rowsOf(deleted)).toMatchObject({ rows: [{ username: `purged-${user.account}`, purged: true }] });
 });
 
 it('shows roles, data types and data tables', async () => {

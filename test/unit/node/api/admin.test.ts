@@ -103,7 +103,7 @@ it('a user is purged only after she was deleted, with everything that was hers, 
   expect(await ana.delete(`${url}?purge=true`)).toMatchObject({ status: 403 });
   await root.delete(url);
   expect((await root.delete(url, { purge: true })).body).toMatchObject({ purged: true, total_disk_usage: 0 });
-  expect((await root.get(`/api/datasets/${dataset}`)).body).toMatchObject({ purged: true });
+  expect(await root.get(`/api/datasets/${dataset}`)).toMatchObject({ status: 404 });
   expect(await root.post(`/api/users/deleted/${ana.account}/undelete`)).toMatchObject({ status: 409 });
   expect(await ana.get('/api/histories')).toMatchObject({ status: 401 });
 });

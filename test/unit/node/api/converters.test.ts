@@ -64,6 +64,7 @@ it('a dataset is had in another datatype, which is made once', async () => {
   const history = (await ana.post('/api/histories', {})).body.id;
   const id = (await ana.paste(history, 'a,b\n', { file_type: 'csv' })).body.outputs[0].id;
   const url = `/api/datasets/${id}/converted`;
+  await ana.put(`/api/histories/${history}/publish`);
   expect((await ana.get(url)).body).toEqual({});
   expect((await bob.get(`${url}/tabular`)).status).toBe(403);
   const [asked, atOnce] = await Promise.all([ana.get(`${url}/tabular`), ana.get(`${url}/tabular`)]);

@@ -47,6 +47,8 @@ it('what is restricted, of a library, or no id at all is no DRS object', async (
   const { ana, user, object, id, anonymous } = await withDataset('secret');
   const bob = await user('bob');
   expect((await anonymous.get(object)).status).toBe(403);
+  expect((await bob.get(object)).status).toBe(403);
+  await ana.put(`/api/datasets/${id}/permissions`, { action: 'remove_restrictions' });
   expect((await bob.get(object)).status).toBe(200);
   await ana.put(`/api/datasets/${id}/permissions`, { action: 'make_private' });
   for (const path of [object, `/api/drs_download/hda-${id}`]) expect((await bob.get(path)).status).toBe(403);

@@ -97,6 +97,7 @@ describe('the page of a visualisation', () => {
       info: '',
       metadata: {},
     };
+    await ana.put(`/api/histories/${place}/publish`);
     const genome = { name: 'secret genome', extension: 'fasta', access: [ana.account], content };
     await core.log.append(ana.account, () => [
       {

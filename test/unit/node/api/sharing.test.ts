@@ -103,6 +103,7 @@ it('what is restricted in a shared history is in no download of it', async () =>
   expect((await bob.get(inside)).body).toMatchObject({ elements: [{ element_identifier: 'e0' }, {}] });
   expect((await bob.get(`${inside}/contents/${collection}`)).body).toHaveLength(2);
   expect(await eve.get(inside)).toMatchObject({ status: 403 });
+  await ana.put(`/api/datasets/${open}/permissions`, { action: 'remove_restrictions' });
   const around = `/api/datasets/${open}/collections`;
   expect([(await bob.get(around)).body, (await eve.get(around)).body]).toMatchObject([[{ id: collection }], []]);
   for (const part of ['provenance', 'extra_files']) {
@@ -123,8 +124,8 @@ it('who is taken off the list is not let in with those who come on it', async ()
   expect(await bob.get(`/api/datasets/${dataset}`)).toMatchObject({ status: 403 });
 });
 
-it('a dataset is read by other users unless it is private, and by visitors when it was said to be for everybody', async () => {
-  const { ana, bob, anonymous, dataset } = await withHistory();
+it('with sharing.readById, users read an unrestricted dataset, and visitors only one that was opened to everybody', async () => {
+  const { ana, bob, anonymous, dataset } = await withHistory({ 'sharing.readById': true });
   const url = `/api/datasets/${dataset}`;
   expect((await bob.get(url)).body).toMatchObject({ id: dataset });
   const readers = await bob.get(`${url}/permissions`);

@@ -155,6 +155,8 @@ it('a job is looked at by an administrator, and by who may read what it made; it
   await jobs.finish(ana.account, made.jobs[0].id, { out_file1: 'out\n' });
   expect((await root.get(`${url}?full=true`)).body).toMatchObject({ command_line: 'true', stdout: 'said this' });
   expect((await root.get(`${url}/destination_params`)).status).toBe(200);
+  expect(await bob.get(url)).toMatchObject({ status: 403 });
+  await ana.put(`/api/histories/${history}/publish`);
   expect((await bob.get(url)).body).toMatchObject({ state: 'ok', command_line: null, user_email: null });
   expect((await bob.get(`${url}/stdout`)).text).toBe('said this');
   for (const refused of [

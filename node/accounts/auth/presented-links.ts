@@ -1,0 +1,31 @@
+/**
+ * Remembers which sharing links a caller has opened. A browser keeps them in a sealed cookie, which every node of the network
+ * can open and which needs no account. Scripts rarely keep cookies, so the node remembers their links until it restarts.
+ */
+import { Recent } from '../../../protocol/runtime/recent.js';
+import type { Sealer } from './api-keys.js';
+
+const CONTEXT = 'presented links';
+/** Keeps the cookie below 2 kB. An older link works again as soon as it is opened again. */
+const LINKS_MAX = 40;
+const SCRIPTS_MAX = 10_000;
+
+export class PresentedLinks {
+  private readonly ofScripts = new Recent<string, readonly string[]>(SCRIPTS_MAX);
+
+  constructor(private readonly sealer: Pick<Sealer, 'seal' | 'open'>) {}
+
+  /** `script` is the account of a caller who sent an API key. */
+  of(cookie: string | undefined, script: string | undefined): ReadonlySet<string> | undefined {
+    const sealed = cookie && this.sealer.open(cookie, CONTEXT);
+    const links = [...(sealed ? sealed.split(' ') : []), ...((script && this.ofScripts.get(script)) || [])];
+    return links.length > 0 ? new Set(links) : undefined;
+  }
+
+  /** Returns the new value of the cookie. */
+  add(known: ReadonlySet<string> | undefined, link: string, script: string | undefined): string {
+    const links = [...new Set([link, ...(known ?? [])])].slice(0, LINKS_MAX);
+    if (script !== undefined) this.ofScripts.set(script, links);
+    return this.sealer.seal(links.join(' '), CONTEXT);
+  }
+}

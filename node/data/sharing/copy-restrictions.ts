@@ -1,0 +1,168 @@
+/**
+ * Carries a dataset's restriction to its copies. In Galaxy, copies share one set of permissions. Here each copy has its own
+ * record, possibly in the log of a library's creator at another node. Copies in other users' histories are theirs and stay.
+ */
+import { EVERYBODY } from '../../../protocol/account/kind.js';
+import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
+import { RESTRICTIONS_PER_CALL, type RestrictionChange } from '../../../protocol/calls/account.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import { type ChangeWriter, writerOf } from '../bulk/changes.js';
+import type { Step } from '../bulk/plan.js';
+import { datasetErrors } from '../datasets/errors.js';
+import { libraryAround } from './access.js';
+import type { AtOtherHomes } from './owners.js';
+import { COPY_DEPTH_MAX, isSameRoles, restrictionDraft, restrictionOf } from './restrictions.js';
+
+export interface LibrariesElsewhere {
+  restrictCopies(account: string, changes: RestrictionChange[]): Promise<void>;
+}
+
+export interface CopyRestrictionsDeps {
+  log: Pick<AccountLog, 'append' | 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
+  changes?: ChangeWriter;
+  otherHomes?: () => AtOtherHomes;
+  elsewhere?: () => LibrariesElsewhere;
+}
+
+export class CopyRestrictions {
+  constructor(private readonly deps: CopyRestrictionsDeps) {}
+
+  /** Updates the copies in other users' libraries. Repeating it is safe. Errors: `datasets/library-copy-open`. */
+  async inLibraries(owner: string, changes: readonly RestrictionChange[]): Promise<void> {
+    const { log, otherHomes } = this.deps;
+    await otherHomes?.().refreshPublished();
+    const creators = new Set<string>();
+    for await (const { account } of log.listedFor?.(EVERYBODY, 'library') ?? []) creators.add(account);
+    creators.delete(owner);
+    await Promise.all(Array.from(creators, (account) => otherHomes?.().refresh(account, 0)));
+    const failures: Error[] = [];
+    for (const account of creators) {
+      const view = await log.view(account, { inPassing: true });
+      await new Slices('finding library copies').each(indexCopies(view, ['libraryFolder']), () => {});
+      const relevant = changes.filter(({ dataset }) => libraryCopies(view, dataset).length > 0);
+      if (relevant.length === 0) continue;
+      await this.atHomeOf(account, relevant).catch((cause: unknown) => {
+        failures.push(datasetErrors('library-copy-open', {}, { cause }));
+      });
+    }
+    if (failures[0]) throw failures[0];
+  }
+
+  /** Updates the copies in the libraries of an account that is at home here. */
+  async inLibrariesOf(account: string, changes: readonly RestrictionChange[]): Promise<void> {
+    await writerOf(this.deps).write(account, {
+      name: 'restricting library copies',
+      *steps(now) {
+        yield* indexCopies(now, ['libraryFolder']);
+        for (const change of changes) {
+          const copies = libraryCopies(now, change.dataset);
+          for (const copy of copies) yield followingDraft(now, copy, change);
+        }
+      },
+    });
+  }
+
+  private async atHomeOf(account: string, changes: RestrictionChange[]): Promise<void> {
+    const { elsewhere, otherHomes } = this.deps;
+    try {
+      await this.inLibrariesOf(account, changes);
+    } catch (error) {
+      if (elsewhere === undefined || !isDomainError(error, 'log/not-home')) throw error;
+      for (let first = 0; first < changes.length; first += RESTRICTIONS_PER_CALL) {
+        await elsewhere().restrictCopies(account, changes.slice(first, first + RESTRICTIONS_PER_CALL));
+      }
+      await otherHomes?.().refresh(account, 0);
+    }
+  }
+}
+
+/**
+ * The steps that carry `access` from `datasets` to the owner's other copies of the same data. Returns the changes for
+ * `inLibraries`.
+ */
+export function* ownCopySteps(
+  view: AccountView,
+  datasets: readonly DatasetRecord[],
+  access: string[],
+): Generator<Step | undefined, RestrictionChange[]> {
+  yield* indexCopies(view, ['history', 'libraryFolder']);
+  const chosen = new Set(datasets.map(({ id }) => id));
+  const changes = new Map<string, RestrictionChange>();
+  for (const dataset of datasets) {
+    if (changes.has(dataset.id)) continue;
+    const before = [...restrictionOf(view, dataset)];
+    const original = originalOf(view, dataset);
+    for (const copy of [original, ...descendants(view, original.id, () => true)]) {
+      const change = { dataset: copy.id, before, access };
+      yield chosen.has(copy.id) || changes.has(copy.id) ? undefined : followingDraft(view, copy, change);
+      changes.set(copy.id, change);
+    }
+  }
+  return [...changes.values()];
+}
+
+/** A copy that had the same roles follows the change. A copy with roles of its own keeps them and adds the new ones. */
+function followingDraft(view: AccountView, copy: DatasetRecord, { before, access }: RestrictionChange) {
+  const own = restrictionOf(view, copy);
+  const next = isSameRoles(own, before) ? access : [...new Set([...own, ...access])];
+  return isSameRoles(own, next) ? undefined : restrictionDraft(copy.id, next);
+}
+
+/** The walk stops at a library: making an imported dataset private must not close the library's dataset. */
+function originalOf(view: AccountView, dataset: DatasetRecord): DatasetRecord {
+  let at = dataset;
+  for (let depth = 0; depth < COPY_DEPTH_MAX && !libraryAround(view, at.history); depth += 1) {
+    const source = view.get('dataset', at.copiedFrom ?? '');
+    if (source === undefined || libraryAround(view, source.history)) break;
+    at = source;
+  }
+  return at;
+}
+
+function libraryCopies(view: AccountView, original: string): DatasetRecord[] {
+  return descendants(view, original, ({ history }) => libraryAround(view, history) !== undefined);
+}
+
+function descendants(view: AccountView, original: string, accept: (copy: DatasetRecord) => boolean): DatasetRecord[] {
+  const found: DatasetRecord[] = [];
+  const ids = new Set([original]);
+  for (const id of ids) {
+    for (const copy of indexes.get(view)?.copies.get(id) ?? []) {
+      const record = view.get('dataset', copy);
+      if (record === undefined || ids.has(copy) || !accept(record)) continue;
+      ids.add(copy);
+      found.push(record);
+    }
+  }
+  return found;
+}
+
+interface CopyIndex {
+  /** The ids of the direct copies of each dataset. */
+  copies: Map<string, Set<string>>;
+  /** How many datasets of each history or folder are indexed. */
+  counts: Map<string, number>;
+}
+
+/** `copiedFrom` never changes, so a script that restricts many datasets reads each history only once. */
+const indexes = new WeakMap<AccountView, CopyIndex>();
+
+function* indexCopies(view: AccountView, kinds: readonly ('history' | 'libraryFolder')[]): Generator<undefined> {
+  const index: CopyIndex = indexes.get(view) ?? { copies: new Map(), counts: new Map() };
+  indexes.set(view, index);
+  for (const { id: place } of kinds.flatMap((kind): { id: string }[] => [...view.list(kind)])) {
+    const ids = view.itemIds(place, 'dataset');
+    if (index.counts.get(place) === ids.length) continue;
+    let count = 0;
+    for (const id of ids) {
+      yield;
+      const record = view.get('dataset', id);
+      if (record !== undefined) count += 1;
+      if (record?.copiedFrom === undefined) continue;
+      index.copies.set(record.copiedFrom, (index.copies.get(record.copiedFrom) ?? new Set<string>()).add(id));
+    }
+    index.counts.set(place, count);
+  }
+}

@@ -1,0 +1,56 @@
+/** Interprets the roles in a dataset's `access`. All functions are pure. */
+import type { Draft } from '../../../protocol/account/entry.js';
+import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
+
+/** Bounds the walk from a copy to its originals. */
+export const COPY_DEPTH_MAX = 100;
+
+/**
+ * The roles that a reader must all have. A copy without roles of its own follows its original, because 0.2.0 did not update
+ * earlier copies when the original was restricted.
+ */
+export function restrictionOf(
+  view: AccountView,
+  record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
+): readonly string[] {
+  let at: typeof record | undefined = record;
+  for (let depth = 0; at !== undefined && depth < COPY_DEPTH_MAX; depth += 1) {
+    if (at.access !== undefined) return at.access;
+    at = at.copiedFrom === undefined ? undefined : view.get('dataset', at.copiedFrom);
+  }
+  return [];
+}
+
+/**
+ * Whether the owner chose the dataset's roles, so that they let a reader in by themselves. Roles that the dataset inherited
+ * from an input or an original, or received when its history was shared, only restrict it.
+ */
+export function isGrant(view: AccountView, { access, grants, history: id }: DatasetRecord): boolean {
+  if (access === undefined) return false;
+  if (grants === true) return true;
+  const history = view.get('history', id);
+  if (access.length > 0 && isSameRoles(access, history?.newAccess ?? [])) return true;
+  if (grants !== 'unknown') return false;
+  // 0.2.0 did not record why roles changed. A change counts as the owner's unless sharing the history could have caused it.
+  if (access.length > 0) return !access.some((role) => view.get('role', role));
+  return history?.importable === undefined && history?.published === undefined;
+}
+
+export function isSameRoles(a: readonly string[], b: readonly string[]): boolean {
+  return a.every((role) => b.includes(role)) && b.every((role) => a.includes(role));
+}
+
+/** The entry that changes a dataset's restriction without granting anything. */
+export function restrictionDraft(id: string, access: readonly string[]): Draft {
+  return { type: 'dataset.updated', payload: { id, access: [...access], grants: false } };
+}
+
+/** Applies default permissions to the entry of an imported history or dataset. A dataset keeps its other roles. */
+export function withDefaultAccess(draft: Draft, roles: readonly string[] | undefined): Draft {
+  const { type, payload } = draft;
+  if (!roles?.length) return draft;
+  if (type === 'history.created') return { type, payload: { ...payload, newAccess: [...roles] } };
+  if (type !== 'dataset.created') return draft;
+  const inherited = Array.isArray(payload.access) ? payload.access : [];
+  return { type, payload: { ...payload, access: [...new Set([...inherited, ...roles])] } };
+}
