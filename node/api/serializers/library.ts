@@ -1,6 +1,6 @@
 /** Data libraries as Galaxy's clients read them. Ids of folders begin with "F". */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import { lastChange } from '../../../protocol/account/records.js';
+import { isPurged, lastChange } from '../../../protocol/account/records.js';
 import { inTime } from '../../../protocol/runtime/text/amounts.js';
 import type { DatasetFacts } from '../../data/datasets/facts.js';
 import { type LibraryDataset, type OwnedFolder, type OwnedLibrary, pathOf } from '../../data/libraries/libraries.js';
@@ -127,7 +127,7 @@ function common({ view, library, folder }: LibraryDataset, facts: DatasetFacts, 
     misc_info: facts.info,
     peek: content ? peekHtml(content.peek, facts) : null,
     update_time: galaxyTime(facts.updatedAt),
-    uploaded_by: view.get('account', view.account)?.username ?? null,
+    uploaded_by: isPurged(view) ? null : (view.get('account', view.account)?.username ?? null),
     uuid: record.uuid,
   };
 }

@@ -1,0 +1,331 @@
+/**
+ * Walks the route table of a running node with the ids of a user who kept the default permissions. A route with a path
+ * parameter fails until `fill` has an id for it, or it is listed below with a reason.
+ */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { DemoNetwork } from '../../bin/demo/network.js';
+import { packageRoot } from '../../protocol/runtime/package.js';
+import { Seeded } from '../bench/tools/seeded.js';
+import { type Asked, ask, fill, type Person, personAt } from '../support/api-world.js';
+import { type Endpoint, galaxyEndpoints, routesFor } from '../support/galaxy-endpoints.js';
+import { readRequestForms } from '../support/galaxy-requests.js';
+import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { describeRoutes } from '../support/releases/interface.js';
+import { CHEAP_PASSWORDS, eventually } from '../support/stand-alone.js';
+
+/** Path prefixes whose parameters identify nothing that belongs to a user. */
+const NO_USER_IDS: Record<string, string[]> = {
+  'the node’s own catalogues': [
+    ...['container_resolvers', 'datatypes', 'dynamic_tools', 'genomes', 'licenses', 'plugins', 'tool_data'],
+    ...['tool_panels', 'tool_shed_repositories', 'tools', 'tours', 'notifications/broadcast'],
+  ].map((name) => `/api/${name}/`),
+  'files of the web client': ['/static/', '/plugins/visualizations/'],
+  'conversions of any id': ['/api/configuration/'],
+  'an archive format': ['/api/libraries/datasets/download/'],
+  'a provider’s name': ['/authnz/'],
+};
+/** These routes call outside registries, which a test must not reach. */
+const OUTSIDE = /^\/api\/(trs_|tool_shed$)/;
+/** Everything that Ada wrote has such a text. Her broadcast ("news") and the name of her role are for all users. */
+const HER_TEXT = /(?<!news|role) of ada|for ada|ada@example|(\t|\\t|>)ada\b/;
+
+type Client = Pick<Person, 'name' | 'ask'>;
+type Made = { id: string };
+
+const scratch = scratchFolder('private-routes-');
+const network = new DemoNetwork({
+  folder: scratch.path,
+  logLevel: 'warn',
+  port: 0,
+  nodeArguments: ['--set', CHEAP_PASSWORDS],
+});
+const forms = readRequestForms();
+const nameOf = ({ method, path }: Endpoint) => `${method} ${path}`;
+const nodeOf = (id: string) => ({ url: network.node(id).ready.url, folder: network.node(id).folder });
+const anonymous: Client = { name: 'a visitor', ask: (asked) => ask(nodeOf('north').url, asked) };
+const routes: (Endpoint & { filled: string; ids: string[]; documented: Endpoint | undefined })[] = [];
+let ada: Person;
+let sameNode: Person;
+let otherNode: Person;
+const her = (thing: string) => ada.things.get(thing) as string;
+
+beforeAll(async () => {
+  await network.startCoordinator();
+  for (const [index, name] of ['north', 'south'].entries()) {
+    await network.startNode(name, { name, at: '59,17', address: `127.0.1.${161 + index}` });
+    await network.join(name);
+  }
+  // An administrator can own every kind of record.
+  ada = await personAt(nodeOf('north'), 'ada', { admin: true });
+  await addRareThings();
+  sameNode = await personAt(nodeOf('north'), 'bob');
+  otherNode = await personAt(nodeOf('south'), 'cleo');
+  for (const [subject, methods] of Object.entries(await describeRoutes(packageRoot()))) {
+    const [program, path = ''] = subject.split(' ');
+    if (program !== 'galaxy-node' || OUTSIDE.test(path)) continue;
+    for (const method of methods.filter((one) => one !== 'OPTIONS')) {
+      const route = { method, path };
+      const { path: filled = path.replace(/:id|\*/g, 'x'), ids = [] } = (await fill(ada, route)) ?? {};
+      const like = { method: method === 'HEAD' ? 'GET' : method, path };
+      const documented = galaxyEndpoints().find(
+        (one) => one.method === like.method && routesFor(one, [like]).length > 0,
+      );
+      routes.push({ ...route, filled, ids, documented });
+    }
+  }
+  // A 404 from a node that has not heard of her would prove nothing.
+  await eventually('the other node knows her dataset', async () => {
+    return (await otherNode.ask({ method: 'GET', path: `/api/datasets/${her('datasets')}` })).status !== 404;
+  });
+});
+
+afterAll(async () => {
+  await endAllPrograms();
+  scratch.remove();
+});
+
+async function addRareThings(): Promise<void> {
+  const post = <T = Made>(path: string, body: object = {}) => ada.send<T>('POST', `/api/${path}`, body);
+  await post(`libraries/${her('libraries')}/permissions`, {
+    action: 'set_permissions',
+    'access_ids[]': [her('roles')],
+  });
+  const inLibrary = await post(`folders/${her('folders')}/contents`, { from_hda_id: her('datasets') });
+  const run = {
+    tool_id: 'cat1',
+    history_id: her('histories'),
+    inputs: { input1: { src: 'hda', id: her('datasets') } },
+  };
+  const representation = {
+    class: 'GalaxyUserTool',
+    id: 'own-tool',
+    name: 'tool of ada',
+    version: '1',
+    container: 'busybox',
+    shell_command: 'true',
+    inputs: [],
+    outputs: [],
+  };
+  const headers = { 'tus-resumable': '1.0.0', 'upload-length': '9' };
+  const upload = await ada.ask({ method: 'POST', path: '/api/upload/resumable_upload', headers });
+  const build = { name: 'build of ada', 'len|type': 'text', 'len|value': 'chr1 9' };
+  await ada.send('PUT', `/api/users/${ada.account}/custom_builds/own`, build);
+  for (const kind of ['histories', 'workflows'])
+    await ada.send('PUT', `/api/${kind}/${her(kind)}/slug`, { new_slug: 'own' });
+  const things = {
+    'libraries/datasets': inLibrary.id,
+    [`${her('libraries')}/contents`]: inLibrary.id,
+    short_term_storage: (await post<{ task: Made }>(`histories/${her('histories')}/prepare_store_download`)).task.id,
+    tool_requests: (await post<{ tool_request_id: string }>('jobs', run)).tool_request_id,
+    unprivileged_tools: (await post<{ uuid: string }>('unprivileged_tools', { representation })).uuid,
+    resumable_upload: upload.headers.location?.split('/').at(-1) as string,
+    'workflows/download': her('workflows'),
+    'users/deleted': ada.account,
+    'quotas/deleted': her('quotas'),
+    custom_builds: 'own',
+    // An interactive tool needs a container. test/e2e/interactive.test.ts checks a running one.
+    entry_points: her('jobs'),
+    interactivetool: `ep/${her('jobs')}/0/`,
+    u: 'ada',
+    h: 'own',
+    w: 'own',
+    p: 'page-ada',
+    v: 'picture-ada',
+  };
+  for (const [thing, id] of Object.entries(things)) ada.things.set(thing, id);
+}
+
+/** Her id for a field of a query or body. A field whose name does not tell gets the id of `thing`. */
+function idFor(field: string, thing: string): string {
+  const named = ['user', 'job', 'workflow', 'invocation', 'folder'].find((kind) => field.startsWith(kind));
+  if (!/^(id|ids|content|.*_ids?)$/.test(field)) return 'text';
+  if (named) return her(`${named}s`);
+  if (/collection|hdca/.test(field)) return her('dataset_collections');
+  return her(/history_id/.test(field) ? 'histories' : /dataset|hda/.test(field) ? 'datasets' : thing);
+}
+
+function requestFor({ method, filled, documented }: (typeof routes)[number]): Asked {
+  const query = (documented ? forms.queryOf(documented, 'needed') : []).map(
+    (one) => `${one}=${idFor(one, 'datasets')}`,
+  );
+  const body = documented && forms.bodyOf(documented, new Seeded(1), (field) => idFor(field, 'datasets'));
+  const isUpload = filled.includes('resumable_upload/');
+  const tus = { 'tus-resumable': '1.0.0', 'upload-offset': '0', 'content-type': 'application/offset+octet-stream' };
+  return {
+    method,
+    path: `${filled}?${query.join('&')}`,
+    headers: isUpload ? tus : {},
+    body:
+      method === 'GET' || method === 'HEAD'
+        ? undefined
+        : /^\/api\/folders\/.*contents$/.test(filled)
+          ? { from_hda_id: her('datasets') }
+          : (body ?? {}),
+  };
+}
+
+/** Every GET route with her ids in its path, and each route without such an id with each of her ids in its query. */
+function reads(): Asked[] {
+  const fields = ['history_id', 'dataset_id', 'job_id', 'user_id', 'workflow_id', 'invocation_id', 'folder_ids'];
+  const things = ['histories', 'datasets', 'jobs', 'workflows', 'pages', 'visualizations', 'users'];
+  const queries = [
+    '',
+    'all=true&show_published=true&show_shared=true&view=detailed',
+    `ld_ids=${her('libraries/datasets')}`,
+    ...fields.map((field) => `${field}=${idFor(field, 'datasets')}`),
+    ...things.map((thing) => `id=${her(thing)}`),
+  ];
+  const tools = ['/api/tools/cat1/build', '/api/libraries/datasets/download/zip'].map((filled) => ({
+    filled,
+    ids: [],
+  }));
+  return [...routes.filter(({ method }) => method === 'GET'), ...tools].flatMap(({ filled, ids }) =>
+    (ids.length > 0 ? ['full=true&follow=true'] : queries).map((query) => ({
+      method: 'GET',
+      path: `${filled}?${query}`,
+    })),
+  );
+}
+
+async function leaks(client: Client, requests: readonly Asked[], secret = HER_TEXT): Promise<string[]> {
+  const found: string[] = [];
+  const queue = requests.values();
+  const work = async () => {
+    for (const request of queue) {
+      const { text, headers } = await client.ask(request);
+      const [leaked] = secret.exec(`${headers['content-disposition']} ${text}`) ?? [];
+      if (leaked) found.push(`${client.name} got "${leaked}" from ${nameOf(request)}`);
+    }
+  };
+  await Promise.all([work(), work(), work(), work()]);
+  return found;
+}
+
+it('every route with a path parameter is covered', () => {
+  const exempt = Object.values(NO_USER_IDS).flat();
+  const uncovered = routes.filter(({ path, ids }) => /[:*]/.test(path) && ids.length === 0);
+  expect(uncovered.filter(({ path }) => !exempt.some((prefix) => path.startsWith(prefix))).map(nameOf)).toEqual([]);
+  expect(exempt.filter((prefix) => !routes.some(({ path }) => path.startsWith(prefix)))).toEqual([]);
+});
+
+it('the owner herself finds her texts with these requests', async () => {
+  const requests = routes.filter(({ method, ids }) => method === 'GET' && ids.length > 0).map(requestFor);
+  expect((await leaks(ada, requests)).length).toBeGreaterThan(60);
+});
+
+it('her ids in a path are refused to a user at her node, a user at another node and a visitor', async () => {
+  const exempt = Object.values(NO_USER_IDS).flat();
+  const withIds = routes
+    .filter(({ path, ids }) => ids.length > 0 && !exempt.some((one) => path.startsWith(one)))
+    // Every user may choose among the node's roles, as in Galaxy.
+    .filter((route) => !/^(GET|HEAD) \/api\/roles\/:id$/.test(nameOf(route)));
+  const wrong: string[] = [];
+  for (const route of withIds) {
+    for (const client of [sameNode, otherNode, anonymous]) {
+      const { status, text } = await client.ask(requestFor(route));
+      // As in Galaxy, a task that a node does not know is pending.
+      const isRefused =
+        status === 403 || status === 404 || (route.path.startsWith('/api/tasks/') && /^$|PENDING/.test(text));
+      if (!isRefused || HER_TEXT.test(text))
+        wrong.push(`${client.name}: ${nameOf(route)}: ${status} ${text.slice(0, 120)}`);
+    }
+  }
+  expect(wrong).toEqual([]);
+  expect(withIds.length).toBeGreaterThan(300);
+});
+
+it('her ids in a body bring nothing into another account, and her ids in a query reveal nothing', async () => {
+  const [hda, hdca] = [her('datasets'), her('dataset_collections')];
+  const references = Object.entries({
+    hda,
+    hdca,
+    ldda: her('libraries/datasets'),
+    dce: her('dataset_collection_element'),
+  });
+  for (const person of [sameNode, otherNode]) {
+    const history_id = person.things.get('histories');
+    const bodies = [
+      { history_id: her('histories'), shared_workflow_id: her('workflows'), invocation_id: her('invocations') },
+      ...references
+        .map(([src, id]) => ({
+          history_id,
+          name: 'taken',
+          source: src,
+          content: id,
+          type: src === 'hdca' ? 'dataset_collection' : 'dataset',
+          source_content: [{ id, type: src === 'hdca' ? 'dataset_collection' : 'dataset' }],
+          target_history_ids: [history_id],
+          collection_type: 'list',
+          element_identifiers: [{ name: 'a', src, id }],
+          tool_id: 'cat1',
+          inputs_by: 'step_index',
+        }))
+        .flatMap((body) =>
+          ['input1', '0'].map((name) => ({ ...body, inputs: { [name]: body.element_identifiers[0] } })),
+        ),
+    ];
+    const requests: Asked[] = [];
+    // The other POST routes of a user end her key or close her history.
+    for (const route of routes.filter(({ method, path }) => method === 'POST' && !/\/users\/|archive$/.test(path))) {
+      const path = (await fill(person, route))?.path ?? route.filled;
+      for (const body of [requestFor(route).body, ...bodies]) requests.push({ method: 'POST', path, body });
+    }
+    expect(await leaks(person, requests)).toEqual([]);
+    expect(await person.get<Made[]>('/api/datasets')).not.toEqual([]);
+  }
+  for (const client of [sameNode, otherNode, anonymous]) expect(await leaks(client, reads())).toEqual([]);
+});
+
+it('sharing a result reveals nothing of the history that it came from', async () => {
+  const { id: history } = await ada.send<Made>('POST', '/api/histories', { name: 'public' });
+  const { outputs, jobs } = await ada.send<{ outputs: [Made]; jobs: [Made] }>('POST', '/api/tools', {
+    history_id: history,
+    tool_id: 'cat1',
+    inputs: { input1: { src: 'hda', id: her('datasets') } },
+  });
+  const contents = `/api/histories/${history}/contents`;
+  const copy = await ada.send<Made>('POST', contents, { source: 'hda', content: her('datasets') });
+  await ada.send('PUT', `${contents}/${copy.id}`, { name: 'renamed' });
+  await ada.send('PUT', `/api/histories/${history}/publish`, {});
+  const inPublic = reads().filter(({ path }) =>
+    [her('histories'), her('jobs'), her('datasets')].some((id) => path.includes(`/${id}`)),
+  );
+  for (const dataset of [her('datasets'), outputs[0].id, copy.id]) {
+    const requests = inPublic.map(({ method, path }) => ({
+      method,
+      path: path.replace(her('histories'), history).replace(her('jobs'), jobs[0].id).replace(her('datasets'), dataset),
+    }));
+    expect(await leaks(sameNode, requests, /\w+ of ada|ada@example/)).toEqual([]);
+  }
+  expect(await sameNode.get(`/api/datasets/${copy.id}`)).toMatchObject({ name: 'renamed' });
+});
+
+it('a restriction reaches a library copy at another node', async () => {
+  const original = otherNode.things.get('datasets');
+  const permit = (action: string) => otherNode.send('PUT', `/api/datasets/${original}/permissions`, { action });
+  const library = await ada.send<{ root_folder_id: string }>('POST', '/api/libraries', { name: 'open' });
+  const copy = await ada.send<Made>('POST', `/api/folders/${library.root_folder_id}/contents`, {
+    from_hda_id: original,
+  });
+  const status = async () => (await sameNode.ask({ method: 'GET', path: `/api/datasets/${copy.id}` })).status;
+  await permit('remove_restrictions');
+  expect(await status()).toBe(200);
+  await permit('make_private');
+  expect(await status()).toBe(403);
+});
+
+it('nothing of a purged user is served, not even to an administrator', async () => {
+  const root = await personAt(nodeOf('north'), 'root', { admin: true });
+  for (const kind of ['histories', 'pages', 'workflows', 'visualizations']) {
+    await ada.send('PUT', `/api/${kind}/${her(kind)}/publish`, {});
+  }
+  await ada.send('PATCH', `/api/libraries/datasets/${her('libraries/datasets')}`, { name: 'kept' });
+  const pageStatus = async () => (await otherNode.ask({ method: 'GET', path: `/api/pages/${her('pages')}` })).status;
+  await eventually('the other node serves her page', async () => (await pageStatus()) === 200);
+  await root.send('DELETE', `/api/users/${ada.account}`, {});
+  await root.send('DELETE', `/api/users/${ada.account}`, { purge: true });
+  await eventually('the other node knows of the purge', async () => (await pageStatus()) === 404);
+  // What she created as an administrator belongs to the institution and stays.
+  const personal = /(?<!news|library|role|group|quota) of ada|for ada|ada@example|(?<!"source":)"ada"/;
+  for (const client of [root, otherNode, anonymous]) expect(await leaks(client, reads(), personal)).toEqual([]);
+});
