@@ -173,7 +173,7 @@ export interface FetchItem {
   isDeferred?: boolean | undefined;
   /** No item that its user sees. */
   isHidden?: boolean | undefined;
-  /** The name of the file that was sent. */
+  /** The name of the file that was sent, or else the dataset's first name. */
   createdFrom?: string | undefined;
   /** What its bytes must be, as they come. */
   hashes?: FileHash[] | undefined;

@@ -72,7 +72,7 @@ export interface RunFetch {
   link?: Pick<LinkedFile, 'node' | 'nodeName'>;
   /** Nothing is fetched yet. */
   isDeferred?: boolean;
-  /** The name of the file that was sent. */
+  /** The name of the file that was sent, or else the dataset's first name. */
   createdFrom?: string;
   /** Where something goes that is none of the job's declared outputs. */
   place?: FetchPlace;

@@ -182,6 +182,11 @@ describe('the web client', () => {
     await page.getByText('Job Information').waitFor();
     await page.getByText('Command Line', { exact: true }).waitFor();
     await browser.screenshot('10-details');
+    // The client does not get what is kept for programs of version 0.1.0: repeated metrics, and the test tools.
+    const fromPage = (path: string) => page.evaluate(async (one) => (await fetch(one)).json(), path);
+    const metrics = (await fromPage(`/api/datasets/${id}/metrics`)) as { name: string }[];
+    expect(metrics.filter(({ name }) => name === 'runtime_seconds')).toHaveLength(1);
+    expect(await fromPage('/api/tool_panels/default')).not.toHaveProperty('test');
     expect(await page.evaluate('document.body.innerText')).not.toContain('[object Object]');
     await page.goto(`${url}/datasets/${uploaded}/details`);
     await page.getByText('file_count').waitFor();

@@ -14,9 +14,8 @@ import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { shape } from '../http/queries.js';
 import { entityIdParam, parse } from '../http/validation.js';
-import { itemSummary } from '../serializers/collection.js';
 import { datasetDetailed } from '../serializers/dataset.js';
-import { chooseKeys } from '../serializers/keys.js';
+import { chooseItemKeys } from '../serializers/item-keys.js';
 
 type Uses = 'histories' | 'datasets' | 'datatypes' | 'toolbox' | 'jobs';
 
@@ -46,7 +45,7 @@ export const convertedRoutes: Routes<Uses> = (app, deps) => {
     const known = (await conversions(deps, view, facts)).findLast(({ extension }) => extension === ext);
     const found = known ?? (await convert(deps, request, view, facts, { to: ext, job }));
     if (!histories.items.mayRead(request.caller, view, found.record)) throw datasetErrors('not-accessible');
-    return chooseKeys(itemSummary(found), () => datasetDetailed(found, datatypes, view.account), wanted, 'detailed');
+    return chooseItemKeys(found, () => datasetDetailed(found, datatypes, view.account), wanted, 'detailed');
   });
 };
 

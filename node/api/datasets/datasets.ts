@@ -18,12 +18,12 @@ import { filters, paging, shape } from '../http/queries.js';
 import { tagTexts } from '../http/tag-texts.js';
 import { sendText } from '../http/text.js';
 import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { classNameOf } from '../libraries/library-datasets.js';
-import { itemSummary } from '../serializers/collection.js';
 import { datasetDetailed } from '../serializers/dataset.js';
 import { extraFiles, hashesOf, inheritanceChain, storageDetails } from '../serializers/dataset-details.js';
+import { chooseItemKeys } from '../serializers/item-keys.js';
 import { jobMetrics, parametersDisplay, stateOf } from '../serializers/job.js';
-import { chooseKeys } from '../serializers/keys.js';
 import { copiedDataset } from '../serializers/library.js';
 import { longCollection } from '../serializers/long-collection.js';
 import { rawData } from './raw-data.js';
@@ -100,7 +100,7 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
     return new LongList(found.items, (item) => {
       const detailed = () =>
         item.kind === 'dataset' ? datasetDetailed(item, datatypes, account) : longCollection(collections, view, item);
-      return chooseKeys(itemSummary(item), detailed, query, 'summary');
+      return chooseItemKeys(item, detailed, { view: query.view, keys: query.keys && ['id', ...query.keys] }, 'summary');
     });
   });
 
@@ -134,7 +134,7 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
     if (query.data_type !== undefined) {
       throw apiErrors('not-implemented', { method: 'GET', path: `datasets with data_type=${query.data_type}` });
     }
-    return chooseKeys(itemSummary(found), () => datasetDetailed(found, datatypes, view.account), query, 'detailed');
+    return chooseItemKeys(found, () => datasetDetailed(found, datatypes, view.account), query, 'detailed');
   });
 
   app.put('/api/datasets/:id', async (request) => {
@@ -153,7 +153,7 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
 
   app.get('/api/datasets/:id/metrics', async (request) => {
     const { job } = (await facts(request)).facts;
-    return job === undefined ? [] : jobMetrics(job);
+    return job === undefined ? [] : jobMetrics(job, { distinct: isWebClient(request) });
   });
 
   app.get('/api/datasets/:id/parameters_display', async (request) => {

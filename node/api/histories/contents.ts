@@ -18,10 +18,10 @@ import { commaList, filters, paging, shape } from '../http/queries.js';
 import { tagTexts } from '../http/tag-texts.js';
 import { entityId, entityIdParam, flag, parse, parseEach } from '../http/validation.js';
 import { folderIdIn } from '../libraries/library-folders.js';
-import { itemSummary } from '../serializers/collection.js';
 import { datasetClosed, datasetDetailed } from '../serializers/dataset.js';
 import { extraFiles } from '../serializers/dataset-details.js';
-import { chooseKeys, type Wanted } from '../serializers/keys.js';
+import { chooseItemKeys } from '../serializers/item-keys.js';
+import type { Wanted } from '../serializers/keys.js';
 import { longCollection } from '../serializers/long-collection.js';
 import { provenanceOf } from '../serializers/provenance.js';
 
@@ -105,9 +105,11 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     await histories.catchUp(view, [record]);
     const found = await datasets.longPage(view, record.id, coreQuery(query, only));
     const isDetailed = detailChooser(query, deps.clock.now());
+    // In this list Galaxy adds `keys` to the summary, where other routes send the keys alone.
+    const wanted = query.keys === undefined ? query : { view: query.view ?? 'summary', keys: query.keys };
     const answers = new LongList(found.items, (item) => {
       const isClosed = item.kind === 'dataset' && !histories.items.mayRead(request.caller, view, item.record);
-      return isClosed ? datasetClosed(item) : answerItem(deps, view, item, query, isDetailed(item));
+      return isClosed ? datasetClosed(item) : answerItem(deps, view, item, wanted, isDetailed(item));
     });
     return { found, answers };
   };
@@ -272,7 +274,7 @@ export function answerItem(
       ? datasetDetailed(item, deps.datatypes, view.account)
       : longCollection(deps.collections, view, item);
   if (full && wanted.keys === undefined && wanted.view === undefined) return detailed();
-  return chooseKeys(itemSummary(item), detailed, wanted, 'summary');
+  return chooseItemKeys(item, detailed, wanted, 'summary');
 }
 
 /**

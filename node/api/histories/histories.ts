@@ -16,7 +16,7 @@ import { historyDetailed, historySummary, historyWithoutIds } from '../serialize
 import { wantsIds } from '../serializers/history-answer.js';
 import { chooseKeys, type Wanted } from '../serializers/keys.js';
 import { type ImportUses, importArchive, requireSource, storeBody } from './history-import.js';
-import { historyReply } from './history-reply.js';
+import { historyReply, ownerField } from './history-reply.js';
 
 const listQuery = z.object({
   ...filters,
@@ -59,18 +59,20 @@ const batch = z.object({ ids: z.array(entityId).min(1).max(1000), purge: flag.op
 export const historyRoutes: Routes<ImportUses> = (app, deps) => {
   const { histories } = deps;
   const answer = historyReply(histories);
-  const shaped = async (found: readonly OwnedHistory[], wanted: Wanted) => {
+  const shaped = async (request: FastifyRequest, found: readonly OwnedHistory[], wanted: Wanted) => {
     await histories.catchUpAll(found);
     const detailed = wantsIds(wanted, 'summary') ? historyDetailed : historyWithoutIds;
     return found.map(({ view, record: { id } }) => {
       const record = histories.own(view, id);
       const stats = histories.stats(view, record);
       const summary = { ...historySummary(record, stats), username: ownerName(view) };
-      return chooseKeys(summary, () => detailed(view, record, stats), wanted, 'summary');
+      const owner = ownerField(request, view);
+      return chooseKeys(summary, () => Object.assign(detailed(view, record, stats), { owner }), wanted, 'summary');
     });
   };
-  const allDetailed = (view: AccountView, records: readonly HistoryRecord[]) =>
+  const allDetailed = (request: FastifyRequest, view: AccountView, records: readonly HistoryRecord[]) =>
     shaped(
+      request,
       records.map((record) => ({ account: view.account, view, record })),
       { view: 'detailed' },
     );
@@ -97,14 +99,14 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const wanted = coreQuery(query);
     const found = await listFor(request, query, wanted);
     reply.header('total_matches', found.total);
-    return shaped(found.histories, query);
+    return shaped(request, found.histories, query);
   });
 
   app.get('/api/histories/published', async (request, reply) => {
     const query = parse(listQuery, request.query);
     const found = await histories.published(coreQuery(query), request.caller);
     reply.header('total_matches', found.total);
-    return shaped(found.histories, query);
+    return shaped(request, found.histories, query);
   });
 
   app.get('/api/histories/shared_with_me', async (request, reply) => {
@@ -112,14 +114,14 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const query = parse(listQuery, request.query);
     const found = await histories.sharedWith(account, coreQuery(query));
     reply.header('total_matches', found.total);
-    return shaped(found.histories, query);
+    return shaped(request, found.histories, query);
   });
 
   app.get('/api/histories/deleted', async (request) => {
     const { view } = requireAccount(request);
     const query = parse(listQuery, request.query);
     const found = await own(histories, view, { ...coreQuery(query), deleted: true });
-    return shaped(found.histories, query);
+    return shaped(request, found.histories, query);
   });
 
   app.get('/api/histories/archived', async (request) => {
@@ -127,7 +129,7 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const query = parse(listQuery, request.query);
     const wanted = coreQuery(query);
     const archivedOnly = { ...wanted, q: [...(wanted.q ?? []), 'archived'], qv: [...(wanted.qv ?? []), 'true'] };
-    return shaped((await own(histories, view, archivedOnly)).histories, query);
+    return shaped(request, (await own(histories, view, archivedOnly)).histories, query);
   });
 
   // The client asks this on its sign-in page too.
@@ -180,13 +182,13 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const { account, view } = requireAccount(request);
     const { ids, purge } = parse(batch, request.body);
     const records = await histories.deleteAll(account, ids, { purge: purge ?? false });
-    return allDetailed(view, records);
+    return allDetailed(request, view, records);
   });
 
   app.put('/api/histories/batch/undelete', async (request) => {
     const { account, view } = requireAccount(request);
     const records = await histories.undeleteAll(account, parse(batch, request.body).ids);
-    return allDetailed(view, records);
+    return allDetailed(request, view, records);
   });
 
   app.post('/api/histories/deleted/:id/undelete', async (request, reply) => {

@@ -8,7 +8,7 @@ import { requireHistory } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { entityId, parse } from '../http/validation.js';
 import { historyWithoutIds } from '../serializers/history.js';
-import { historyReply } from './history-reply.js';
+import { historyReply, ownerField } from './history-reply.js';
 
 const pollQuery = z.object({ since: z.string().max(100).optional() });
 const chosen = z.object({ id: entityId });
@@ -34,7 +34,7 @@ export const historyLegacyRoutes: Routes<'histories'> = (app, { histories }) => 
     if (!isPageOpen || view.nextHid(record.id) - 1 <= POLLED_IDS_MAX) return answer(reply, view, record);
     // Galaxy's client never reads the ids.
     const now = histories.own(view, record.id);
-    return historyWithoutIds(view, now, histories.stats(view, now));
+    return { ...historyWithoutIds(view, now, histories.stats(view, now)), owner: ownerField(request, view) };
   });
 
   app.get('/history/create_new_current', async (request, reply) => {

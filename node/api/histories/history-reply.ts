@@ -1,7 +1,8 @@
 /** How routes answer with one history. */
-import type { FastifyReply } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
 import type { Histories } from '../../data/histories/histories.js';
+import { isWebClient } from '../http/web-client.js';
 import { historyJson } from '../serializers/history-answer.js';
 import type { Wanted } from '../serializers/keys.js';
 
@@ -12,12 +13,17 @@ export type HistoryReply = (
   wanted?: Wanted,
 ) => Promise<Buffer>;
 
+/** A history's `owner` says whether it is the caller's. The web client would show "true" or "false" as the author's name. */
+export function ownerField(request: FastifyRequest, view: AccountView): boolean | undefined {
+  return isWebClient(request) ? undefined : view.account === request.caller.account;
+}
+
 export function historyReply(histories: Pick<Histories, 'catchUp' | 'own' | 'stats'>): HistoryReply {
   return async (reply, view, record, wanted = {}) => {
     await histories.catchUp(view, [record]);
     // It may have changed meanwhile, and a client must not get the old name with the new time.
     const now = histories.own(view, record.id);
-    const json = historyJson(view, now, histories.stats(view, now), wanted);
+    const json = historyJson(view, now, histories.stats(view, now), wanted, ownerField(reply.request, view));
     reply.type('application/json; charset=utf-8');
     return json;
   };

@@ -140,7 +140,6 @@ const BY_CODE: Record<string, { status: number; code: number }> = {
   'api/cannot-run-as': { status: 403, code: 400001 },
   'api/bad-run-as': { status: 400, code: 400002 },
   'histories/bad-slug': { status: 400, code: 400004 },
-  'histories/slug-taken': { status: 400, code: 400006 },
   'pages/bad-slug': { status: 400, code: 400004 },
   'pages/slug-taken': { status: 400, code: 400006 },
 };

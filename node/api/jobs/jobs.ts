@@ -17,6 +17,7 @@ import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { jsonField } from '../http/form-body.js';
 import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import {
   inputList,
   type JobFacts,
@@ -138,7 +139,9 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     ];
   });
 
-  app.get('/api/jobs/:id/metrics', async (request) => jobMetrics((await facts(request)).record));
+  app.get('/api/jobs/:id/metrics', async (request) =>
+    jobMetrics((await facts(request)).record, { distinct: isWebClient(request) }),
+  );
 
   app.get('/api/jobs/:id/parameters_display', async (request) => {
     const { view, record } = await facts(request);

@@ -14,8 +14,15 @@ export function wantsIds({ view, keys }: Wanted, usual: 'summary' | 'detailed'):
   return named !== 'summary' || (keys?.includes('state_ids') ?? false);
 }
 
-export function historyJson(view: AccountView, record: HistoryRecord, stats: HistoryStats, wanted: Wanted): Buffer {
-  const detailed = () => historyWithoutIds(view, record, stats);
+/** `owner` is the value of the field of that name, which is left out when undefined. */
+export function historyJson(
+  view: AccountView,
+  record: HistoryRecord,
+  stats: HistoryStats,
+  wanted: Wanted,
+  owner?: boolean,
+): Buffer {
+  const detailed = () => Object.assign(historyWithoutIds(view, record, stats), { owner });
   const rest = JSON.stringify(chooseKeys(historySummary(record, stats), detailed, wanted, 'detailed'));
   if (!wantsIds(wanted, 'detailed')) return Buffer.from(rest);
   const pieces: Buffer[] = [];

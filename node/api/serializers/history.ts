@@ -48,14 +48,16 @@ export function historySummary(record: HistoryRecord, stats: HistoryStats): Hist
   };
 }
 
+/** `reader` is the account that asks. */
 export function historyDetailed(
   view: AccountView,
   record: HistoryRecord,
   stats: HistoryStats,
-): HistoryDetailed & ClientHistory {
+  reader?: string,
+): HistoryDetailed & ClientHistory & { owner: boolean } {
   const ids: Partial<Record<string, string[]>> = stats.ids;
   const byState = Object.fromEntries(Object.keys(stats.states).map((state) => [state, ids[state] ?? []]));
-  return { ...historyWithoutIds(view, record, stats), state_ids: byState };
+  return { ...historyWithoutIds(view, record, stats), state_ids: byState, owner: view.account === reader };
 }
 
 export function historyWithoutIds(

@@ -229,7 +229,11 @@ const METRIC_TITLES: Record<string, string> = {
   external_id: 'Job in the Batch System',
 };
 
-export function jobMetrics(record: JobRecord): components['schemas']['JobMetricCollection'] {
+/**
+ * The start, the end and the runtime are listed twice, as in version 0.1.0: formatted for people, then as plain numbers
+ * under their own names. `distinct` leaves out the second form, for tables and sums.
+ */
+export function jobMetrics(record: JobRecord, { distinct = false } = {}): components['schemas']['JobMetricCollection'] {
   const { outcome } = record;
   const metrics: components['schemas']['JobMetric'][] = [];
   const add = (name: string, title: string, value: string, raw: JsonValue) =>
@@ -241,8 +245,8 @@ export function jobMetrics(record: JobRecord): components['schemas']['JobMetricC
     add('runtime_seconds', 'Job Runtime (Wall Clock)', `${seconds.toFixed(1)} seconds`, seconds);
   }
   for (const [name, value] of Object.entries(outcome?.metrics ?? {})) {
-    const isTold = metrics.some((one) => one.name === name);
-    if (isTold || value === null || typeof value === 'object') continue;
+    const isRepeated = metrics.some((one) => one.name === name);
+    if ((distinct && isRepeated) || value === null || typeof value === 'object') continue;
     add(name, METRIC_TITLES[name] ?? name, String(value), value);
   }
   return metrics;

@@ -3,18 +3,21 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { LACKING_SECTION } from '../../toolbox/requirements/requirement-shown.js';
 import type { Tool, Toolbox } from '../../toolbox/tool.js';
 
+/** The section is hidden from people. Programs still find it in the panel, as in version 0.1.0. */
+const TEST_SECTION = 'test';
+
 /** `GET /api/tools` : sections with their tools in them. */
-export function sectionsWithTools(toolbox: Toolbox, isAdmin = false): JsonObject[] {
-  return visibleSections(toolbox, isAdmin).map(({ id, name, tools }) => ({
+export function sectionsWithTools(toolbox: Toolbox, isAdmin = false, withTestTools = false): JsonObject[] {
+  return visibleSections(toolbox, isAdmin, withTestTools).map(({ id, name, tools }) => ({
     ...sectionHead(id, name),
     elems: tools.map((tool) => toolbox.describe(tool, { ioDetails: false, linkDetails: true })),
   }));
 }
 
 /** `GET /api/tool_panels/default`: sections by id, with the ids of their tools. */
-export function panelView(toolbox: Toolbox, isAdmin = false): JsonObject {
+export function panelView(toolbox: Toolbox, isAdmin = false, withTestTools = false): JsonObject {
   return Object.fromEntries(
-    visibleSections(toolbox, isAdmin).map(({ id, name, tools }) => [
+    visibleSections(toolbox, isAdmin, withTestTools).map(({ id, name, tools }) => [
       id,
       { ...sectionHead(id, name), tools: tools.map((tool) => tool.id) },
     ]),
@@ -32,11 +35,11 @@ interface ShownSection {
 }
 
 /** What can run stands in its section, and what lacks a program here after all of them. */
-function visibleSections(toolbox: Toolbox, isAdmin: boolean): ShownSection[] {
+function visibleSections(toolbox: Toolbox, isAdmin: boolean, withTestTools: boolean): ShownSection[] {
   const lacking: Tool[] = [];
   const sections = toolbox
     .sections()
-    .filter(({ hidden }) => !hidden)
+    .filter(({ id, hidden }) => !hidden || (withTestTools && id === TEST_SECTION))
     .map(({ id, name, tools }): ShownSection => {
       const shown = tools.flatMap((toolId) => toolbox.tool(toolId) ?? []).filter((tool) => isListed(tool, isAdmin));
       const runs = shown.filter((tool) => toolbox.lacks?.(tool) === undefined);

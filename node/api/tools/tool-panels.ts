@@ -1,6 +1,7 @@
 /** /api/tool_panels: there is one view to choose, the toolbox's own sections. */
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { isWebClient } from '../http/web-client.js';
 import { panelView } from '../serializers/tool-panel.js';
 
 const DEFAULT_VIEW = {
@@ -21,6 +22,6 @@ export const toolPanelRoutes: Routes<'toolbox'> = (app, { toolbox }) => {
     const { view } = request.params as { view: string };
     if (NEVER_FILLED.has(view)) return {};
     if (view !== 'default') throw apiErrors('not-found', { what: 'tool panel view', id: view });
-    return panelView(toolbox, request.caller.admin);
+    return panelView(toolbox, request.caller.admin, !isWebClient(request));
   });
 };

@@ -19,6 +19,7 @@ import { jsonField, readForm, releaseAll } from '../http/form-body.js';
 import { LongList } from '../http/long-json.js';
 import { isKnown } from '../http/ranges.js';
 import { entityId, flag, parse } from '../http/validation.js';
+import { isWebClient } from '../http/web-client.js';
 import { datasetDetailed, namedOutput } from '../serializers/dataset.js';
 import { jobSummary } from '../serializers/job.js';
 import { longCollection } from '../serializers/long-collection.js';
@@ -109,7 +110,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
         .filter((tool) => wanted.includes(lineageKey(tool)) || (isShort && shortToolId(tool.id) === wanted[0]))
         .map(describe);
     }
-    if (query.in_panel ?? true) return sectionsWithTools(toolbox, request.caller.admin);
+    if (query.in_panel ?? true) return sectionsWithTools(toolbox, request.caller.admin, !isWebClient(request));
     // The client's own list, which it shows to users beside the panel.
     const { via, admin } = request.caller;
     const unseen = (via === 'session' || via === 'visitor') && !admin ? testToolIds(toolbox) : new Set<string>();

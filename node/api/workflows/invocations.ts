@@ -180,7 +180,7 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
           const job = one.view.get('job', id);
           if (job === undefined) return [];
           const place = { job_id: id, tool_id: job.tool, step_index: index, step_label: step.label ?? null };
-          return jobMetrics(job).map((metric) => ({ ...metric, ...place }));
+          return jobMetrics(job, { distinct: true }).map((metric) => ({ ...metric, ...place }));
         }),
       ),
     ),

@@ -49,6 +49,11 @@ export const historyErrors = defineErrors('histories', {
     say: 'The address "{slug}" cannot be used.',
     mend: 'Use lower-case letters, digits and single hyphens.',
   },
+  'slug-conflict': {
+    kind: 'conflict',
+    say: 'The address "{slug}" is used by another {kind} of yours.',
+    mend: 'Choose another.',
+  },
   'slug-taken': {
     kind: 'conflict',
     say: 'The address "{slug}" is used by another of your histories.',

@@ -164,6 +164,10 @@ export class ShownThings<K extends ShownKind> {
     const { view } = await this.deps.log.append(account, (now) => {
       const record = now.get(this.kind, id) as (ShownRecord & { title?: string; name?: string }) | undefined;
       if (record === undefined) throw this.errors.notFound(id);
+      // Galaxy reports a conflict here, but a bad request when a taken slug comes with a new or edited item.
+      if (change.slug && slugsBeside(now, this.kind, id).has(change.slug)) {
+        throw historyErrors('slug-conflict', { slug: change.slug, kind: this.kind });
+      }
       const fields = this.fields(now, record, record.title ?? record.name ?? '', change, Boolean(people?.length));
       return [
         ...(Object.keys(fields).length > 0 ? [{ type: `${this.kind}.updated`, payload: { ...fields, id } }] : []),

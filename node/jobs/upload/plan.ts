@@ -63,7 +63,8 @@ export async function resolveUpload(
       extension: extensions[index] as string,
       source,
       ...(isDeferred[index] ? { isDeferred: true } : {}),
-      ...(item.source.kind === 'upload' && own ? { createdFrom: own } : {}),
+      // Pasted and downloaded data has no file name. Programs of version 0.1.0 expect the dataset's name in its place.
+      ...(name ? { createdFrom: own || name } : {}),
       ...(isLinked[index] ? { link: { node: identity.peerId, nodeName: identity.name.slice(0, 255) } } : {}),
       ...(place ? { place: placeOf(place, name) } : {}),
       ...(more.length > 0 ? { extra: more } : {}),

@@ -249,10 +249,7 @@ it('the link of a shared history leads to it, and says so when there is none', a
     status: 302,
     headers: { location: `/published/history?id=${history}` },
   });
-  // The client shows `owner` as the author, and the public name where there is none.
-  const { body } = await bob.get(`/api/histories/${history}`);
-  expect(body).toMatchObject({ username: 'ana' });
-  expect(body).not.toHaveProperty('owner');
+  expect((await bob.get(`/api/histories/${history}`)).body).toMatchObject({ username: 'ana' });
 });
 
 it('a failed dataset tells the reason that the tool gave', async () => {

@@ -90,7 +90,7 @@ describe.each(KINDS)('$path', ({ path, letter, page, made, shown }) => {
     const other = (await ana.post(path, { ...made, title: 'Other' })).body.id;
     await ana.put(`${url}/publish`);
     expect((await ana.put(`${url}/slug`, { new_slug: 'mine' })).status).toBe(204);
-    expect((await ana.put(`${path}/${other}/slug`, { new_slug: 'mine' })).status).toBeGreaterThanOrEqual(400);
+    expect((await ana.put(`${path}/${other}/slug`, { new_slug: 'mine' })).status).toBe(409);
     expect((await ana.put(`${url}/slug`, { new_slug: 'Not So' })).status).toBe(400);
     expect((await ana.get(`${url}/sharing`)).body).toMatchObject({ username_and_slug: `u/ana/${letter}/mine` });
     for (const answer of [

@@ -562,6 +562,7 @@ it('pasted text becomes a dataset, with the wishes for its lines', async () => {
   expect(made.body.outputs).toMatchObject([{ name: 'Pasted Entry', state: 'ok' }]);
   expect(jobs.fetched[0]?.items[0]).toEqual({
     name: 'Pasted Entry',
+    createdFrom: 'Pasted Entry',
     extension: 'auto',
     genomeBuild: 'hg19',
     toPosixLines: true,

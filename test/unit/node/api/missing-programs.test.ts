@@ -58,13 +58,16 @@ it('it is listed apart, its form opens, both say why, and a run is refused in th
   const apart = { id: 'not_installed', name: 'Not installed on this node' };
   expect((await ana.get('/api/tools')).body).toMatchObject([
     { id: 'a', elems: [{ id: 'runs' }] },
+    { id: 'test', elems: [{ id: 'trial' }] },
     { ...apart, elems: [{ id: 'it', description }] },
   ]);
   expect((await ana.get('/api/tool_panels/default')).body).toMatchObject({
     a: { tools: ['runs'] },
     not_installed: { ...apart, tools: ['it'] },
   });
-  // A script may run the tools for tests, which no panel shows.
+  // A script may run the tools for tests, which the web client's panel does not show.
+  const inClient = await api.anonymous.get('/api/tools', { 'sec-fetch-site': 'same-origin' });
+  expect(inClient.body).toMatchObject([{ id: 'a' }, apart]);
   const list = (await ana.get('/api/tools?in_panel=False')).body;
   expect(list).toMatchObject([{ id: 'it', description, panel_section_id: apart.id }, { id: 'runs' }, { id: 'trial' }]);
   const form = (await ana.get(`/api/tools/it/build?history_id=${history}`)).body;
