@@ -1,0 +1,91 @@
+/** Reduces a response to what a program relies on, and finds the changes that would break such a program. */
+
+/** Field paths, such as `.tags[]`, with the types that were seen there. The path of the whole body is empty. */
+export type Shape = Map<string, Set<string>>;
+
+export interface Outcome {
+  status: number;
+  shape: Shape;
+  /** Whether the response has text that the owner never shared. A list denies access by omission, not by its status. */
+  showsPrivateText: boolean;
+}
+
+/** The scenario puts this word into the names and contents of what the owner does not share. */
+const PRIVATE_TEXT = 'confidential';
+const DENIED = [401, 403, 404];
+const GENERATED_KEY = /[0-9a-f]{12}/;
+
+export function outcomeOf(status: number, contentType: string | undefined, text: string): Outcome {
+  const isJson = text !== '' && contentType?.includes('json');
+  const mediaType = contentType?.split(';')[0] ?? 'null';
+  return {
+    status,
+    shape: isJson ? shapeOf(JSON.parse(text)) : new Map([['', new Set([mediaType])]]),
+    showsPrivateText: text.includes(PRIVATE_TEXT),
+  };
+}
+
+function shapeOf(value: unknown, path = '', shape: Shape = new Map()): Shape {
+  const type = value === null ? 'null' : Array.isArray(value) ? 'array' : typeof value;
+  shape.set(path, (shape.get(path) ?? new Set<string>()).add(type));
+  if (Array.isArray(value)) {
+    for (const [index, element] of value.entries()) shapeOf(element, `${path}[${kindAt(value, index)}]`, shape);
+  } else if (type === 'object') {
+    for (const [key, field] of Object.entries(value as object)) {
+      shapeOf(field, `${path}.${GENERATED_KEY.test(key) ? '*' : key}`, shape);
+    }
+  }
+  return shape;
+}
+
+type Element = { history_content_type?: string; plugin?: string; name?: string } | null;
+
+/**
+ * The elements of a list share one path, unless they are of different kinds: a collection's field must not stand in for
+ * a dataset's, and each job metric is a field in its own right.
+ */
+function kindAt(list: Element[], index: number): string {
+  const { history_content_type: contentType, plugin, name } = list[index] ?? {};
+  if (plugin === undefined || name === undefined) return contentType ?? '';
+  const earlier = list.slice(0, index).filter((other) => other?.name === name).length;
+  return earlier === 0 ? name : `${name}#${earlier + 1}`;
+}
+
+/** New fields, a value where there was null, and a request that is no longer refused as invalid break no program. */
+export function breakingChanges(recorded: Outcome, current: Outcome, mayReadPrivateText: boolean): string[] {
+  const statuses = `${recorded.status} became ${current.status}`;
+  if (DENIED.includes(recorded.status) && current.status < 400) return [`denied access is allowed: ${statuses}`];
+  if (current.showsPrivateText && !recorded.showsPrivateText && !mayReadPrivateText) return ['private text is shown'];
+  if (recorded.status === current.status) return shapeChanges(recorded.shape, current.shape);
+  const isImprovement = recorded.status >= 500 || (recorded.status === 400 && current.status < 400);
+  return isImprovement ? [] : [`status ${statuses}`];
+}
+
+function shapeChanges(recorded: Shape, current: Shape): string[] {
+  const changes = new Map<string, string>();
+  for (const [path, before] of recorded) {
+    // A parent precedes its fields, and its change explains theirs.
+    if ([...changes.keys()].some((parent) => path.startsWith(`${parent}.`) || path.startsWith(`${parent}[`))) continue;
+    const now = current.get(path) ?? ofAnyKind(current, path);
+    if (now === undefined) changes.set(path, 'is missing');
+    else if (typesOf(before) !== 'null' && typesOf(before) !== typesOf(now)) {
+      changes.set(path, `was ${typesOf(before)} and is ${typesOf(now)}`);
+    }
+  }
+  return Array.from(changes, ([path, change]) => `${path || 'the body'} ${change}`);
+}
+
+/** Elements that did not state their kind in a release may do so now. */
+function ofAnyKind(shape: Shape, path: string): Set<string> | undefined {
+  const matching = [...shape].filter(([other]) => other.replaceAll(/\[\w+\]/g, '[]') === path);
+  return matching.length === 0 ? undefined : new Set(matching.flatMap(([, types]) => [...types]));
+}
+
+function typesOf(types: Set<string>): string {
+  return (
+    [...types]
+      .filter((type) => type !== 'null')
+      .sort()
+      .join('|') || 'null'
+  );
+}

@@ -1,0 +1,147 @@
+/** Sends steps to real processes of one version: a stand-alone node, and a coordinator with one member. */
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { DemoNetwork, PLACES } from '../../../bin/demo/network.js';
+import { Visitor } from '../../../bin/demo/visitor.js';
+import { type Answer, ApiClient } from '../../../bin/node-commands/api-client.js';
+import { callControl } from '../../../protocol/runtime/control.js';
+import { runProgram, runToEnd } from '../processes.js';
+import { readRecord } from '../releases/interface.js';
+import { eventually, passwordOf, startArguments } from '../stand-alone.js';
+import { type Outcome, outcomeOf } from './outcomes.js';
+import type { Step } from './steps.js';
+
+export const COORDINATOR_CALLERS = ['public', 'operator'];
+const VARIABLE = /\$(\w+)/g;
+
+export interface PlayerOptions {
+  folder: string;
+  /** The release whose requests are sent. Only options and commands that it has are used. */
+  release: string;
+  /** The built package that runs; this checkout by default. */
+  packageFolder?: string;
+}
+
+export class Player {
+  private readonly clients = new Map<string, () => ApiClient>();
+  private readonly variables = new Map<string, string>();
+
+  constructor(private readonly options: PlayerOptions) {}
+
+  /** The processes run until `endAllPrograms`. */
+  async start(): Promise<void> {
+    await Promise.all([this.startNode(), this.startNetwork()]);
+  }
+
+  /** The variables of a step that no earlier response has set. */
+  missingVariables({ path, body, headers }: Step): string[] {
+    const used = Array.from(`${path} ${body} ${headers}`.matchAll(VARIABLE), ([, name = '']) => name);
+    return used.filter((name) => !this.variables.has(name));
+  }
+
+  /** Returns the outcome for each caller. */
+  async play(step: Step): Promise<Map<string, Outcome>> {
+    const outcomes = new Map<string, Outcome>();
+    for (const caller of step.callers) {
+      const answer = await (step.until.length > 0 ? this.poll(caller, step) : this.send(caller, step));
+      outcomes.set(caller, outcomeOf(answer.status, answer.headers['content-type'], answer.body.toString()));
+      if (caller !== step.callers.at(-1)) continue;
+      for (const [variable, field] of step.saves) {
+        const value = fieldOf(answer, field);
+        if (value !== undefined) this.variables.set(variable, value);
+      }
+    }
+    return outcomes;
+  }
+
+  private poll(caller: string, step: Step): Promise<Answer> {
+    return eventually(step.text, async () => {
+      const answer = await this.send(caller, step);
+      if (step.until.every(([field, value]) => fieldOf(answer, field) === value)) return answer;
+      throw new Error(answer.body.toString());
+    });
+  }
+
+  private send(caller: string, { method, path, body, headers }: Step): Promise<Answer> {
+    const client = this.clients.get(caller)?.();
+    if (client === undefined) throw new Error(`There is no caller "${caller}".`);
+    const fill = (text: string) => text.replaceAll(VARIABLE, (_, name: string) => this.variables.get(name) ?? '');
+    const hasBody = body !== undefined && method !== 'GET';
+    return client.fetch(fill(path), {
+      method,
+      redirects: 0,
+      headers: {
+        origin: new URL(client.base).origin,
+        ...(hasBody ? { 'content-type': 'application/json' } : {}),
+        ...Object.fromEntries(headers.map(([name, value]) => [name, fill(value)])),
+      },
+      ...(hasBody ? { body: Buffer.from(fill(body)) } : {}),
+    });
+  }
+
+  private async startNode(): Promise<void> {
+    const { packageFolder } = this.options;
+    const folder = join(this.options.folder, 'node');
+    const args = startArguments({ folder, listen: '127.0.3.71', more: this.nodeSettings() });
+    const { url } = await runProgram('galaxy-node', args, { packageFolder }).ready;
+    // A new client for each request keeps no visitor's cookie.
+    this.clients.set('anonymous', () => new ApiClient(url));
+    for (const name of ['owner', 'other', 'admin']) {
+      const browser = new Visitor(url);
+      await browser.signUp(`${name}@example.org`, name, passwordOf(name));
+      const { id } = await browser.whoAmI();
+      const script = new ApiClient(url);
+      script.apiKey = await browser.api<string>(`/api/users/${id}/api_key`, {
+        method: 'POST',
+        headers: { origin: url },
+      });
+      this.variables.set(name, id);
+      this.clients.set(name, () => script);
+      if (name === 'owner') this.clients.set('session', () => browser);
+    }
+    const promote = ['user', 'create', '--admin', '--email', 'admin@example.org', '--password-stdin', '--data', folder];
+    const { code, stderr } = await runToEnd('galaxy-node', promote, {
+      packageFolder,
+      input: `${passwordOf('admin')}\n`,
+    });
+    if (code !== 0) throw new Error(stderr);
+  }
+
+  private nodeSettings(): string[] {
+    const files = join(this.options.folder, 'files');
+    mkdirSync(files, { recursive: true });
+    writeFileSync(join(files, 'a.txt'), 'text\n');
+    const settings = {
+      'tools.userTools': 'everyone',
+      'uploads.fileSources': JSON.stringify([{ id: 'files', label: 'Files', folder: files }]),
+    };
+    const known = readRecord(this.options.release, 'options');
+    return Object.entries(settings)
+      .filter(([option]) => `galaxy-node ${option}` in known)
+      .flatMap(([option, value]) => ['--set', `${option}=${value}`]);
+  }
+
+  private async startNetwork(): Promise<void> {
+    const { folder, packageFolder, release } = this.options;
+    const network = new DemoNetwork({ folder, logLevel: 'warn', port: 0, packageOf: () => packageFolder });
+    await Promise.all([network.startCoordinator(), network.startNode('member', PLACES.uppsala)]);
+    await network.join('member');
+    const operator = new ApiClient(network.networkUrl);
+    this.clients.set('operator', () => operator);
+    this.clients.set('public', () => new ApiClient(network.networkUrl));
+    if (!('galaxy-coordinator dashboard' in readRecord(release, 'commands'))) return;
+    const link = (await callControl(network.folderOf('coordinator'), 'dashboard-link', {})) as { url: string };
+    this.variables.set('secret', link.url.replace(/.*[#=/]/, ''));
+  }
+}
+
+/** `location` is the last part of that header. In an HTML page, a field is looked up in the embedded JSON. */
+function fieldOf(answer: Answer, field: string): string | undefined {
+  if (field === 'location') return answer.headers.location?.split('/').at(-1);
+  if (!answer.headers['content-type']?.includes('json')) {
+    return new RegExp(`"${field}":\\s*"([^"]+)"`).exec(answer.body.toString())?.[1];
+  }
+  let value: unknown = answer.json();
+  for (const key of field.split('.')) value = (value as Record<string, unknown> | undefined)?.[key];
+  return value == null ? undefined : String(value);
+}

@@ -1,0 +1,56 @@
+/**
+ * `node dist/test/support/replay/record.js [PACKAGE]`: sends the request scenario to a built release (this checkout by
+ * default), and records the outcomes in test/data/releases. The release's route table must be recorded already.
+ */
+import { readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+import { endAllPrograms, scratchFolder } from '../processes.js';
+import { Player } from './player.js';
+import { type Exchange, writeExchanges } from './records.js';
+import { coverageOf, routeOf, routesOf } from './routes.js';
+import { parseScenario, type Step } from './steps.js';
+
+const packageFolder = resolve(process.argv[2] ?? packageRoot());
+const { version: release } = JSON.parse(readFileSync(join(packageFolder, 'package.json'), 'utf8')) as {
+  version: string;
+};
+const scenario = parseScenario(readFileSync(join(packageRoot(), 'test/data/request-scenario.txt'), 'utf8'));
+const routes = routesOf(release);
+const scratch = scratchFolder();
+const exchanges: Exchange[] = [];
+
+function isServed(step: Step): boolean {
+  if (step.since === undefined) return routeOf(routes, step) !== undefined;
+  return release.localeCompare(step.since, 'en', { numeric: true }) >= 0;
+}
+
+try {
+  const player = new Player({ folder: scratch.path, release, packageFolder });
+  await player.start();
+  for (const step of scenario.filter(isServed)) {
+    const missing = player.missingVariables(step);
+    if (missing.length > 0) {
+      console.log(`skipped, because nothing set ${missing.join(', ')}: ${step.method} ${step.path}`);
+      continue;
+    }
+    const outcomes = await player.play(step);
+    for (const { status, shape } of outcomes.values()) {
+      const isOmitted = (path: string) => status < 400 && path !== '' && step.only?.test(path) === false;
+      for (const path of [...shape.keys()].filter(isOmitted)) shape.delete(path);
+    }
+    exchanges.push({ step, outcomes });
+  }
+} finally {
+  await endAllPrograms();
+  scratch.remove();
+}
+
+writeExchanges(release, exchanges);
+const { served, onlyRefused, notRequested } = coverageOf(release, exchanges);
+for (const route of onlyRefused) console.log(`only refused: ${route}`);
+for (const route of notRequested) console.log(`not requested: ${route}`);
+const requested = routes.length - notRequested.length;
+console.log(
+  `Version ${release} has ${routes.length} routes: ${requested} were requested, ${served.length} with success.`,
+);

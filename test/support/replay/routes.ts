@@ -1,0 +1,48 @@
+/** Relates steps to the route table of a release. */
+import { readRecord } from '../releases/interface.js';
+import { COORDINATOR_CALLERS } from './player.js';
+import type { Exchange } from './records.js';
+import type { Step } from './steps.js';
+
+/** The framework adds the other methods to routes by itself. */
+const METHODS = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
+
+export interface Route {
+  /** For example `GET galaxy-node /api/jobs/:id`. */
+  name: string;
+  pattern: RegExp;
+}
+
+/** Routes are sorted as the router tries them: fixed parts, then parameters, then wildcards. */
+export function routesOf(release: string): Route[] {
+  const rank = (name: string) => name.replaceAll(':id', '}').replaceAll('*', '~');
+  return Object.entries(readRecord(release, 'routes'))
+    .flatMap(([subject, methods]) => methods.filter((one) => METHODS.includes(one)).map((one) => `${one} ${subject}`))
+    .sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
+    .map((name) => {
+      const source = name.replaceAll('.', '\\.').replaceAll(':id', '[^/]+').replaceAll('*', '.*');
+      return { name, pattern: new RegExp(`^${source}$`) };
+    });
+}
+
+export function routeOf(routes: readonly Route[], { callers, method, path }: Step): string | undefined {
+  const program = callers.some((caller) => COORDINATOR_CALLERS.includes(caller)) ? 'galaxy-coordinator' : 'galaxy-node';
+  const request = `${method} ${program} ${path.split('?')[0]}`;
+  return routes.find(({ pattern }) => pattern.test(request))?.name;
+}
+
+/** Sorts a release's routes by the best response that was recorded for each. */
+export function coverageOf(release: string, exchanges: readonly Exchange[]) {
+  const routes = routesOf(release);
+  const reachedBy = (some: readonly Exchange[]) => new Set(some.map(({ step }) => routeOf(routes, step)));
+  const requested = reachedBy(exchanges);
+  const served = reachedBy(
+    exchanges.filter(({ outcomes }) => [...outcomes.values()].some(({ status }) => status < 400)),
+  );
+  const names = routes.map(({ name }) => name);
+  return {
+    served: names.filter((name) => served.has(name)),
+    onlyRefused: names.filter((name) => requested.has(name) && !served.has(name)),
+    notRequested: names.filter((name) => !requested.has(name)),
+  };
+}

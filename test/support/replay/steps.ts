@@ -1,0 +1,65 @@
+/** The line format of the request scenario and of a release's recorded requests. test/data/README.md describes it. */
+
+export interface Step {
+  /** The line that the step was parsed from. */
+  text: string;
+  callers: string[];
+  method: string;
+  path: string;
+  body: string | undefined;
+  /** Variables that are set from the last caller's response, each with the path of its field. */
+  saves: [variable: string, field: string][];
+  headers: [name: string, value: string][];
+  /** The request is repeated until these fields have these values. */
+  until: [field: string, value: string][];
+  /** Limits the recorded fields, where keys are data or depend on the machine. */
+  only: RegExp | undefined;
+  /** The first release that serves the request, where the route table does not show that. */
+  since: string | undefined;
+}
+
+/** The caller who is expected to succeed comes last, so that the others meet the state before her change. */
+const GROUPS: Record<string, string[]> = {
+  all: ['anonymous', 'other', 'admin', 'owner'],
+  users: ['anonymous', 'other', 'owner'],
+  admins: ['anonymous', 'other', 'admin'],
+  operators: ['public', 'operator'],
+};
+
+export function parseStep(text: string): Step {
+  const [request = '', ...clauses] = text.split(' | ');
+  const [callers, method, path, ...body] = request.split(' ');
+  const isKnown = (clause: string) => /^((save|header|until) [^=]+=|(only|since) )/.test(clause);
+  if (!callers || !method || !path || !clauses.every(isKnown)) throw new Error(`This line is not a step: ${text}`);
+  const argumentsOf = (keyword: string) =>
+    clauses.filter((clause) => clause.startsWith(`${keyword} `)).map((clause) => clause.slice(keyword.length + 1));
+  const pairsOf = (keyword: string) => argumentsOf(keyword).map((pair) => pair.split(/=(.*)/, 2) as [string, string]);
+  const [only] = argumentsOf('only');
+  return {
+    text,
+    callers: GROUPS[callers] ?? callers.split(','),
+    method,
+    path,
+    body: body.join(' ') || undefined,
+    saves: pairsOf('save'),
+    headers: pairsOf('header'),
+    until: pairsOf('until'),
+    only: only === undefined ? undefined : new RegExp(only),
+    since: argumentsOf('since')[0],
+  };
+}
+
+/** A scenario may also have comments, indented continuation lines, and alternatives such as `<GET|PUT>`. */
+export function parseScenario(text: string): Step[] {
+  const lines = text.replaceAll(/\n +/g, ' ').split('\n');
+  return lines
+    .filter((line) => line !== '' && !line.startsWith('#'))
+    .flatMap(expand)
+    .map(parseStep);
+}
+
+function expand(line: string): string[] {
+  const [group, choices] = /<([^<>]*)>/.exec(line) ?? [];
+  if (group === undefined || choices === undefined) return [line];
+  return choices.split('|').flatMap((choice) => expand(line.replace(group, () => choice.trim())));
+}
