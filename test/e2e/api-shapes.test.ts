@@ -45,7 +45,6 @@ const REFUSED: Record<string, string> = {
   'GET /api/histories/{history_id}/contents/{history_content_id}/metadata_file': 'a table has no such file',
   'GET /api/datasets/{dataset_id}/converted/{ext}': 'no table becomes a BAM',
   'GET /api/datasets/{dataset_id}/extra_files/raw/{filename}': 'a table has no such file',
-  'GET /ga4gh/drs/v1/objects/{object_id}': 'what is private is no DRS object',
   'GET /ga4gh/drs/v1/objects/{object_id}/access/{access_id}': 'an object says its address itself',
   'GET /api/genomes/{id}': 'no genome is installed',
   'GET /api/genomes/{id}/indexes': 'no genome is installed',
