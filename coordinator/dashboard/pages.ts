@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { FastifyInstance } from 'fastify';
 import type { DeletionStatus } from '../../protocol/deletion/deletion.js';
+import { contentPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { PeerRow } from '../members/peer.js';
 import type { RebuildStatus } from '../repository/rebuild.js';
@@ -37,7 +38,12 @@ const FILES = {
 } as const;
 
 /** Nothing but this page's own script, style and data; nobody may frame it. */
-const POLICY = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; frame-ancestors 'none'";
+const POLICY = contentPolicy({
+  'default-src': "'none'",
+  'style-src': "'self'",
+  'connect-src': "'self'",
+  'frame-ancestors': "'none'",
+});
 
 export function dashboardPages(deps: {
   listing: () => PeerListing;

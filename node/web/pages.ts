@@ -18,6 +18,8 @@ export interface ClientPage {
   network?: { url: string; account: string | null } | undefined;
 }
 
+export const SANITIZE_SCRIPT = '/static/galaxy-node/sanitize.js';
+export const CHARTS_SCRIPT = '/static/galaxy-node/charts.js';
 export const FOLLOW_SCRIPT = '/static/galaxy-node/follow.js';
 export const UPLOADS_SCRIPT = '/static/galaxy-node/uploads.js';
 export const SIGNED_IN_SCRIPT = '/static/galaxy-node/signed-in.js';
@@ -42,12 +44,19 @@ const hidden = [
   .map((part) => `${part}{display:none}`)
   .join('');
 
+/** The only inline scripts of the client's page. Its policy allows them by their hashes. */
+export function inlineScripts({ options, network }: ClientPage): { config: string; network?: string } {
+  const config = `config.set(${embedJson({ options, bootstrapped: {}, form_input_auto_focus: false })});`;
+  return network === undefined ? { config } : { config, network: `window.galaxyNetwork=${embedJson(network)};` };
+}
+
 /** The one page of every client route. The client reads its root from the `index` link. */
-export function clientPage({ title, options, scripts = [], network, hasInteractiveTools }: ClientPage): string {
-  const config = embedJson({ options, bootstrapped: {}, form_input_auto_focus: false });
+export function clientPage(page: ClientPage): string {
+  const { title, scripts = [], hasInteractiveTools } = page;
+  const { config, network } = inlineScripts(page);
   const asset = (name: string) => `/static/dist/${name}?v=${CLIENT_ASSET.version}`;
-  const started = network === undefined ? '' : `<script>window.galaxyNetwork=${embedJson(network)};</script>`;
-  const own = [UPLOADS_SCRIPT, SIGNED_IN_SCRIPT, LANDING_SCRIPT];
+  const started = network === undefined ? '' : `<script>${network}</script>`;
+  const own = [SANITIZE_SCRIPT, CHARTS_SCRIPT, UPLOADS_SCRIPT, SIGNED_IN_SCRIPT, LANDING_SCRIPT];
   const paths = [...(network === undefined ? [] : [FOLLOW_SCRIPT]), ...own, ...scripts];
   const extra = started + paths.map((path) => `<script src="${escapeHtml(path)}"></script>`).join('');
   return `<!DOCTYPE html>
@@ -66,8 +75,19 @@ export function clientPage({ title, options, scripts = [], network, hasInteracti
 <noscript><p>Galaxy needs JavaScript.</p></noscript>
 ${extra}<script src="${asset('libs.bundled.js')}"></script>
 <script src="${asset('analysis.bundled.js')}"></script>
-<script>config.set(${config});</script>
+<script>${config}</script>
 </body>
+</html>
+`;
+}
+
+/** The frame of a Vega chart. Its script is inline, because a sandboxed frame's requests lack the gateway's routing cookie. */
+export function chartPage(script: string): string {
+  return `<!DOCTYPE html>
+<html lang="en">
+<head><meta charset="utf-8"><title>Chart</title>
+<style>body{margin:0;font:14px sans-serif}#chart{display:block;overflow-x:auto}</style></head>
+<body><div id="chart"></div><script>${script}</script></body>
 </html>
 `;
 }

@@ -2,10 +2,12 @@
  * The web door: the genuine Galaxy client, unmodified. One page for every route of it, its files, and a few pages of our
  * own around it. Where everybody must sign in, whoever has not gets the client's sign-in page.
  */
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import fastifyStatic from '@fastify/static';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { contentPolicy, POLICY_HEADER } from '../../protocol/runtime/http/content-policy.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
@@ -13,15 +15,20 @@ import { inBytes } from '../../protocol/runtime/text/amounts.js';
 import type { NodeOptions } from '../options.js';
 import { ClientKeeper, type ClientKeeperDeps, type ClientState, ownClientFolders } from './client-keeper.js';
 import {
+  CHARTS_SCRIPT,
+  chartPage,
   clientPage,
   FOLLOW_SCRIPT,
+  inlineScripts,
   LANDING_SCRIPT,
+  SANITIZE_SCRIPT,
   SIGNED_IN_SCRIPT,
   UPLOADS_SCRIPT,
   type Waiting,
   waitingPage,
   welcomePage,
 } from './pages.js';
+import { chartPolicy, clientPolicy, nodePagePolicy } from './policies.js';
 
 export interface WebDeps {
   clock: Clock;
@@ -65,6 +72,8 @@ const YEAR_MS = 365 * 24 * 3_600_000;
 const DAY_MS = 24 * 3_600_000;
 /** Path → file, of the node's own scripts and their styles. */
 const VERSIONED = {
+  [SANITIZE_SCRIPT]: 'sanitize.js',
+  [CHARTS_SCRIPT]: 'charts.js',
   [FOLLOW_SCRIPT]: 'follow.js',
   [UPLOADS_SCRIPT]: 'uploads.js',
   [SIGNED_IN_SCRIPT]: 'signed-in.js',
@@ -105,7 +114,9 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
     }
     const title = `Galaxy | ${deps.options.brand || deps.identity.name}`;
     const hasInteractiveTools = deps.options['interactive.enabled'];
-    html(reply, clientPage({ title, options: started, scripts: options.scripts ?? [], network, hasInteractiveTools }));
+    const page = { title, options: started, scripts: options.scripts ?? [], network, hasInteractiveTools };
+    reply.header(POLICY_HEADER, clientPolicy(Object.values(inlineScripts(page))));
+    html(reply, clientPage(page));
   };
 
   return {
@@ -136,6 +147,8 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
         const { name, '*': file } = request.params as { name: string; '*': string };
         const files = deps.visualizations?.files(name);
         if (files === undefined) return reply.callNotFound();
+        // The packages include demo pages, which would show a dataset without the sanitiser.
+        if (!file.endsWith('.js')) reply.header(POLICY_HEADER, contentPolicy({ 'script-src': "'none'" }));
         return reply
           .header('cache-control', 'public, no-cache')
           .header('vary', 'accept-encoding')
@@ -160,9 +173,14 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
           reply.header('cache-control', 'public, no-cache').sendFile(name, own),
         );
       }
+      app.get('/static/galaxy-node/chart', asFile, async (request, reply) => {
+        const script = await readFile(join(own, 'chart-frame.js'), 'utf8');
+        const { online } = request.query as { online?: unknown };
+        return html(reply.header(POLICY_HEADER, chartPolicy(script, online !== undefined)), chartPage(script));
+      });
       app.get('/node', asFile, (_request, reply) => {
         protect(reply);
-        reply.header('content-security-policy', nodePagePolicy(deps.networkUrl?.()));
+        reply.header(POLICY_HEADER, nodePagePolicy(deps.networkUrl?.()));
         return reply.header('cache-control', 'no-store').sendFile('node/index.html', own);
       });
       for (const path of ['/welcome', '/static/welcome.html']) {
@@ -189,15 +207,8 @@ function html(reply: FastifyReply, body: string): FastifyReply {
   return reply.header('cache-control', 'no-store').type('text/html; charset=utf-8').send(body);
 }
 
-/** The page /node has nothing but its own scripts and style. */
-function nodePagePolicy(networkUrl: string | undefined): string {
-  const network = networkUrl === undefined ? '' : ` ${new URL(networkUrl).origin}`;
-  const own = ['script-src', 'style-src', 'img-src', 'form-action', 'frame-ancestors'].map((name) => `${name} 'self'`);
-  return ["default-src 'none'", "base-uri 'none'", `connect-src 'self'${network}`, ...own].join('; ');
-}
-
 function protect(reply: FastifyReply): void {
-  reply.header('content-security-policy', "frame-ancestors 'self'").header('x-frame-options', 'SAMEORIGIN');
+  reply.header('x-frame-options', 'SAMEORIGIN');
 }
 
 /**

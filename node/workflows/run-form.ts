@@ -1,6 +1,7 @@
 /** What the client's form for starting a workflow shows of each step: choices of a history, and what is asked for. */
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
+import { inertText } from '../formats/markup/inert-text.js';
 import type { LoadedParameter } from '../toolbox/loaded.js';
 import { ParameterModels } from '../toolbox/parameters/parameter-model.js';
 import { givenOf } from '../toolbox/parameters/parameters.js';
@@ -30,7 +31,7 @@ function parameterOf({ type, label, state, annotation }: WorkflowStep, formats: 
   const common = {
     name: 'input',
     label: label ?? '',
-    help: annotation,
+    help: inertText(annotation),
     optional: state.optional === true,
     attributes: (typeof state.tag === 'string' ? { tag: state.tag } : {}) as Record<string, string>,
     spot: { file: 'workflow', line: 1 },

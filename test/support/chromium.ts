@@ -22,6 +22,8 @@ const FLAGS = [
   // Pages of others name servers of others: no test asks them.
   '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost',
 ];
+const NOTE_VIOLATIONS = `addEventListener('securitypolicyviolation', (event) =>
+  noteViolation([event.effectiveDirective, event.blockedURI, 'in', event.documentURI].join(' ')))`;
 /** Generous: two cores may be shared with a build. */
 export const PAGE_WAIT_MS = 150_000;
 
@@ -39,6 +41,8 @@ export interface Expected {
 
 export class TestBrowser {
   readonly problems: PageProblem[] = [];
+  /** What the Content-Security-Policy blocked. Entries that are still here at `close` fail the run. */
+  readonly violations: string[] = [];
 
   private constructor(
     readonly context: BrowserContext,
@@ -48,7 +52,7 @@ export class TestBrowser {
   ) {}
 
   /** `name` begins the file names of its screenshots. */
-  static async open(name: string): Promise<TestBrowser> {
+  static async open(name: string, { bypassCSP = false } = {}): Promise<TestBrowser> {
     // The shell is the same engine without a browser's own windows, and needs less processor time.
     const executablePath = programPath('chromium-headless-shell') ?? programPath('chromium');
     if (executablePath === undefined) throw new Error('chromium is not installed');
@@ -59,12 +63,15 @@ export class TestBrowser {
         headless: true,
         viewport: { width: 1400, height: 850 },
         acceptDownloads: true,
+        bypassCSP,
         args: FLAGS,
       });
       context.setDefaultTimeout(PAGE_WAIT_MS);
       context.setDefaultNavigationTimeout(PAGE_WAIT_MS);
       const page = context.pages()[0] ?? (await context.newPage());
       const browser = new TestBrowser(context, page, profile, name);
+      await context.exposeFunction('noteViolation', (what: string) => browser.violations.push(what));
+      await context.addInitScript(NOTE_VIOLATIONS);
       browser.listen(page);
       context.on('page', (opened) => browser.listen(opened));
       return browser;
@@ -87,6 +94,10 @@ export class TestBrowser {
   async close(): Promise<void> {
     await this.context.close();
     this.profile.remove();
+    const blocked = [...new Set(this.violations)];
+    // The failure is deferred, so that the caller still stops its servers.
+    if (blocked.length > 0)
+      void Promise.reject(new Error(`The Content-Security-Policy blocked:\n${blocked.join('\n')}`));
   }
 
   /** Into the folder GALAXY_SCREENSHOTS, or `galaxy-screenshots` under the temporary one. Returns the path. */

@@ -10,6 +10,7 @@ import type { DatasetChange } from '../../data/datasets/datasets.js';
 import type { DatasetFacts } from '../../data/datasets/facts.js';
 import { TERMINAL } from '../../data/datasets/job-state.js';
 import { RowReader } from '../../data/datasets/row-reader.js';
+import { originalText } from '../../formats/markup/inert-text.js';
 import { requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -38,10 +39,10 @@ const showQuery = z.object({
 
 /** What a client may change of a dataset, by any of Galaxy's names for it. */
 export const datasetChange = z.object({
-  name: z.string().min(1).max(1024).nullish(),
+  name: z.string().overwrite(originalText).min(1).max(1024).nullish(),
   annotation: z.string().max(65_535).nullish(),
-  info: z.string().max(4096).nullish(),
-  misc_info: z.string().max(4096).nullish(),
+  info: z.string().overwrite(originalText).max(4096).nullish(),
+  misc_info: z.string().overwrite(originalText).max(4096).nullish(),
   tags: tagTexts.nullish(),
   deleted: flag.optional(),
   purged: flag.optional(),

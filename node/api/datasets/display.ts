@@ -39,6 +39,8 @@ const SANDBOX = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src
 const INLINE =
   /^(text\/(plain|html|csv|tab-separated-values)|application\/(json|pdf|xml)|image\/(png|jpeg|gif|bmp|tiff|webp|svg\+xml)|text\/xml)/;
 const TEXTUAL = /^(text\/|application\/(json|xml|xhtml\+xml)|image\/svg\+xml)/;
+/** Our pages may load scripts and styles from this origin, so no dataset is served with such a type. */
+const SCRIPT_OR_STYLE = /(java|ecma|j|live)script|^text\/css/i;
 
 type Uses = 'histories' | 'datasets';
 
@@ -215,7 +217,7 @@ function notice(text: string, reply: FastifyReply): string {
 }
 
 function contentType(mimetype: string, raw: boolean): string {
-  if (raw && TEXTUAL.test(mimetype)) return 'text/plain; charset=utf-8';
+  if (SCRIPT_OR_STYLE.test(mimetype) || (raw && TEXTUAL.test(mimetype))) return 'text/plain; charset=utf-8';
   return TEXTUAL.test(mimetype) && !mimetype.includes('charset') ? `${mimetype}; charset=utf-8` : mimetype;
 }
 

@@ -5,6 +5,7 @@ import type { AccountView, HistoryRecord } from '../../../protocol/account/recor
 import type { HistoryChange, HistoryQuery } from '../../data/histories/histories.js';
 import { asksForSize } from '../../data/histories/selection.js';
 import type { OwnedHistory } from '../../data/sharing/owners.js';
+import { originalText } from '../../formats/markup/inert-text.js';
 import { closedSignal } from '../datasets/display.js';
 import { requireAccount, requireAdmin, requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
@@ -34,7 +35,7 @@ const listQuery = z.object({
 });
 
 const name = z.string().trim().max(255);
-const annotation = z.string().max(65_535).nullable();
+const annotation = z.string().overwrite(originalText).max(65_535).nullable();
 
 const creation = z.object({
   name: name.nullish(),

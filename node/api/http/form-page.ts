@@ -1,6 +1,7 @@
 /** Pages with a form that the client opens within its own, and leaves to the server. */
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
+import { contentPolicy, POLICY_HEADER } from '../../../protocol/runtime/http/content-policy.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 
 export function formPage(title: string, content: string): string {
@@ -18,8 +19,8 @@ ${content}</main>
 
 export function sendFormPage(reply: FastifyReply, page: string): FastifyReply {
   reply.header(
-    'content-security-policy',
-    "default-src 'none'; style-src 'self'; form-action 'self'; frame-ancestors 'self'",
+    POLICY_HEADER,
+    contentPolicy({ 'default-src': "'none'", 'script-src': "'none'", 'style-src': "'self'" }),
   );
   return reply.type('text/html; charset=utf-8').header('cache-control', 'no-store').send(page);
 }

@@ -7,6 +7,7 @@ import type { DatasetFacts } from '../../data/datasets/facts.js';
 import { isUpload } from '../../data/datasets/job-state.js';
 import { splitFields } from '../../formats/datatypes/columns.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { inertText } from '../../formats/markup/inert-text.js';
 import { hashesOf, sourcesOf } from './dataset-details.js';
 import { galaxyTime } from './time.js';
 
@@ -27,7 +28,7 @@ export function datasetSummary(facts: DatasetFacts): HDASummary {
     // One dataset, one association: nothing here shares a dataset under two ids.
     dataset_id: facts.id,
     hid: facts.hid,
-    name: record.name,
+    name: inertText(record.name),
     history_id: record.history,
     history_content_type: 'dataset',
     type: 'file',
@@ -86,8 +87,8 @@ export function datasetDetailed(
         file_type: path,
         download_url: `${url}/metadata_file?metadata_file=${encodeURIComponent(path)}`,
       })),
-    misc_blurb: facts.staysAt ? `stays at ${facts.staysAt}` : (content?.blurb ?? blurbOf(facts)),
-    misc_info: facts.info,
+    misc_blurb: inertText(facts.staysAt ? `stays at ${facts.staysAt}` : (content?.blurb ?? blurbOf(facts))),
+    misc_info: inertText(facts.info),
     peek: content ? peekHtml(content.peek, facts) : null,
     permissions: { access: record.access ?? [], manage: record.manage?.length ? record.manage : [owner] },
     rerunnable: facts.job !== undefined && !isUpload(facts.job),

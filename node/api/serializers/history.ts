@@ -9,6 +9,7 @@ import {
   type ShownKind,
 } from '../../../protocol/account/records.js';
 import type { HistoryStats } from '../../data/histories/stats.js';
+import { inertText } from '../../formats/markup/inert-text.js';
 import { galaxyTime, niceSize } from './time.js';
 
 export type HistorySummary = components['schemas']['HistorySummary'];
@@ -39,7 +40,7 @@ export function historySummary(record: HistoryRecord, stats: HistoryStats): Hist
     purged: record.purged,
     archived: record.archived ?? false,
     published: record.published ?? false,
-    annotation: record.annotation ?? null,
+    annotation: inertText(record.annotation ?? null),
     tags: record.tags ?? [],
     count: stats.count,
     update_time: galaxyTime(stats.updatedAt),

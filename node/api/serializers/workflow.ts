@@ -2,6 +2,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type AccountView, lastChange, type WorkflowVersionRecord } from '../../../protocol/account/records.js';
+import { inertText } from '../../formats/markup/inert-text.js';
 import { isInput } from '../../workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { writeActions } from '../../workflows/ga.js';
@@ -21,7 +22,7 @@ export function workflowSummary(view: AccountView, { record, versions }: Workflo
     id: record.id,
     name: record.name,
     owner: owner?.username ?? '',
-    annotations: record.annotation ? [record.annotation] : [],
+    annotations: record.annotation ? [inertText(record.annotation)] : [],
     tags: record.tags ?? [],
     published: record.published ?? false,
     importable: record.importable ?? false,
@@ -66,7 +67,7 @@ export function workflowDetails(
     ...workflowSummary(view, workflow),
     name: definition.name,
     number_of_steps: steps.length,
-    annotation: definition.annotation || null,
+    annotation: inertText(definition.annotation || null),
     license: text('license'),
     readme: text('readme'),
     help: text('help'),
@@ -93,7 +94,7 @@ function stepDetails(step: WorkflowStep, id: number): JsonObject {
   const common = {
     id,
     type,
-    annotation: annotation || null,
+    annotation: inertText(annotation || null),
     when: when ?? null,
     input_steps: Object.fromEntries(
       connections.map(({ input, from }) => [input, { source_step: from.step, step_output: from.output }]),

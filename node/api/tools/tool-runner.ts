@@ -9,6 +9,7 @@
 import { createHash } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
+import { contentPolicy, POLICY_HEADER } from '../../../protocol/runtime/http/content-policy.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
 import { hostOf, webUrl } from '../../remote/reach.js';
 import { inOwnWords, type SiteAnswer, siteAddress } from '../../toolbox/data-source.js';
@@ -129,7 +130,7 @@ function askFirst(request: FastifyRequest, reply: FastifyReply, tool: Tool, own:
   const from = webUrl(own.URL ?? '');
   return reply
     .header('cache-control', 'no-store')
-    .header('content-security-policy', "frame-ancestors 'none'")
+    .header(POLICY_HEADER, contentPolicy({ 'frame-ancestors': "'none'" }))
     .header('x-frame-options', 'DENY')
     .type('text/html; charset=utf-8')
     .send(

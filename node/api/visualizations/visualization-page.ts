@@ -8,6 +8,7 @@ import { posix } from 'node:path';
 import type { FastifyReply } from 'fastify';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { contentPolicy, POLICY_HEADER } from '../../../protocol/runtime/http/content-policy.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import { closedSettings, needsNobody } from '../../data/visualizations/start.js';
 import { answerOf } from '../http/errors.js';
@@ -20,22 +21,18 @@ export interface Shown {
   config: JsonObject;
 }
 
-const POLICY = [
-  "default-src 'self'",
-  // Some compile what checks their own settings.
-  "script-src 'self' 'unsafe-eval'",
-  "style-src 'self' 'unsafe-inline'",
+const DIRECTIVES = {
+  // Some visualisations compile the validators of their own settings.
+  'script-src': "'self' 'unsafe-eval'",
   // Pictures of buttons: as in Galaxy, the visualisations say where these are.
-  'img-src * data: blob:',
-  'font-src * data:',
-  "worker-src 'self' blob:",
-  "object-src 'none'",
-  "base-uri 'none'",
-  "form-action 'none'",
-  "frame-ancestors 'self'",
-].join('; ');
-const OPEN = 'connect-src * data: blob:';
-const CLOSED = "connect-src 'self' data: blob:";
+  'img-src': '* data: blob:',
+  'font-src': '* data:',
+  'worker-src': "'self' blob:",
+  'form-action': "'none'",
+};
+const OPEN = contentPolicy({ ...DIRECTIVES, 'connect-src': '* data: blob:' });
+const CLOSED = contentPolicy({ ...DIRECTIVES, 'connect-src': "'self' data: blob:" });
+const SANITIZER = '<script src="/static/galaxy-node/sanitize.js"></script>';
 
 /** "Cluster Data" runs a tool that needs R and is not among the bundled ones: whoever clicked would only read that it failed. */
 const HIDDEN: Readonly<Record<string, string>> = { heatmap: '#app .h-screen > button.absolute' };
@@ -58,7 +55,12 @@ export function sendVisualization(reply: FastifyReply, plugin: PluginAnswer, sho
   ].join('');
   const script = src === undefined ? '' : `<script type="module" src="${fileOf(plugin.name, src)}"></script>`;
   const data = escapeHtml(JSON.stringify(incoming));
-  return send(reply, { title: shown.title, isClosed }, style, `<div id="app" data-incoming="${data}"></div>${script}`);
+  return send(
+    reply,
+    { title: shown.title, isClosed },
+    SANITIZER + style,
+    `<div id="app" data-incoming="${data}"></div>${script}`,
+  );
 }
 
 /** What goes wrong is told in words: a frame shows nobody JSON. */
@@ -94,7 +96,7 @@ function send(
   body: string,
 ): FastifyReply {
   return reply
-    .header('content-security-policy', `${POLICY}; ${isClosed ? CLOSED : OPEN}`)
+    .header(POLICY_HEADER, isClosed ? CLOSED : OPEN)
     .header('x-frame-options', 'SAMEORIGIN')
     .header('cache-control', 'no-store')
     .type('text/html; charset=utf-8')

@@ -3,6 +3,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { page } from '../../data/histories/query.js';
+import { originalText } from '../../formats/markup/inert-text.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
 import { lineageOf } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
@@ -71,7 +72,7 @@ const downloadQuery = z.object({
 const changeBody = z.looseObject({
   workflow: z.record(z.string(), z.unknown()).nullish(),
   name: z.string().max(1024).nullish(),
-  annotation: z.string().max(65_535).nullish(),
+  annotation: z.string().overwrite(originalText).max(65_535).nullish(),
   tags: tagTexts.nullish(),
   hidden: flag.nullish(),
   published: flag.nullish(),

@@ -45,7 +45,7 @@ describe('the client’s page', () => {
       expect(answer.body).toContain('<script src="/static/dist/analysis.bundled.js?v=25.1.2">');
       expect(answer.body).toContain('"username":"ada"');
       expect(answer.headers['cache-control']).toBe('no-store');
-      expect(answer.headers['content-security-policy']).toBe("frame-ancestors 'self'");
+      expect(answer.headers['content-security-policy']).toContain("frame-ancestors 'self'");
       expect(answer.headers['x-content-type-options']).toBe('nosniff');
     }
   });

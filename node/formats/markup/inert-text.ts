@@ -1,0 +1,32 @@
+/**
+ * Protects the API fields that hold users' text and that Galaxy's client renders as HTML. Text with active markup is escaped
+ * as a whole, and all other text stays as it is, because scripts compare names. An HTML sanitiser would lose parts of the
+ * text, and would take more than linear time for each row of a list.
+ */
+
+const TAG_START = /<[a-z]/i;
+const ACTIVE_ELEMENT =
+  /<(?:script|style|link|meta|base|iframe|frame|frameset|object|embed|form|svg|math|template|noscript)(?:[\s/>]|$)/i;
+const ACTIVE_ATTRIBUTE = /[\s/"'](?:on[a-z]{3,}|srcdoc|form|formaction)\s*=/i;
+/** Character references can disguise a scheme, so a URL counts as active unless it plainly begins like a harmless one. */
+const ACTIVE_URL = /[\s/"'](?:href|src)\s*=(?!\s*["']?(?:https?:|mailto:|[/#]))/i;
+
+function isActive(text: string): boolean {
+  const start = text.search(TAG_START);
+  if (start < 0) return false;
+  const markup = text.slice(start);
+  return ACTIVE_ELEMENT.test(markup) || ACTIVE_ATTRIBUTE.test(markup) || ACTIVE_URL.test(markup);
+}
+
+/** The text for a response. When it is parsed as HTML, it runs no script. */
+export function inertText(text: string): string;
+export function inertText(text: string | null): string | null;
+export function inertText(text: string | null): string | null {
+  return text !== null && isActive(text) ? text.replaceAll('&', '&amp;').replaceAll('<', '&lt;') : text;
+}
+
+/** The inverse of `inertText`, for requests: an edit form sends back what it received, and must not change what is stored. */
+export function originalText(text: string): string {
+  const original = text.replaceAll('&lt;', '<').replaceAll('&amp;', '&');
+  return inertText(original) === text ? original : text;
+}

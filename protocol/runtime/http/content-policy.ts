@@ -1,0 +1,41 @@
+/**
+ * The Content-Security-Policy of nodes and of the coordinator (docs/decisions/059-users-text.md). Every response gets the
+ * default, so a new page cannot run inline script. A page that needs more states only how it differs.
+ */
+import { createHash } from 'node:crypto';
+import type { FastifyInstance } from 'fastify';
+
+export const POLICY_HEADER = 'content-security-policy';
+
+const DEFAULT_DIRECTIVES = {
+  'default-src': "'self'",
+  'script-src': "'self'",
+  'style-src': "'self' 'unsafe-inline'",
+  'object-src': "'none'",
+  'base-uri': "'none'",
+  'form-action': "'self'",
+  'frame-ancestors': "'self'",
+};
+
+/** The default policy, with the given directives added or replaced. */
+export function contentPolicy(directives: Readonly<Record<string, string>> = {}): string {
+  return Object.entries({ ...DEFAULT_DIRECTIVES, ...directives })
+    .map(([name, sources]) => `${name} ${sources}`)
+    .join('; ');
+}
+
+/** The entry of `script-src` that allows exactly this inline script. */
+export function scriptHash(script: string): string {
+  return `'sha256-${createHash('sha256').update(script).digest('base64')}'`;
+}
+
+/** Call it before adding routes. It does not apply to a hijacked reply, which carries the headers of another server. */
+export function installContentPolicy(app: FastifyInstance): void {
+  const policy = contentPolicy();
+  app.addHook('onSend', (_request, reply, payload, done) => {
+    if (!reply.hasHeader(POLICY_HEADER)) reply.header(POLICY_HEADER, policy);
+    // Without this header, `script-src 'self'` would let a browser run any response of this origin as a script.
+    reply.header('x-content-type-options', 'nosniff');
+    done(null, payload);
+  });
+}
