@@ -10,6 +10,7 @@
 import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import type { Clock } from '../runtime/clock.js';
 import { asError } from '../runtime/errors.js';
+import { POLICY_HEADER, proxiedPolicy } from '../runtime/http/content-policy.js';
 import { REQUEST_ID_HEADER } from '../runtime/http/request-id.js';
 import { within } from '../runtime/waiting/deadline.js';
 import type { Places, TunnelAgent } from './http-tunnel.js';
@@ -128,7 +129,10 @@ function send(
         return settle({ kind: 'moved' });
       }
       body.release();
-      response.writeHead(answer.statusCode ?? 502, answer.statusMessage, headersForClient(answer, target, extra));
+      const passed = headersForClient(answer, target, extra);
+      const policy = passed[POLICY_HEADER];
+      if (typeof policy === 'string') passed[POLICY_HEADER] = proxiedPolicy(policy, request.url ?? '/');
+      response.writeHead(answer.statusCode ?? 502, answer.statusMessage, passed);
       passOn(answer, response, () => {
         upstream.destroy();
         settle({ kind: 'answered' });

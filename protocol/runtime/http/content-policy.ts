@@ -39,3 +39,15 @@ export function installContentPolicy(app: FastifyInstance): void {
     done(null, payload);
   });
 }
+
+/** The whole policy of the client's pages at nodes before 0.3.0. */
+const OLD_CLIENT_POLICY = "frame-ancestors 'self'";
+
+/**
+ * The policy of a response that is passed on from a node. An older node's pages need inline scripts whose hashes are not known
+ * here, so only event handlers, plugins and `<base>` can be forbidden. An interactive tool keeps its own policy.
+ */
+export function proxiedPolicy(policy: string, path: string): string {
+  if (policy !== OLD_CLIENT_POLICY || path.startsWith('/interactivetool/')) return policy;
+  return `${policy}; script-src-attr 'none'; object-src 'none'; base-uri 'none'`;
+}

@@ -1,0 +1,238 @@
+/** Users' text does not run as script in Chromium. Each layer of the protection is tested with the others switched off. */
+import { join } from 'node:path';
+import type { Page } from 'playwright-core';
+import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
+import type { Visitor } from '../../bin/demo/visitor.js';
+import { originalText } from '../../node/formats/markup/inert-text.js';
+import { TestBrowser } from '../support/chromium.js';
+import { cell, type MarkedPage, marker, markTexts, publishPage } from '../support/marked-texts.js';
+import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { itWith } from '../support/programs.js';
+import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
+
+const ACTIVE_MARKUP = '[onerror], [href^="javascript:ran"], [src^="javascript:"]';
+const it = itWith('chromium');
+const scratch = scratchFolder();
+let url: string;
+let ada: Visitor;
+let history: string;
+let pages: MarkedPage[];
+
+beforeAll(async () => {
+  const folder = join(scratch.path, 'node');
+  ({ url } = await startStandAlone({ folder, listen: '127.0.3.59', more: ['--set', 'tools.userTools=everyone'] }));
+  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
+  ({ visitor: ada, history } = await newVisitor(url, 'ada'));
+  const admin = ['user', 'create', '--email', 'ada@example.org', '--admin', '--password-stdin', '--data', folder];
+  expect((await runToEnd('galaxy-node', admin, { input: `${passwordOf('ada')}\n` })).code).toBe(0);
+  await ada.signIn('ada', passwordOf('ada'));
+  await eventually('the visualisations are there', async () => (await ada.api<unknown[]>('/api/plugins')).length > 0);
+  pages = await markTexts(ada);
+});
+afterAll(async () => {
+  await endAllPrograms();
+  scratch.remove();
+});
+
+/** A signed-in browser in which only the given layers work. `ran` collects the markers that ran. */
+async function openWith(...layers: ('policy' | 'sanitizer' | 'escaping')[]) {
+  const browser = await TestBrowser.open('users-text', { bypassCSP: !layers.includes('policy') });
+  const { context, page } = browser;
+  onTestFinished(async () => {
+    await context.unrouteAll({ behavior: 'ignoreErrors' });
+    await page.close();
+    // Chromium reports a marker's handler even when it is only parsed for sanitising.
+    const isExpected = (violation: string) => !layers.includes('sanitizer') || violation.startsWith('script-src-attr ');
+    browser.violations.push(...browser.violations.splice(0).filter((violation) => !isExpected(violation)));
+    await browser.close();
+  });
+  const ran = new Set<string>();
+  await context.exposeFunction('ran', (field: string) => void ran.add(field));
+  if (!layers.includes('sanitizer')) {
+    await context.route('**/sanitize.js', (route) => route.fulfill({ contentType: 'text/javascript', body: '' }));
+  }
+  if (!layers.includes('escaping')) {
+    await context.route(/\/api\/(histories|datasets|dataset_collections|workflows)/, async (route) => {
+      const response = await route.fetch();
+      if (!response.headers()['content-type']?.includes('json')) return route.fulfill({ response });
+      const json = JSON.parse(await response.text(), (_, value) =>
+        typeof value === 'string' ? originalText(value) : value,
+      );
+      return route.fulfill({ response, json });
+    });
+  }
+  await browser.signIn(url, 'ada', passwordOf('ada'));
+  return { browser, page, ran };
+}
+
+/** Navigates as the client does itself, which is much faster than loading it again. */
+async function visit(page: Page, { path, clicks = [], shows }: MarkedPage): Promise<void> {
+  const go = (to: string) =>
+    page.evaluate(`history.pushState({}, '', '${to}'); dispatchEvent(new PopStateEvent('popstate'))`);
+  // The markers of the previous page must not count for this one.
+  await go('/about');
+  await page.locator('.about-galaxy').waitFor();
+  await go(path);
+  for (const selector of clicks) await page.locator(selector).first().click();
+  for (const field of shows) await page.getByText(`M-${field}`).first().waitFor({ state: 'attached' });
+  await imagesSettled(page);
+}
+
+/** A marker runs when its image fails, so an image that starts later and fails in the same way ends the wait. */
+async function imagesSettled(page: Page): Promise<void> {
+  await page.evaluate(`new Promise((done) => Object.assign(new Image(), { onerror: () => done(), src: 'data:,' }))`);
+}
+
+async function upload(text: string, ext: string): Promise<string> {
+  const { id } = await ada.paste(history, text, { ext });
+  await eventually('the upload is done', async () => (await ada.dataset(id)).state === 'ok');
+  return id;
+}
+
+describe('a script marker in every text field', () => {
+  const htmlFieldPages = () =>
+    pages.filter(({ shows }) => /historyAnnotation|workflowAnnotation|pageText/.test(shows.join()));
+
+  it('runs when all protection is off, which shows that the test can see it', async () => {
+    const { page, ran } = await openWith();
+    for (const marked of htmlFieldPages()) await visit(page, marked);
+    expect([...ran]).toEqual(
+      expect.arrayContaining(['historyAnnotation', 'workflowAnnotation', 'datasetName', 'blurb']),
+    );
+  });
+
+  it('runs on no page with the sanitiser alone', async () => {
+    const { page, ran } = await openWith('sanitizer');
+    for (const marked of pages) {
+      await visit(page, marked);
+      expect(await page.locator(ACTIVE_MARKUP).count(), marked.path).toBe(0);
+    }
+    expect([...ran]).toEqual([]);
+  });
+
+  it('runs on no page with the policy alone', async () => {
+    const { browser, page, ran } = await openWith('policy');
+    for (const marked of pages) await visit(page, marked);
+    expect([...ran]).toEqual([]);
+    expect(browser.violations).toContainEqual(expect.stringMatching(/^script-src-attr /));
+  });
+
+  it('is escaped by the API in the fields that lists and pages render as HTML', async () => {
+    const { page, ran } = await openWith('escaping');
+    for (const marked of htmlFieldPages()) await visit(page, marked);
+    expect([...ran]).toEqual([]);
+  });
+});
+
+describe('the sanitiser', () => {
+  const KEPT = [
+    'a &lt; b &amp; c',
+    '<a href="https://example.org/" class="x"><b>bold</b></a>',
+    '<svg><path d="M0 0"></path></svg>',
+  ];
+  const CLEANED = {
+    '<script>ran(1)</script><style>*{}</style><link rel=stylesheet href=/x>': '',
+    '<base href=/x><meta http-equiv=refresh content=0><object data=/x></object><embed src=/x>': '',
+    '<iframe name=x src=/x srcdoc="<script>ran(1)</script>"></iframe>': '<iframe></iframe>',
+    '<a href=" jAva&#9;script&colon;ran(1)">x</a>': '<a>x</a>',
+    '<svg onload=ran(1)><a xlink:href="javascript:ran(1)"><set/><animate attributeName=href /></a></svg>':
+      '<svg><a></a></svg>',
+    '<form action=/api/users method=post><input name=remove><input name=getAttribute></form>': '',
+    '<button form=login formaction=/x>x</button>': '<button>x</button>',
+    '<template><img src=x onerror=ran(1)></template><noscript><p title="</noscript><img onerror=ran(1)>"></p>': '',
+    '<details open ontoggle=ran(1)></details>': '<details open=""></details>',
+  };
+  const SINKS = [
+    'box.innerHTML = html',
+    "box.insertAdjacentHTML('beforeend', html)",
+    "box.appendChild(document.createElement('p')).outerHTML = html",
+    'box.append(document.createRange().createContextualFragment(html))',
+    "box = box.attachShadow({ mode: 'open' }); box.innerHTML = html",
+    "box = box.appendChild(document.createElement('iframe')).contentDocument.body; box.innerHTML = html",
+  ];
+
+  it('removes active markup at every sink, and keeps the rest', async () => {
+    const { page, ran } = await openWith('sanitizer', 'escaping');
+    for (const sink of SINKS) {
+      const results = await page.evaluate(`${JSON.stringify([...KEPT, ...Object.keys(CLEANED)])}.map((html) => {
+        let box = document.body.appendChild(document.createElement('div'));
+        ${sink};
+        return box.innerHTML;
+      })`);
+      expect(results, sink).toEqual([...KEPT, ...Object.values(CLEANED)]);
+    }
+    const links = await page.evaluate(`{
+      const [bound, assigned] = [document.createElement('a'), document.createElement('a')];
+      bound.setAttribute('href', 'javascript:ran(1)');
+      assigned.href = 'javascript:ran(1)';
+      [bound.href, assigned.href, open('javascript:ran(1)')];
+    }`);
+    expect(links).toEqual(['', '', null]);
+    expect([...ran]).toEqual([]);
+  });
+
+  it('leaves the client its own form, by which it downloads from a library', async () => {
+    const { page } = await openWith('policy', 'sanitizer', 'escaping');
+    await visit(page, pages.find(({ shows }) => shows.includes('folderText')) as MarkedPage);
+    await page.locator('th .select-checkbox').click();
+    const [download] = await Promise.all([page.waitForEvent('download'), page.locator('#download--btn').click()]);
+    expect(await download.failure()).toBeNull();
+  });
+});
+
+describe('the content of a dataset', () => {
+  it('runs neither as a document nor as a script of a page', async () => {
+    const { page, ran } = await openWith('policy', 'escaping');
+    const script = `/api/datasets/${await upload("ran('dataset')", 'txt')}/display`;
+    const frame = `<iframe srcdoc="<script src=${script}></script><script>ran('inline')</script>"></iframe>`;
+    await page.evaluate(`new Promise((done) => {
+      document.body.insertAdjacentHTML('beforeend', ${JSON.stringify(frame)});
+      document.body.lastChild.onload = () => done();
+    })`);
+    const documents = {
+      html: "<html><script>ran('html')</script></html>",
+      svg: `<svg xmlns="http://www.w3.org/2000/svg" onload="ran('svg')"/>`,
+      xml: `<?xml version="1.0"?><script xmlns="http://www.w3.org/1999/xhtml">ran('xml')</script>`,
+    };
+    for (const [ext, text] of Object.entries(documents))
+      await page.goto(`${url}/datasets/${await upload(text, ext)}/display`);
+    expect([...ran]).toEqual([]);
+  });
+});
+
+describe('cells of a page', () => {
+  it('draw visualisations, and Vega charts without the origin or the session of the node', async () => {
+    const { browser, page, ran } = await openWith('policy', 'sanitizer', 'escaping');
+    const table = await upload(`gene,<img src=x onerror=ran(1)>,length\nnu1,a,545\nA,b,1922\n`, 'csv');
+    const bars = (data: object, field: string) => {
+      const encoding = { y: { field, type: 'nominal' }, x: { field: 'length', type: 'quantitative' } };
+      return cell('vega', { data, mark: 'bar', encoding, title: marker('chart') });
+    };
+    const content = [
+      bars({ values: [{ gene: 'inline', length: 1 }] }, 'gene'),
+      bars({ url: `/api/datasets/${table}/display`, format: { type: 'csv' } }, 'gene'),
+      cell('vega', { data: { url: '/api/users' }, mark: 'text', encoding: { text: { field: 'email' } } }),
+      cell('vega', { mark: 'no such mark' }),
+      cell('visualization', { visualization_name: 'tabulator', dataset_id: table }),
+    ];
+    await visit(page, { path: await publishPage(ada, 'cells', content.join('')), shows: [] });
+    await page.locator('.markdown-wrapper .alert-danger').waitFor();
+    const charts = page.locator('iframe[title=Chart]');
+    await eventually('three charts are there', async () => (await charts.count()) === 3);
+    const chart = (index: number) => charts.nth(index).contentFrame().locator('svg.marks');
+    await chart(0).getByText('inline').waitFor();
+    await chart(1).getByText('nu1').waitFor();
+    await charts.nth(2).contentFrame().locator('summary').waitFor({ state: 'attached' });
+    expect(await chart(2).textContent()).not.toContain('ada@');
+    expect(await chart(0).evaluate('window.origin')).toBe('null');
+
+    const visualization = page.frameLocator('iframe[title=visualization]');
+    await visualization.getByText('1922').waitFor();
+    await browser.screenshot('cells');
+    expect(await visualization.locator(ACTIVE_MARKUP).count()).toBe(0);
+    await page.goto(`${url}/plugins/visualizations/tabulator/show?dataset_id=${table}`);
+    await page.getByText('1922').waitFor();
+    expect(await page.locator(ACTIVE_MARKUP).count()).toBe(0);
+    expect([...ran]).toEqual([]);
+  });
+});

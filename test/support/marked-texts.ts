@@ -1,0 +1,228 @@
+/** Writes a script marker into the text fields that a user can write, and lists the pages that show them. */
+import type { Visitor } from '../../bin/demo/visitor.js';
+import { eventually } from './stand-alone.js';
+import { tar } from './tar.js';
+
+/** The script that a marker tries to run. The test exposes `ran` in every frame. */
+const call = (field: string) => `ran('${field}')`;
+const scriptUrl = (field: string) => `javascript:${call(field)}`;
+
+/** The marker begins with plain text, by which a test sees that a page shows the field. */
+export function marker(field: string): string {
+  return `M-${field}"'><img/src="data:,"/onerror="${call(field)}">`;
+}
+
+/** A fenced cell of Galaxy's Markdown. */
+export function cell(kind: string, content: string | object): string {
+  return `\`\`\`${kind}\n${typeof content === 'string' ? content : JSON.stringify(content)}\n\`\`\`\n`;
+}
+
+const markdown = (field: string) =>
+  `${marker(field)}\n\n[link](${scriptUrl(field)}) $\\href{${scriptUrl(field)}}{x}$\n`;
+
+export interface MarkedPage {
+  path: string;
+  /** Selectors to click, one after the other. */
+  clicks?: string[];
+  /** The fields whose markers must appear before the page counts as visited. */
+  shows: string[];
+}
+
+function send<T = { id: string }>(user: Visitor, method: string, path: string, json: object = {}): Promise<T> {
+  return user.api<T>(path, { method, json });
+}
+
+/** Returns the path at which the page is shown. */
+export async function publishPage(user: Visitor, slug: string, content: string, format = 'markdown'): Promise<string> {
+  const texts = { title: marker('pageTitle'), annotation: marker('pageAnnotation') };
+  const { id } = await send(user, 'POST', '/api/pages', { ...texts, slug, content, content_format: format });
+  await send(user, 'PUT', `/api/pages/${id}/publish`);
+  return `/published/page?id=${id}`;
+}
+
+/** Only an archive lets a user write a dataset's blurb and peek. */
+async function importHistory(user: Visitor): Promise<{ history: string; dataset: string }> {
+  const attributes = {
+    hid: 1,
+    extension: 'txt',
+    file_name: 'datasets/one.txt',
+    name: marker('datasetName'),
+    blurb: marker('blurb'),
+    info: marker('info'),
+    peek: marker('peek'),
+    annotation: marker('datasetAnnotation'),
+    metadata: { dbkey: marker('dbkey') },
+  };
+  const archive = tar([
+    { path: 'history_attrs.txt', text: JSON.stringify({ name: 'archive' }) },
+    { path: 'datasets_attrs.txt', text: JSON.stringify([attributes]) },
+    { path: attributes.file_name, text: marker('content') },
+  ]);
+  const head = '--x\r\ncontent-disposition: form-data; name="archive_file"; filename="a.tar"\r\n\r\n';
+  await user.api('/api/histories', {
+    method: 'POST',
+    headers: { 'content-type': 'multipart/form-data; boundary=x' },
+    body: Buffer.concat([Buffer.from(head), archive, Buffer.from('\r\n--x--\r\n')]),
+  });
+  return eventually('the archive is imported', async () => {
+    const histories = await user.api<{ id: string; name: string }[]>('/api/histories');
+    const history = histories.find(({ name }) => name.includes('archive'))?.id;
+    const [dataset] = history ? await user.contents(history) : [];
+    return dataset && { history: dataset.history_id, dataset: dataset.id };
+  });
+}
+
+function markedWorkflow(): object {
+  const step = (id: number, type: string, name: string, state: object) => ({
+    id,
+    type,
+    label: marker(`${name}Label`),
+    annotation: marker(`${name}Annotation`),
+    tool_state: JSON.stringify(state),
+    position: { left: 250 * id, top: 0 },
+  });
+  const comment = (id: number, type: string, data: object) => {
+    return { id, type, data, color: 'none', position: [250 * id, 300], size: [200, 100] };
+  };
+  return {
+    a_galaxy_workflow: 'true',
+    'format-version': '0.1',
+    name: marker('workflowName'),
+    annotation: marker('workflowAnnotation'),
+    tags: [marker('workflowTag').replace('data:,', '')],
+    readme: markdown('readme'),
+    help: markdown('help'),
+    license: marker('license'),
+    logo_url: scriptUrl('logo'),
+    creator: [{ class: 'Person', name: marker('creator'), url: scriptUrl('creatorUrl') }],
+    report: { markdown: markdown('report') + cell('galaxy', 'invocation_inputs()') },
+    comments: [
+      comment(0, 'text', { text: marker('textComment'), size: 1 }),
+      comment(1, 'markdown', { text: markdown('markdownComment') }),
+      comment(2, 'frame', { title: marker('frameComment') }),
+    ],
+    steps: {
+      0: step(0, 'data_input', 'input', {}),
+      1: step(1, 'parameter_input', 'parameter', { parameter_type: 'text', default: marker('default') }),
+      2: {
+        ...step(2, 'tool', 'step', {}),
+        tool_id: 'cat1',
+        input_connections: { input1: { id: 0, output_name: 'output' } },
+        workflow_outputs: [{ output_name: 'out_file1', label: marker('outputLabel') }],
+      },
+    },
+  };
+}
+
+async function markWorkflow(user: Visitor, history: string, dataset: string): Promise<MarkedPage[]> {
+  const { id } = await send(user, 'POST', '/api/workflows', { workflow: markedWorkflow() });
+  await send(user, 'PUT', `/api/workflows/${id}/publish`);
+  const inputs = { 0: { src: 'hda', id: dataset }, 1: marker('value') };
+  const run = await send(user, 'POST', `/api/workflows/${id}/invocations`, { history_id: history, inputs });
+  const page = await publishPage(user, 'workflow', cell('galaxy', `workflow_display(workflow_id=${id})`));
+  return [
+    { path: '/workflows/list_published', shows: ['workflowName', 'workflowAnnotation'] },
+    { path: `/published/workflow?id=${id}`, shows: ['creator', 'textComment', 'markdownComment', 'frameComment'] },
+    { path: `/workflows/run?id=${id}`, shows: ['inputLabel', 'parameterAnnotation'] },
+    { path: page, shows: ['stepLabel'] },
+    { path: `/workflows/invocations/${run.id}`, shows: ['stepLabel', 'value'] },
+    { path: `/workflows/invocations/report?id=${run.id}`, shows: ['report'] },
+    { path: `/workflows/edit?id=${id}`, shows: ['stepLabel', 'outputLabel'] },
+  ];
+}
+
+async function markHistory(user: Visitor, history: string, dataset: string): Promise<MarkedPage[]> {
+  const tags = [marker('tag').replace('data:,', '')];
+  const texts = { name: marker('historyName'), annotation: marker('historyAnnotation'), tags };
+  await send(user, 'PUT', `/api/histories/${history}`, { ...texts, published: true });
+  await send(user, 'PUT', `/api/histories/${history}/contents/${dataset}`, { tags });
+  const collection = await send(user, 'POST', '/api/dataset_collections', {
+    history_id: history,
+    collection_type: 'list',
+    name: marker('collectionName'),
+    element_identifiers: [{ name: marker('element'), src: 'hda', id: dataset }],
+  });
+  const { jobs } = await user.runTool(history, 'Grep1', {
+    input: { src: 'hda', id: dataset },
+    pattern: marker('parameter'),
+  });
+  const directives = [
+    ...['name', 'info', 'peek', 'type', 'display'].map(
+      (part) => `history_dataset_${part}(history_dataset_id=${dataset})`,
+    ),
+    `history_dataset_collection_display(history_dataset_collection_id=${collection.id})`,
+    `history_link(history_id=${history})`,
+  ];
+  const page = await publishPage(
+    user,
+    'data',
+    markdown('pageText') + directives.map((one) => cell('galaxy', one)).join(''),
+  );
+  const first = '#center .content-item[data-hid="1"] .content-title';
+  return [
+    { path: '/histories/list_published', shows: ['historyName', 'historyAnnotation'] },
+    { path: page, shows: ['pageText', 'datasetName', 'blurb', 'peek', 'element'] },
+    { path: `/histories/view?id=${history}`, clicks: [first], shows: ['collectionName', 'info', 'peek'] },
+    { path: `/jobs/${jobs[0]?.id}/view`, shows: ['parameter'] },
+    { path: `/datasets/${dataset}/details`, shows: ['datasetName', 'dbkey'] },
+    { path: `/histories/sharing?id=${history}`, shows: ['historyName'] },
+    { path: '/datasets/list', shows: ['datasetName'] },
+    { path: '/storage/histories', shows: ['historyName'] },
+  ];
+}
+
+async function markLibrary(user: Visitor, dataset: string): Promise<MarkedPage[]> {
+  const texts = { name: marker('library'), description: marker('description'), synopsis: marker('synopsis') };
+  const { root_folder_id: root } = await send<{ root_folder_id: string }>(user, 'POST', '/api/libraries', texts);
+  await send(user, 'POST', `/api/folders/${root}`, { name: marker('folder'), description: marker('folderText') });
+  const copy = { from_hda_id: dataset, ldda_message: marker('message') };
+  const { id } = await send(user, 'POST', `/api/folders/${root}/contents`, copy);
+  return [
+    { path: '/libraries', shows: ['library', 'description', 'synopsis'] },
+    { path: `/libraries/folders/${root}`, shows: ['folderText', 'datasetName'] },
+    { path: `/libraries/folders/${root}/dataset/${id}`, shows: ['blurb', 'peek'] },
+  ];
+}
+
+async function markOthers(user: Visitor): Promise<MarkedPage[]> {
+  const chart = { type: 'plotly', title: marker('chartTitle'), annotation: marker('chartAnnotation'), config: {} };
+  await send(user, 'POST', '/api/visualizations', chart);
+  await send(user, 'POST', '/api/roles', { name: marker('role'), description: marker('roleText') });
+  await send(user, 'POST', '/api/groups', { name: marker('group') });
+  const representation = {
+    class: 'GalaxyUserTool',
+    id: 'marked',
+    version: '1',
+    name: marker('toolName'),
+    description: marker('toolDescription'),
+    help: { format: 'markdown', content: markdown('toolHelp') },
+    container: 'busybox',
+    shell_command: 'true',
+    inputs: [{ name: 'text', type: 'text', label: marker('fieldLabel'), help: marker('fieldHelp') }],
+    outputs: [],
+  };
+  const tool = await send<{ uuid: string }>(user, 'POST', '/api/unprivileged_tools', {
+    src: 'representation',
+    representation,
+  });
+  return [
+    { path: '/visualizations/list', shows: ['chartTitle'] },
+    // This version of the client shows only the title of a page in HTML format.
+    { path: await publishPage(user, 'html', `<p>${marker('pageHtml')}</p>`, 'html'), shows: ['pageTitle'] },
+    { path: '/pages/list_published', shows: ['pageTitle'] },
+    { path: '/admin/roles', shows: ['roleText'] },
+    { path: '/admin/groups', shows: ['group'] },
+    { path: `/?tool_uuid=${tool.uuid}`, shows: ['toolName', 'fieldHelp', 'toolHelp'] },
+  ];
+}
+
+/** The user must be an administrator, who can write every field and open every page. */
+export async function markTexts(user: Visitor): Promise<MarkedPage[]> {
+  const { history, dataset } = await importHistory(user);
+  return [
+    ...(await markHistory(user, history, dataset)),
+    ...(await markLibrary(user, dataset)),
+    ...(await markOthers(user)),
+    ...(await markWorkflow(user, history, dataset)),
+  ];
+}

@@ -1,0 +1,56 @@
+/** What the server does to keep users' text from running as script. test/e2e/users-text.test.ts tests it in a browser. */
+import fc from 'fast-check';
+import { afterAll, expect, it } from 'vitest';
+import { inertText, originalText } from '../../../../node/formats/markup/inert-text.js';
+import { closeTestApis, openTestApi } from '../../../fixtures/node/api/data-api.js';
+
+const ACTIVE = 'R&D <img src=x onerror="ran()">';
+const ESCAPED = 'R&amp;D &lt;img src=x onerror="ran()">';
+
+afterAll(closeTestApis);
+
+it.each([
+  'a < b & c',
+  '<unknown>',
+  'File "<stdin>", line 1',
+  'x<y where n=3',
+  'onerror=stop',
+  '&lt;b&gt; &amp;',
+  '<b>bold</b> <a href="https://example.org/">link</a>',
+])('harmless text is unchanged in both directions: %s', (text) => {
+  expect([inertText(text), originalText(text)]).toEqual([text, text]);
+});
+
+it.each([
+  '<SCRIPT\n>ran()',
+  '<p title=">"ONclick\n=ran()>',
+  '<x/onfocus=ran() ',
+  '<a href="&#106;avascript:ran()">',
+  '<iframe srcdoc=x>',
+  '<meta http-equiv=refresh>',
+  '<button formaction=/x>',
+])('active markup is escaped: %j', (text) => {
+  expect(inertText(text)).not.toContain('<');
+});
+
+it('escaping loses nothing', () => {
+  const texts = fc.string({ unit: fc.constantFrom('<', '&', 'lt;', 'amp;', '>', 'a') });
+  const survives = (text: string) => originalText(inertText(`<script>${text}`)) === `<script>${text}`;
+  fc.assert(fc.property(texts, survives), { seed: 59 });
+});
+
+it('a field that is sent back as it was received keeps its stored text', async () => {
+  const ada = await (await openTestApi()).user('ada');
+  const history = (await ada.post('/api/histories', { name: 'one' })).body.id;
+  const { id, name } = (await ada.paste(history, 'x', { name: ACTIVE })).body.outputs[0];
+  expect(name).toBe(ESCAPED);
+  expect((await ada.put(`/api/histories/${history}/contents/${id}`, { name })).body.name).toBe(ESCAPED);
+  expect((await ada.get(`/dataset/get_edit?dataset_id=${id}`)).text).toContain(JSON.stringify(ACTIVE));
+});
+
+it('a route that sets no policy forbids inline script, also in a refusal', async () => {
+  const ada = await (await openTestApi()).user('ada');
+  for (const path of ['/api/version', '/api/unknown', '/u/nobody/h/nothing']) {
+    expect((await ada.get(path)).headers['content-security-policy'], path).toContain("script-src 'self';");
+  }
+});
