@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { extname, join } from 'node:path';
 import fastify, { type FastifyInstance, type FastifyReply } from 'fastify';
 import { type DomainError, describeError } from '../../protocol/runtime/errors.js';
-import { installContentPolicy } from '../../protocol/runtime/http/content-policy.js';
+import { addDefaultPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
 import { keepRoom } from '../../protocol/runtime/http/web-connections.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
@@ -79,7 +79,7 @@ export class OwnListener implements Part {
     });
     // A proxy in front counts as one client. Three quarters of the room are still more than all operators need.
     keepRoom(this.app.server, { clock, isProxy: () => false }, ROOM);
-    installContentPolicy(this.app);
+    this.app.addHook('onSend', addDefaultPolicy);
     this.app.get('/', (_request, reply) => reply.redirect(`${PAGE_PATH}/`));
     addSite(this.app, deps);
   }

@@ -10,7 +10,7 @@ import { z } from 'zod';
 import type { MonitorDoor } from '../../protocol/ops/monitor/monitor.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { installContentPolicy } from '../../protocol/runtime/http/content-policy.js';
+import { addDefaultPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
 import { REQUEST_ID_HEADER, settleRequestId } from '../../protocol/runtime/http/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/http/rest-of-body.js';
@@ -93,7 +93,7 @@ export function buildHttp(deps: HttpDeps, options: Omit<HttpOptions, 'listen'>):
   boundConnections(app.server, limits, options.trustedProxies, deps.clock);
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', (_request, _payload, done) => done(null));
-  installContentPolicy(app);
+  app.addHook('onSend', addDefaultPolicy);
   if (deps.monitor) installMonitor(app, deps.monitor);
   app.register(cookiePlugin);
 

@@ -11,7 +11,7 @@ import cookie from '@fastify/cookie';
 import { type FastifyInstance, type FastifyReply, type FastifyRequest, fastify } from 'fastify';
 import { isAmong, parseCidr } from '../../protocol/runtime/addresses.js';
 import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
-import { installContentPolicy } from '../../protocol/runtime/http/content-policy.js';
+import { addDefaultPolicy } from '../../protocol/runtime/http/content-policy.js';
 import { refuseUnreadable } from '../../protocol/runtime/http/early-replies.js';
 import { settleRequestId } from '../../protocol/runtime/http/request-id.js';
 import { readRestOfBody } from '../../protocol/runtime/http/rest-of-body.js';
@@ -84,7 +84,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   });
   app.server.headersTimeout = HEADERS_TIMEOUT_MS;
 
-  installContentPolicy(app);
+  app.addHook('onSend', addDefaultPolicy);
   if (options.monitor) installMonitor(app, options.monitor);
   await app.register(cookie);
   await installBodies(app, deps.options['uploads.sizeMaxBytes']);

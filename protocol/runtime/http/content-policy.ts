@@ -3,7 +3,6 @@
  * default, so a new page cannot run inline script. A page that needs more states only how it differs.
  */
 import { createHash } from 'node:crypto';
-import type { FastifyInstance } from 'fastify';
 
 export const POLICY_HEADER = 'content-security-policy';
 
@@ -29,15 +28,19 @@ export function scriptHash(script: string): string {
   return `'sha256-${createHash('sha256').update(script).digest('base64')}'`;
 }
 
-/** Call it before adding routes. It does not apply to a hijacked reply, which carries the headers of another server. */
-export function installContentPolicy(app: FastifyInstance): void {
-  const policy = contentPolicy();
-  app.addHook('onSend', (_request, reply, payload, done) => {
-    if (!reply.hasHeader(POLICY_HEADER)) reply.header(POLICY_HEADER, policy);
-    // Without this header, `script-src 'self'` would let a browser run any response of this origin as a script.
-    reply.header('x-content-type-options', 'nosniff');
-    done(null, payload);
-  });
+const DEFAULT_POLICY = contentPolicy();
+
+interface Reply {
+  hasHeader(name: string): boolean;
+  header(name: string, value: string): unknown;
+}
+
+/** A server's `onSend` hook. It does not run for a hijacked reply, which carries the headers of another server. */
+export function addDefaultPolicy(_request: unknown, reply: Reply, _payload: unknown, done: () => void): void {
+  if (!reply.hasHeader(POLICY_HEADER)) reply.header(POLICY_HEADER, DEFAULT_POLICY);
+  // Without this header, `script-src 'self'` would let a browser run any response of this origin as a script.
+  reply.header('x-content-type-options', 'nosniff');
+  done();
 }
 
 /** The whole policy of the client's pages at nodes before 0.3.0. */

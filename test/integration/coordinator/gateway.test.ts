@@ -349,6 +349,7 @@ describe("the network's address", () => {
     for (const [what, answer] of Object.entries(attacks)) {
       expect([what, answer.status, answer.headers['set-cookie']]).toEqual([what, 403, undefined]);
       expect(answer.headers['content-type'], what).toContain('text/html');
+      expect(answer.headers['content-security-policy'], what).toContain("script-src 'self';");
       expect(answer.body.toString(), what).toContain('This sign-in was not begun in this browser');
       expect(answer.body.toString(), what).not.toContain('<meta http-equiv="refresh"');
     }

@@ -42,7 +42,8 @@ it('escaping loses nothing', () => {
 it('a field that is sent back as it was received keeps its stored text', async () => {
   const ada = await (await openTestApi()).user('ada');
   const history = (await ada.post('/api/histories', { name: 'one' })).body.id;
-  const { id, name } = (await ada.paste(history, 'x', { name: ACTIVE })).body.outputs[0];
+  const { id } = (await ada.paste(history, 'x')).body.outputs[0];
+  const { name } = (await ada.put(`/api/histories/${history}/contents/${id}`, { name: ACTIVE })).body;
   expect(name).toBe(ESCAPED);
   expect((await ada.put(`/api/histories/${history}/contents/${id}`, { name })).body.name).toBe(ESCAPED);
   expect((await ada.get(`/dataset/get_edit?dataset_id=${id}`)).text).toContain(JSON.stringify(ACTIVE));

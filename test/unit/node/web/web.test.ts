@@ -46,6 +46,7 @@ describe('the client’s page', () => {
       expect(answer.body).toContain('"username":"ada"');
       expect(answer.headers['cache-control']).toBe('no-store');
       expect(answer.headers['content-security-policy']).toContain("frame-ancestors 'self'");
+      expect(answer.headers['content-security-policy']).toMatch(/script-src 'self' 'unsafe-eval' 'sha256-[^']+';/);
       expect(answer.headers['x-content-type-options']).toBe('nosniff');
     }
   });
