@@ -8,8 +8,8 @@ const TAG_START = /<[a-z]/i;
 const ACTIVE_ELEMENT =
   /<(?:script|style|link|meta|base|iframe|frame|frameset|object|embed|form|svg|math|template|noscript)(?:[\s/>]|$)/i;
 const ACTIVE_ATTRIBUTE = /[\s/"'](?:on[a-z]{3,}|srcdoc|form|formaction)\s*=/i;
-/** Character references can disguise a scheme, so a URL counts as active unless it plainly begins like a harmless one. */
-const ACTIVE_URL = /[\s/"'](?:href|src)\s*=(?!\s*["']?(?:https?:|mailto:|[/#]))/i;
+/** Character references can disguise a scheme, so a link counts as active unless it plainly begins like a harmless one. */
+const ACTIVE_URL = /[\s/"']href\s*=(?!\s*["']?(?:https?:|mailto:|[/#]))/i;
 
 function isActive(text: string): boolean {
   const start = text.search(TAG_START);
