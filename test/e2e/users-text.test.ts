@@ -40,11 +40,8 @@ async function openWith(...layers: ('policy' | 'sanitizer' | 'escaping')[]) {
   const { context, page } = browser;
   onTestFinished(async () => {
     await context.unrouteAll({ behavior: 'ignoreErrors' });
-    await page.close();
     // Chromium reports a marker's handler even when it is only parsed for sanitising.
-    const isExpected = (violation: string) => !layers.includes('sanitizer') || violation.startsWith('script-src-attr ');
-    browser.violations.push(...browser.violations.splice(0).filter((violation) => !isExpected(violation)));
-    await browser.close();
+    await browser.close(layers.includes('sanitizer') ? /^script-src-attr / : /^(script|img)-src/);
   });
   const ran = new Set<string>();
   await context.exposeFunction('ran', (field: string) => void ran.add(field));

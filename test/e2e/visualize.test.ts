@@ -69,7 +69,8 @@ beforeAll(async () => {
 });
 
 afterAll(async () => {
-  await browser?.close();
+  // IGV asks its makers' servers for genomes, which the policy prevents when the history has the sequence.
+  await browser?.close(/^connect-src https:.* in .*\/igv\/show/);
   await endAllPrograms();
   scratch.remove();
 });

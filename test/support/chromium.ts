@@ -41,7 +41,7 @@ export interface Expected {
 
 export class TestBrowser {
   readonly problems: PageProblem[] = [];
-  /** What the Content-Security-Policy blocked. Entries that are still here at `close` fail the run. */
+  /** What the Content-Security-Policy blocked. */
   readonly violations: string[] = [];
 
   private constructor(
@@ -91,10 +91,11 @@ export class TestBrowser {
     await page.locator('#user', { hasText: username }).waitFor();
   }
 
-  async close(): Promise<void> {
+  /** Fails the run if the policy blocked anything that `expectedViolations` does not match. */
+  async close(expectedViolations?: RegExp): Promise<void> {
     await this.context.close();
     this.profile.remove();
-    const blocked = [...new Set(this.violations)];
+    const blocked = [...new Set(this.violations)].filter((violation) => !expectedViolations?.test(violation));
     // The failure is deferred, so that the caller still stops its servers.
     if (blocked.length > 0)
       void Promise.reject(new Error(`The Content-Security-Policy blocked:\n${blocked.join('\n')}`));
