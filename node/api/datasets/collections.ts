@@ -10,6 +10,7 @@ import { checkedSheet } from '../../data/collections/sample-sheet.js';
 import { columnDefinitions } from '../../data/collections/sample-sheet-columns.js';
 import type { CollectionFacts } from '../../data/datasets/facts.js';
 import type { OwnedFolder } from '../../data/libraries/libraries.js';
+import { originalText } from '../../formats/markup/inert-text.js';
 import { requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -130,7 +131,7 @@ export const collectionRoutes: Routes<Uses> = (app, deps) => {
 };
 
 const collectionChange = z.object({
-  name: z.string().min(1).max(1024).nullish(),
+  name: z.string().overwrite(originalText).min(1).max(1024).nullish(),
   tags: tagTexts.nullish(),
   deleted: flag.nullish(),
   visible: flag.nullish(),

@@ -40,7 +40,7 @@ const showQuery = z.object({
 /** What a client may change of a dataset, by any of Galaxy's names for it. */
 export const datasetChange = z.object({
   name: z.string().overwrite(originalText).min(1).max(1024).nullish(),
-  annotation: z.string().max(65_535).nullish(),
+  annotation: z.string().overwrite(originalText).max(65_535).nullish(),
   info: z.string().overwrite(originalText).max(4096).nullish(),
   misc_info: z.string().overwrite(originalText).max(4096).nullish(),
   tags: tagTexts.nullish(),

@@ -34,7 +34,7 @@ const listQuery = z.object({
   show_archived: flag.optional(),
 });
 
-const name = z.string().trim().max(255);
+const name = z.string().overwrite(originalText).trim().max(255);
 const annotation = z.string().overwrite(originalText).max(65_535).nullable();
 
 const creation = z.object({

@@ -2,6 +2,7 @@
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Libraries, OwnedLibrary, Restricted } from '../../data/libraries/libraries.js';
+import { originalText } from '../../formats/markup/inert-text.js';
 import { closedSignal } from '../datasets/display.js';
 import { type ImportUses, storeBody, storeNamed } from '../histories/history-import.js';
 import { requireAccount, requireAdmin, requireCaller } from '../http/auth.js';
@@ -10,7 +11,7 @@ import { entityIdParam, flag, parse } from '../http/validation.js';
 import { type Can, libraryLegacy, librarySummary } from '../serializers/library.js';
 import { availableRoles, givenRoles, namedRoles } from './library-roles.js';
 
-const text = z.string().max(16_384).nullish();
+const text = z.string().overwrite(originalText).max(16_384).nullish();
 const creation = z.object({ name: z.string().max(1024), description: text, synopsis: text });
 const change = creation.partial().extend({ name: z.string().max(1024).nullish() });
 export const undeletion = z.object({ undelete: flag.nullish() });

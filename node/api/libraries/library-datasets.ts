@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import type { DatasetFacts } from '../../data/datasets/facts.js';
 import type { Libraries, LibraryDataset } from '../../data/libraries/libraries.js';
+import { originalText } from '../../formats/markup/inert-text.js';
 import { requireCaller } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -14,9 +15,9 @@ import { rightsOf, undeletion } from './libraries.js';
 import { availableRoles, givenRoles, namedRoles } from './library-roles.js';
 
 const change = z.object({
-  name: z.string().trim().min(1).max(1024).nullish(),
-  misc_info: z.string().max(4096).nullish(),
-  message: z.string().max(4096).nullish(),
+  name: z.string().overwrite(originalText).trim().min(1).max(1024).nullish(),
+  misc_info: z.string().overwrite(originalText).max(4096).nullish(),
+  message: z.string().overwrite(originalText).max(4096).nullish(),
   file_ext: z.string().max(255).nullish(),
   genome_build: z.string().min(1).max(255).nullish(),
   tags: tagTexts.nullish(),

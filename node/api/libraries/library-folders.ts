@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { datasetsIn } from '../../data/collections/places.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
 import { type CopySource, foldersByParent, type OwnedFolder, pathOf } from '../../data/libraries/libraries.js';
+import { inertText, originalText } from '../../formats/markup/inert-text.js';
 import { requireAccount, requireCaller } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -19,7 +20,7 @@ import {
 import { rightsOf, undeletion } from './libraries.js';
 import { availableRoles, givenRoles, namedRoles } from './library-roles.js';
 
-const text = z.string().max(16_384).nullish();
+const text = z.string().overwrite(originalText).max(16_384).nullish();
 const creation = z.object({ name: z.string().max(1024), description: text });
 const change = z.object({ name: z.string().max(1024).nullish(), description: text });
 
@@ -129,7 +130,7 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
       metadata: {
         parent_library_id: library.id,
         folder_name: folder.name,
-        folder_description: folder.description ?? '',
+        folder_description: inertText(folder.description ?? ''),
         full_path: pathOf(view, folder).map(({ id, name }) => [folderId(id), name]),
         total_rows: all.length,
         can_add_library_item: can.add,

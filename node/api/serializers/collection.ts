@@ -4,6 +4,7 @@ import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { ElementFacts } from '../../data/collections/collections.js';
 import type { CollectionFacts, ItemFacts } from '../../data/datasets/facts.js';
 import { type DatasetFacts, SETTLED } from '../../data/datasets/facts.js';
+import { inertText } from '../../formats/markup/inert-text.js';
 import { datasetSummary, type HDASummary } from './dataset.js';
 import { galaxyTime } from './time.js';
 
@@ -24,7 +25,7 @@ export function collectionSummary(facts: CollectionFacts): HDCASummary {
     type: 'collection',
     type_id: `dataset_collection-${facts.id}`,
     hid: facts.hid,
-    name: record.name,
+    name: inertText(record.name),
     history_id: record.history,
     collection_type: record.collectionType,
     element_count: record.elements.length,

@@ -35,7 +35,7 @@ export function historySummary(record: HistoryRecord, stats: HistoryStats): Hist
   return {
     model_class: 'History',
     id: record.id,
-    name: record.name,
+    name: inertText(record.name),
     deleted: record.purged || (record.deleted ?? false),
     purged: record.purged,
     archived: record.archived ?? false,

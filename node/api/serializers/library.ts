@@ -4,6 +4,7 @@ import { isPurged, lastChange } from '../../../protocol/account/records.js';
 import { inTime } from '../../../protocol/runtime/text/amounts.js';
 import type { DatasetFacts } from '../../data/datasets/facts.js';
 import { type LibraryDataset, type OwnedFolder, type OwnedLibrary, pathOf } from '../../data/libraries/libraries.js';
+import { inertText } from '../../formats/markup/inert-text.js';
 import { peekHtml } from './dataset.js';
 import { galaxyTime, niceSize } from './time.js';
 
@@ -37,8 +38,8 @@ export function libraryLegacy({ library }: Pick<OwnedLibrary, 'library'>): Schem
     model_class: 'Library',
     id: library.id,
     name: library.name,
-    description: library.description ?? '',
-    synopsis: library.synopsis ?? '',
+    description: inertText(library.description ?? ''),
+    synopsis: inertText(library.synopsis ?? ''),
     root_folder_id: folderId(library.root),
     create_time: galaxyTime(library.createdAt),
     deleted: library.deleted ?? false,
@@ -51,7 +52,7 @@ export function folderDetails(place: OwnedFolder, count: number): Schemas['Libra
     model_class: 'LibraryFolder',
     id: folderId(folder.id),
     name: folder.name,
-    description: folder.description ?? '',
+    description: inertText(folder.description ?? ''),
     deleted: folder.deleted ?? false,
     genome_build: '?',
     item_count: count,
@@ -69,7 +70,7 @@ export function folderItem({ folder }: OwnedFolder, can: Can): Schemas['FolderLi
     type: 'folder',
     id: folderId(folder.id),
     name: folder.name,
-    description: folder.description ?? '',
+    description: inertText(folder.description ?? ''),
     deleted: folder.deleted ?? false,
     can_modify: can.modify,
     can_manage: can.manage,
@@ -86,8 +87,8 @@ export function fileItem(facts: DatasetFacts, reader: string | undefined, can: C
     id,
     // One dataset, one association: nothing here keeps versions of one.
     ldda_id: id,
-    name: record.name,
-    message: record.message || facts.info || null,
+    name: inertText(record.name),
+    message: inertText(record.message || facts.info || null),
     state: facts.state,
     file_ext: facts.extension,
     file_size: niceSize(facts.size),
@@ -110,7 +111,7 @@ function common({ view, library, folder }: LibraryDataset, facts: DatasetFacts, 
   return {
     ...Object.fromEntries(metadata),
     id: facts.id,
-    name: record.name,
+    name: inertText(record.name),
     state: facts.state,
     deleted: facts.deleted,
     parent_library_id: library.id,
@@ -122,9 +123,9 @@ function common({ view, library, folder }: LibraryDataset, facts: DatasetFacts, 
     file_name: '',
     file_ext: facts.extension,
     genome_build: facts.genomeBuild,
-    message: record.message ?? null,
-    misc_blurb: content?.blurb ?? null,
-    misc_info: facts.info,
+    message: inertText(record.message ?? null),
+    misc_blurb: inertText(content?.blurb ?? null),
+    misc_info: inertText(facts.info),
     peek: content ? peekHtml(content.peek, facts) : null,
     update_time: galaxyTime(facts.updatedAt),
     uploaded_by: isPurged(view) ? null : (view.get('account', view.account)?.username ?? null),

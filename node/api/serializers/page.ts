@@ -3,6 +3,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import sanitizeHtml from 'sanitize-html';
 import { type AccountView, lastChange, type PageRevisionRecord } from '../../../protocol/account/records.js';
 import type { Page } from '../../data/pages/pages.js';
+import { inertText } from '../../formats/markup/inert-text.js';
 import { emailHash } from './history.js';
 import { galaxyTime } from './time.js';
 
@@ -17,7 +18,7 @@ export function pageSummary(view: AccountView, { record, revisions }: Page): Pag
   return {
     model_class: 'Page',
     id: record.id,
-    title: record.title,
+    title: inertText(record.title),
     slug: record.slug ?? null,
     username: owner?.username ?? '',
     email_hash: emailHash(owner?.email),
@@ -40,7 +41,7 @@ export function pageDetails(view: AccountView, page: Page): PageDetails {
   const text = shownText(latest);
   return {
     ...pageSummary(view, page),
-    annotation: page.record.annotation ?? null,
+    annotation: inertText(page.record.annotation ?? null),
     content: text,
     content_editor: text,
     content_format: latest.format,
@@ -62,7 +63,7 @@ export function revisionSummary(revision: PageRevisionRecord): RevisionSummary {
 export function revisionDetails(revision: PageRevisionRecord): RevisionDetails {
   return {
     ...revisionSummary(revision),
-    title: revision.title,
+    title: inertText(revision.title),
     content: shownText(revision),
     content_format: revision.format,
   };

@@ -2,6 +2,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { type AccountView, lastChange, type VisualizationRevisionRecord } from '../../../protocol/account/records.js';
 import type { SavedVisualization } from '../../data/visualizations/saved.js';
+import { inertText } from '../../formats/markup/inert-text.js';
 import { emailHash } from './history.js';
 import type { PluginAnswer } from './plugin.js';
 import { galaxyTime } from './time.js';
@@ -13,10 +14,10 @@ export function savedSummary(view: AccountView, { record, revisions }: SavedVisu
   const changed = lastChange(record, ...revisions.slice(-1));
   return {
     id: record.id,
-    title: record.title,
+    title: inertText(record.title),
     type: record.type,
     dbkey: record.genomeBuild ?? null,
-    annotation: record.annotation ?? null,
+    annotation: inertText(record.annotation ?? null),
     deleted: record.deleted ?? false,
     importable: record.importable ?? false,
     published: record.published ?? false,
@@ -38,12 +39,12 @@ export function savedDetails(
   return {
     model_class: 'Visualization',
     id: record.id,
-    title: record.title,
+    title: inertText(record.title),
     type: record.type,
     user_id: view.account,
     dbkey: record.genomeBuild ?? null,
     slug: record.slug ?? null,
-    annotation: record.annotation ?? null,
+    annotation: inertText(record.annotation ?? null),
     tags: record.tags ?? [],
     username,
     email_hash: emailHash(owner?.email),
@@ -53,7 +54,7 @@ export function savedDetails(
       model_class: 'VisualizationRevision',
       id: latest.id,
       visualization_id: record.id,
-      title: latest.title,
+      title: inertText(latest.title),
       dbkey: latest.genomeBuild ?? null,
       config: latest.config,
     },

@@ -3,6 +3,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { inertText } from '../../formats/markup/inert-text.js';
 import { installHint } from '../../toolbox/shed/names.js';
 import { isInput } from '../../workflows/check.js';
 import type { PostJobAction, WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
@@ -49,7 +50,7 @@ export function runnableWorkflow(
             output_name: from.output,
           })),
       ),
-      ...(step.annotation ? { annotation: step.annotation } : {}),
+      ...(step.annotation ? { annotation: inertText(step.annotation) } : {}),
     };
   });
   const changes = models.flatMap((model) => model.changes);
@@ -107,7 +108,7 @@ export function previewWorkflow({ name, steps }: WorkflowDefinition, deps: StepM
       const common = {
         order_index: index,
         type: step.type,
-        ...(step.annotation ? { annotation: step.annotation } : {}),
+        ...(step.annotation ? { annotation: inertText(step.annotation) } : {}),
       };
       if (model.errors !== undefined && step.type === 'tool') {
         return { ...common, label: `Unknown Tool with id '${step.tool?.id}'` };

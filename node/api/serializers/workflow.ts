@@ -124,7 +124,7 @@ export function editorWorkflow(
   const upgrades: { [index: string]: JsonObject } = {};
   const shown = steps.map((step, index): [number, JsonObject] => {
     const { changes, ...model } = stepModel(step, deps);
-    if (changes.length > 0) upgrades[index] = { [model.name]: changes.join(' ') };
+    if (changes.length > 0) upgrades[index] = { [model.name]: inertText(changes.join(' ')) };
     return [index, editorStep(step, index, model)];
   });
   return {

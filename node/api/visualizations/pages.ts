@@ -3,6 +3,7 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { page } from '../../data/histories/query.js';
 import { type PageText, revisionIn } from '../../data/pages/pages.js';
+import { originalText } from '../../formats/markup/inert-text.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { selected, shownTo } from '../http/shown-lists.js';
@@ -25,9 +26,9 @@ const listQuery = z.object({
 });
 
 const fields = {
-  title: z.string().max(1024).nullish(),
+  title: z.string().overwrite(originalText).max(1024).nullish(),
   slug: z.string().max(255).nullish(),
-  annotation: z.string().max(65_535).nullish(),
+  annotation: z.string().overwrite(originalText).max(65_535).nullish(),
   content: z.string().nullish(),
   content_format: z.enum(['markdown', 'html']).nullish(),
   edit_source: z.string().max(255).nullish(),

@@ -5,6 +5,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { page } from '../../data/histories/query.js';
 import type { SavedVisualization } from '../../data/visualizations/saved.js';
+import { originalText } from '../../formats/markup/inert-text.js';
 import { genomeBuilds } from '../datasets/genomes.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
@@ -28,7 +29,7 @@ const listQuery = z.object({
   offset: whole({ min: 0, max: 1_000_000 }).default(0),
 });
 
-const title = z.string().max(1024);
+const title = z.string().overwrite(originalText).max(1024);
 const build = z.string().max(255);
 /** Some clients send it as text. */
 const config = z.union([z.record(z.string(), z.unknown()), z.string().max(1_000_000).transform(readObject)]);
@@ -37,7 +38,7 @@ const createBody = z.object({
   title: title.nullish(),
   dbkey: build.nullish(),
   slug: z.string().max(255).nullish(),
-  annotation: z.string().max(65_535).nullish(),
+  annotation: z.string().overwrite(originalText).max(65_535).nullish(),
   config: config.nullish(),
 });
 const updateBody = z.object({
@@ -52,7 +53,7 @@ const editBody = z.object({
   title,
   slug: z.string().max(255).nullish(),
   dbkey: build.nullish(),
-  annotation: z.string().max(65_535).nullish(),
+  annotation: z.string().overwrite(originalText).max(65_535).nullish(),
 });
 
 type Uses = 'visualizations' | 'savedVisualizations';

@@ -2,6 +2,8 @@
  * Inputs and outputs of a user tool, in the words that wrappers have for them: what a parameter may hold, what a form
  * looks like and what is planned is decided in one place for both formats.
  */
+
+import { inertText } from '../../formats/markup/inert-text.js';
 import { malformed } from '../errors.js';
 import type { XmlElement } from '../wrapper/wrapper-xml.js';
 import type { UserInput, UserOutput, UserToolFile } from './schema.js';
@@ -42,7 +44,8 @@ export class ElementWriter {
   }
 
   private input(input: UserInput, path: Path): XmlElement {
-    const { name, label, help } = input;
+    const { name, label } = input;
+    const help = inertText(input.help ?? null);
     switch (input.type) {
       case 'conditional': {
         const whens = input.whens.map(({ discriminator, parameters }, index) => {
@@ -67,7 +70,8 @@ export class ElementWriter {
   }
 
   private param(input: Exclude<UserInput, { type: 'conditional' | 'repeat' | 'section' }>, path: Path): XmlElement {
-    const { name, type, label, help, optional } = input;
+    const { name, type, label, optional } = input;
+    const help = inertText(input.help ?? null);
     const base: Attributes = { name, type, label: label ?? name, help, optional };
     switch (input.type) {
       case 'boolean':

@@ -49,6 +49,23 @@ it('a field that is sent back as it was received keeps its stored text', async (
   expect((await ada.get(`/dataset/get_edit?dataset_id=${id}`)).text).toContain(JSON.stringify(ACTIVE));
 });
 
+it.each([
+  { path: '/api/histories', fields: ['name', 'annotation'], rest: {} },
+  { path: '/api/pages', fields: ['title', 'annotation'], rest: { slug: 'one', content: 'text' } },
+  { path: '/api/visualizations', fields: ['title', 'annotation'], rest: { type: 'plotly', config: {} } },
+])('$path escapes $fields, and accepts the escaped text in an update', async ({ path, fields, rest }) => {
+  const ada = await (await openTestApi()).user('ada');
+  const filled = (text: string) => Object.fromEntries(fields.map((field) => [field, text]));
+  // The escaped form exceeds the length limit of a name or title, so an update succeeds only if it restores the original.
+  const active = filled(ACTIVE + '&'.repeat(220));
+  const escaped = filled(ESCAPED + '&amp;'.repeat(220));
+  const { id } = (await ada.post(path, { ...rest, ...active })).body;
+  for (const texts of [active, escaped]) {
+    expect((await ada.put(`${path}/${id}`, texts)).status).toBe(200);
+    expect((await ada.get(`${path}/${id}`)).body).toMatchObject(escaped);
+  }
+});
+
 it('a route that sets no policy forbids inline script, also in a refusal', async () => {
   const ada = await (await openTestApi()).user('ada');
   for (const path of ['/api/version', '/api/unknown', '/u/nobody/h/nothing']) {
