@@ -5,12 +5,13 @@ import { afterAll, beforeAll, describe, expect, onTestFinished } from 'vitest';
 import type { Visitor } from '../../bin/demo/visitor.js';
 import { originalText } from '../../node/formats/markup/inert-text.js';
 import { TestBrowser } from '../support/chromium.js';
-import { cell, type MarkedPage, marker, markTexts, publishPage } from '../support/marked-texts.js';
+import { cell, type MarkedPage, marker, markTexts, publishPage, type Viewer } from '../support/marked-texts.js';
 import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
 import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
 
 const ACTIVE_MARKUP = '[onerror], [href^="javascript:ran"], [src^="javascript:"]';
+const USERNAMES = { author: 'ada', administrator: 'grace' };
 const it = itWith('chromium');
 const scratch = scratchFolder();
 let url: string;
@@ -23,18 +24,19 @@ beforeAll(async () => {
   ({ url } = await startStandAlone({ folder, listen: '127.0.3.59', more: ['--set', 'tools.userTools=everyone'] }));
   await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
   ({ visitor: ada, history } = await newVisitor(url, 'ada'));
-  const admin = ['user', 'create', '--email', 'ada@example.org', '--admin', '--password-stdin', '--data', folder];
-  expect((await runToEnd('galaxy-node', admin, { input: `${passwordOf('ada')}\n` })).code).toBe(0);
-  await ada.signIn('ada', passwordOf('ada'));
+  const { visitor: grace } = await newVisitor(url, 'grace');
+  const admin = ['user', 'create', '--email', 'grace@example.org', '--admin', '--password-stdin', '--data', folder];
+  expect((await runToEnd('galaxy-node', admin, { input: `${passwordOf('grace')}\n` })).code).toBe(0);
+  await grace.signIn('grace', passwordOf('grace'));
   await eventually('the visualisations are there', async () => (await ada.api<unknown[]>('/api/plugins')).length > 0);
-  pages = await markTexts(ada);
+  pages = await markTexts(ada, grace);
 });
 afterAll(async () => {
   await endAllPrograms();
   scratch.remove();
 });
 
-/** A signed-in browser in which only the given layers work. `ran` collects the markers that ran. */
+/** The administrator's browser, in which only the given layers work. `ran` collects the markers that ran. */
 async function openWith(...layers: ('policy' | 'sanitizer' | 'escaping')[]) {
   const browser = await TestBrowser.open('users-text', { bypassCSP: !layers.includes('policy') });
   const { context, page } = browser;
@@ -49,17 +51,49 @@ async function openWith(...layers: ('policy' | 'sanitizer' | 'escaping')[]) {
     await context.route('**/sanitize.js', (route) => route.fulfill({ contentType: 'text/javascript', body: '' }));
   }
   if (!layers.includes('escaping')) {
-    await context.route(/\/api\/(histories|datasets|dataset_collections|workflows)/, async (route) => {
-      const response = await route.fetch();
-      if (!response.headers()['content-type']?.includes('json')) return route.fulfill({ response });
-      const json = JSON.parse(await response.text(), (_, value) =>
-        typeof value === 'string' ? originalText(value) : value,
-      );
-      return route.fulfill({ response, json });
-    });
+    await context.route(
+      /\/api\/(histories|datasets|dataset_collections|workflows|pages|visualizations|libraries|folders|tools\/.*build)|\/workflow\/load_workflow/,
+      async (route) => {
+        const response = await route.fetch();
+        if (!response.headers()['content-type']?.includes('json')) return route.fulfill({ response });
+        const json = JSON.parse(await response.text(), (_, value) =>
+          typeof value === 'string' ? originalText(value) : value,
+        );
+        return route.fulfill({ response, json });
+      },
+    );
   }
-  await browser.signIn(url, 'ada', passwordOf('ada'));
+  await signIn(browser, 'administrator');
   return { browser, page, ran };
+}
+
+/** Signs in without the form, which would load the client a second time. */
+async function signIn({ context, page }: TestBrowser, viewer: Viewer): Promise<void> {
+  await page.goto('about:blank');
+  await context.clearCookies();
+  const login = USERNAMES[viewer];
+  const form = await (await context.request.get(`${url}/login/start`)).text();
+  const data = {
+    login,
+    password: passwordOf(login),
+    session_csrf_token: /"session_csrf_token":"([^"]*)"/.exec(form)?.[1],
+  };
+  await context.request.post(`${url}/user/login`, { data, failOnStatusCode: true });
+  await page.goto(`${url}/about`);
+  await page.locator('#user', { hasText: login }).waitFor();
+}
+
+/** Visits the administrator's pages, then the author's. Returns the paths of those that hold active markup. */
+async function visitAll(browser: TestBrowser, marked: MarkedPage[]): Promise<string[]> {
+  const active: string[] = [];
+  for (const viewer of ['administrator', 'author'] as const) {
+    if (viewer === 'author') await signIn(browser, viewer);
+    for (const one of marked.filter((candidate) => (candidate.viewer ?? 'administrator') === viewer)) {
+      await visit(browser.page, one);
+      if ((await browser.page.locator(ACTIVE_MARKUP).count()) > 0) active.push(one.path);
+    }
+  }
+  return active;
 }
 
 /** Navigates as the client does itself, which is much faster than loading it again. */
@@ -87,36 +121,56 @@ async function upload(text: string, ext: string): Promise<string> {
 }
 
 describe('a script marker in every text field', () => {
-  const htmlFieldPages = () =>
-    pages.filter(({ shows }) => /historyAnnotation|workflowAnnotation|pageText/.test(shows.join()));
+  const HTML_FIELDS = /list_published.*Annotation|pageText|view_multiple|toolVersion/;
+  const htmlFieldPages = () => pages.filter(({ path, shows }) => HTML_FIELDS.test([path, ...shows].join()));
 
   it('runs when all protection is off, which shows that the test can see it', async () => {
-    const { page, ran } = await openWith();
-    for (const marked of htmlFieldPages()) await visit(page, marked);
+    const { browser, ran } = await openWith();
+    await visitAll(browser, htmlFieldPages());
     expect([...ran]).toEqual(
-      expect.arrayContaining(['historyAnnotation', 'workflowAnnotation', 'datasetName', 'blurb']),
+      expect.arrayContaining([
+        'historyAnnotation',
+        'workflowAnnotation',
+        'datasetName',
+        'blurb',
+        'extension',
+        'historyName',
+        'toolVersion',
+      ]),
     );
   });
 
   it('runs on no page with the sanitiser alone', async () => {
-    const { page, ran } = await openWith('sanitizer');
-    for (const marked of pages) {
-      await visit(page, marked);
-      expect(await page.locator(ACTIVE_MARKUP).count(), marked.path).toBe(0);
-    }
+    const { browser, ran } = await openWith('sanitizer');
+    expect(await visitAll(browser, pages)).toEqual([]);
     expect([...ran]).toEqual([]);
   });
 
   it('runs on no page with the policy alone', async () => {
-    const { browser, page, ran } = await openWith('policy');
-    for (const marked of pages) await visit(page, marked);
+    const { browser, ran } = await openWith('policy');
+    await visitAll(browser, pages);
     expect([...ran]).toEqual([]);
     expect(browser.violations).toContainEqual(expect.stringMatching(/^script-src-attr /));
   });
 
+  it('is escaped in a library and in the form of a user’s tool', async () => {
+    const escaped = (field: string) => marker(field).replace('<', '&lt;');
+    const [tool] = await ada.api<{ uuid: string }[]>('/api/unprivileged_tools');
+    const form = await ada.api(`/api/tools/${tool?.uuid}/build?tool_uuid=${tool?.uuid}&history_id=${history}`);
+    expect(form).toMatchObject({ inputs: [{ help: escaped('fieldHelp') }] });
+    const [library] = await ada.api<{ root_folder_id: string }[]>('/api/libraries');
+    expect(library).toMatchObject({ description: escaped('description'), synopsis: escaped('synopsis') });
+    expect(await ada.api(`/api/folders/${library?.root_folder_id}/contents`)).toMatchObject({
+      folder_contents: [
+        { description: escaped('folderText') },
+        { name: escaped('datasetName'), message: escaped('message') },
+      ],
+    });
+  });
+
   it('is escaped by the API in the fields that lists and pages render as HTML', async () => {
-    const { page, ran } = await openWith('escaping');
-    for (const marked of htmlFieldPages()) await visit(page, marked);
+    const { browser, ran } = await openWith('escaping');
+    await visitAll(browser, htmlFieldPages());
     expect([...ran]).toEqual([]);
   });
 });

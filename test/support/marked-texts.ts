@@ -1,4 +1,5 @@
 /** Writes a script marker into the text fields that a user can write, and lists the pages that show them. */
+import { expect } from 'vitest';
 import type { Visitor } from '../../bin/demo/visitor.js';
 import { eventually } from './stand-alone.js';
 import { tar } from './tar.js';
@@ -20,16 +21,24 @@ export function cell(kind: string, content: string | object): string {
 const markdown = (field: string) =>
   `${marker(field)}\n\n[link](${scriptUrl(field)}) $\\href{${scriptUrl(field)}}{x}$\n`;
 
+export type Viewer = 'author' | 'administrator';
+
 export interface MarkedPage {
   path: string;
   /** Selectors to click, one after the other. */
   clicks?: string[];
   /** The fields whose markers must appear before the page counts as visited. */
   shows: string[];
+  /** Who opens the page. The default is the administrator. */
+  viewer?: Viewer;
 }
 
 function send<T = { id: string }>(user: Visitor, method: string, path: string, json: object = {}): Promise<T> {
   return user.api<T>(path, { method, json });
+}
+
+async function idOf(user: Visitor): Promise<string> {
+  return (await user.api<{ id: string }>('/api/users/current')).id;
 }
 
 /** Returns the path at which the page is shown. */
@@ -55,7 +64,10 @@ async function importHistory(user: Visitor): Promise<{ history: string; dataset:
   };
   const archive = tar([
     { path: 'history_attrs.txt', text: JSON.stringify({ name: 'archive' }) },
-    { path: 'datasets_attrs.txt', text: JSON.stringify([attributes]) },
+    {
+      path: 'datasets_attrs.txt',
+      text: JSON.stringify([attributes, { ...attributes, hid: 2, extension: marker('extension') }]),
+    },
     { path: attributes.file_name, text: marker('content') },
   ]);
   const head = '--x\r\ncontent-disposition: form-data; name="archive_file"; filename="a.tar"\r\n\r\n';
@@ -72,7 +84,7 @@ async function importHistory(user: Visitor): Promise<{ history: string; dataset:
   });
 }
 
-function markedWorkflow(): object {
+function markedWorkflow(toolVersion?: string): object {
   const step = (id: number, type: string, name: string, state: object) => ({
     id,
     type,
@@ -107,6 +119,7 @@ function markedWorkflow(): object {
       2: {
         ...step(2, 'tool', 'step', {}),
         tool_id: 'cat1',
+        tool_version: toolVersion,
         input_connections: { input1: { id: 0, output_name: 'output' } },
         workflow_outputs: [{ output_name: 'out_file1', label: marker('outputLabel') }],
       },
@@ -117,6 +130,8 @@ function markedWorkflow(): object {
 async function markWorkflow(user: Visitor, history: string, dataset: string): Promise<MarkedPage[]> {
   const { id } = await send(user, 'POST', '/api/workflows', { workflow: markedWorkflow() });
   await send(user, 'PUT', `/api/workflows/${id}/publish`);
+  // The editor reports a tool version that is not installed.
+  const outdated = await send(user, 'POST', '/api/workflows', { workflow: markedWorkflow(marker('toolVersion')) });
   const inputs = { 0: { src: 'hda', id: dataset }, 1: marker('value') };
   const run = await send(user, 'POST', `/api/workflows/${id}/invocations`, { history_id: history, inputs });
   const page = await publishPage(user, 'workflow', cell('galaxy', `workflow_display(workflow_id=${id})`));
@@ -127,7 +142,8 @@ async function markWorkflow(user: Visitor, history: string, dataset: string): Pr
     { path: page, shows: ['stepLabel'] },
     { path: `/workflows/invocations/${run.id}`, shows: ['stepLabel', 'value'] },
     { path: `/workflows/invocations/report?id=${run.id}`, shows: ['report'] },
-    { path: `/workflows/edit?id=${id}`, shows: ['stepLabel', 'outputLabel'] },
+    { path: '/workflows/invocations', shows: ['workflowName', 'historyName'], viewer: 'author' },
+    { path: `/workflows/edit?id=${outdated.id}`, shows: ['stepLabel', 'outputLabel', 'toolVersion'], viewer: 'author' },
   ];
 }
 
@@ -146,7 +162,9 @@ async function markHistory(user: Visitor, history: string, dataset: string): Pro
     input: { src: 'hda', id: dataset },
     pattern: marker('parameter'),
   });
+  const [, ofUnknownType] = await user.contents(history);
   const directives = [
+    `history_dataset_type(history_dataset_id=${ofUnknownType?.id})`,
     ...['name', 'info', 'peek', 'type', 'display'].map(
       (part) => `history_dataset_${part}(history_dataset_id=${dataset})`,
     ),
@@ -161,19 +179,24 @@ async function markHistory(user: Visitor, history: string, dataset: string): Pro
   const first = '#center .content-item[data-hid="1"] .content-title';
   return [
     { path: '/histories/list_published', shows: ['historyName', 'historyAnnotation'] },
-    { path: page, shows: ['pageText', 'datasetName', 'blurb', 'peek', 'element'] },
+    { path: '/histories/list_shared', shows: ['historyName', 'historyAnnotation'] },
+    { path: page, shows: ['pageText', 'datasetName', 'blurb', 'peek', 'element', 'extension'] },
     { path: `/histories/view?id=${history}`, clicks: [first], shows: ['collectionName', 'info', 'peek'] },
     { path: `/jobs/${jobs[0]?.id}/view`, shows: ['parameter'] },
     { path: `/datasets/${dataset}/details`, shows: ['datasetName', 'dbkey'] },
-    { path: `/histories/sharing?id=${history}`, shows: ['historyName'] },
-    { path: '/datasets/list', shows: ['datasetName'] },
-    { path: '/storage/histories', shows: ['historyName'] },
+    { path: `/histories/sharing?id=${history}`, shows: ['historyName'], viewer: 'author' },
+    { path: '/histories/view_multiple', shows: ['historyName'], viewer: 'author' },
+    { path: '/datasets/list', shows: ['datasetName'], viewer: 'author' },
+    { path: '/storage/histories', shows: ['historyName'], viewer: 'author' },
   ];
 }
 
-async function markLibrary(user: Visitor, dataset: string): Promise<MarkedPage[]> {
+async function markLibrary(user: Visitor, admin: Visitor, dataset: string): Promise<MarkedPage[]> {
   const texts = { name: marker('library'), description: marker('description'), synopsis: marker('synopsis') };
-  const { root_folder_id: root } = await send<{ root_folder_id: string }>(user, 'POST', '/api/libraries', texts);
+  const { root_folder_id: root } = await send<{ root_folder_id: string }>(admin, 'POST', '/api/libraries', texts);
+  const roles = [await idOf(user)];
+  const permissions = { action: 'set_permissions', 'add_ids[]': roles, 'modify_ids[]': roles };
+  await send(admin, 'POST', `/api/folders/${root}/permissions`, permissions);
   await send(user, 'POST', `/api/folders/${root}`, { name: marker('folder'), description: marker('folderText') });
   const copy = { from_hda_id: dataset, ldda_message: marker('message') };
   const { id } = await send(user, 'POST', `/api/folders/${root}/contents`, copy);
@@ -186,9 +209,8 @@ async function markLibrary(user: Visitor, dataset: string): Promise<MarkedPage[]
 
 async function markOthers(user: Visitor): Promise<MarkedPage[]> {
   const chart = { type: 'plotly', title: marker('chartTitle'), annotation: marker('chartAnnotation'), config: {} };
-  await send(user, 'POST', '/api/visualizations', chart);
-  await send(user, 'POST', '/api/roles', { name: marker('role'), description: marker('roleText') });
-  await send(user, 'POST', '/api/groups', { name: marker('group') });
+  const { id } = await send(user, 'POST', '/api/visualizations', { ...chart, dbkey: marker('chartBuild') });
+  await send(user, 'PUT', `/api/visualizations/${id}/publish`);
   const representation = {
     class: 'GalaxyUserTool',
     id: 'marked',
@@ -206,23 +228,84 @@ async function markOthers(user: Visitor): Promise<MarkedPage[]> {
     representation,
   });
   return [
-    { path: '/visualizations/list', shows: ['chartTitle'] },
+    { path: '/visualizations/list_published', shows: ['chartTitle'] },
     // This version of the client shows only the title of a page in HTML format.
     { path: await publishPage(user, 'html', `<p>${marker('pageHtml')}</p>`, 'html'), shows: ['pageTitle'] },
     { path: '/pages/list_published', shows: ['pageTitle'] },
-    { path: '/admin/roles', shows: ['roleText'] },
-    { path: '/admin/groups', shows: ['group'] },
-    { path: `/?tool_uuid=${tool.uuid}`, shows: ['toolName', 'fieldHelp', 'toolHelp'] },
+    { path: `/?tool_uuid=${tool.uuid}`, shows: ['toolName', 'fieldHelp', 'toolHelp'], viewer: 'author' },
   ];
 }
 
-/** The user must be an administrator, who can write every field and open every page. */
-export async function markTexts(user: Visitor): Promise<MarkedPage[]> {
-  const { history, dataset } = await importHistory(user);
+async function markSampleSheet(user: Visitor, history: string, dataset: string): Promise<MarkedPage[]> {
+  // The API refuses markup in the name of a column.
+  const column = { name: 'dose', description: marker('columnText'), type: 'string', optional: false };
+  const { id } = await send(user, 'POST', '/api/dataset_collections', {
+    history_id: history,
+    collection_type: 'sample_sheet',
+    name: marker('sheetName'),
+    element_identifiers: [{ name: marker('sample'), src: 'hda', id: dataset }],
+    column_definitions: [column],
+    rows: { [marker('sample')]: [marker('cell')] },
+  });
+  return [{ path: `/collection/${id}/sheet`, shows: ['sample', 'cell'] }];
+}
+
+async function markCustomBuild(user: Visitor): Promise<MarkedPage[]> {
+  const path = `/api/users/${await idOf(user)}/custom_builds/${encodeURIComponent(marker('buildKey'))}`;
+  // The API accepts no markup in the name of a chromosome.
+  const json = { name: marker('buildName'), 'len|type': 'text', 'len|value': 'chr1\t10' };
+  expect((await user.fetch(path, { method: 'PUT', json })).status).toBe(204);
+  return [{ path: '/custom_builds', shows: ['buildName', 'buildKey'], viewer: 'author' }];
+}
+
+async function markNotifications(admin: Visitor): Promise<MarkedPage[]> {
+  const recipients = { user_ids: [await idOf(admin)] };
+  const common = { source: marker('source'), variant: 'info' };
+  const content = { subject: marker('subject'), message: markdown('notification') };
+  await send(admin, 'POST', '/api/notifications', {
+    recipients,
+    notification: { ...common, category: 'message', content },
+  });
+  await send(admin, 'POST', '/api/notifications/broadcast', {
+    ...common,
+    // A broadcast that is already published would cover every other page.
+    publication_time: '2999-01-01T00:00:00',
+    content: {
+      subject: marker('broadcastSubject'),
+      message: markdown('broadcastText'),
+      action_links: [{ action_name: marker('action'), link: 'https://example.org/' }],
+    },
+  });
   return [
-    ...(await markHistory(user, history, dataset)),
-    ...(await markLibrary(user, dataset)),
-    ...(await markOthers(user)),
-    ...(await markWorkflow(user, history, dataset)),
+    { path: '/user/notifications', shows: ['subject', 'notification'] },
+    { path: '/admin/notifications', shows: ['broadcastSubject', 'broadcastText', 'action'] },
+  ];
+}
+
+async function markAdministration(admin: Visitor): Promise<MarkedPage[]> {
+  await send(admin, 'POST', '/api/roles', { name: marker('role'), description: marker('roleText') });
+  await send(admin, 'POST', '/api/groups', { name: marker('group') });
+  const quota = { name: marker('quotaName'), description: marker('quotaText'), amount: '1 GB' };
+  await send(admin, 'POST', '/api/quotas', quota);
+  return [
+    { path: '/admin/roles', shows: ['roleText'] },
+    { path: '/admin/groups', shows: ['group'] },
+    { path: '/admin/quotas', shows: ['quotaName', 'quotaText'] },
+  ];
+}
+
+/** The author is an ordinary user. The administrator writes only the fields that no ordinary user can write. */
+export async function markTexts(author: Visitor, admin: Visitor): Promise<MarkedPage[]> {
+  const { history, dataset } = await importHistory(author);
+  await send(author, 'PUT', `/api/histories/${history}/share_with_users`, { user_ids: [await idOf(admin)] });
+  return [
+    ...(await markHistory(author, history, dataset)),
+    ...(await markSampleSheet(author, history, dataset)),
+    ...(await markLibrary(author, admin, dataset)),
+    ...(await markCustomBuild(author)),
+    ...(await markNotifications(admin)),
+    ...(await markAdministration(admin)),
+    ...(await markOthers(author)),
+    ...(await markWorkflow(author, history, dataset)),
   ];
 }
