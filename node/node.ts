@@ -30,6 +30,7 @@ import { offlineCommands } from './app/offline-commands.js';
 import { createDomain, type Domain } from './app/services.js';
 import { Site } from './app/site.js';
 import { createReports, type NodeDescription } from './app/status.js';
+import { type AuditCommands, withAudit } from './commands/audit.js';
 import { refuseOwnData } from './data/file-sources/source-folder.js';
 import { isDeletionPaused } from './network/deletion/pause.js';
 import { DrainGate } from './network/drain/gate.js';
@@ -143,7 +144,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
     end: () => shutdown.exitAfterResponse(),
     stop: () => shutdown.stopAfterResponse(),
   });
-  lifecycle.add('control', entries.createControl(core, commands));
+  lifecycle.add('control', entries.createControl(core, withAudit(core, commands)));
 
   return {
     start: () => lifecycle.start(),
@@ -179,7 +180,7 @@ async function createServices(core: NodeCore, site: Site, disconnect: () => Prom
 
 /** What commands can do with the data folder of a stopped node. */
 export interface OpenCore {
-  commands: ReturnType<typeof offlineCommands>;
+  commands: ReturnType<typeof offlineCommands> & AuditCommands;
   join(line: string, onProgress: (progress: Record<string, unknown>) => void): Promise<JoinResult>;
   close(): Promise<void>;
 }
@@ -191,7 +192,7 @@ export async function openCore(
 ): Promise<OpenCore> {
   const core = await openNodeCore(options, folder, runtime);
   return {
-    commands: offlineCommands(core),
+    commands: withAudit(core, offlineCommands(core)),
     join: (line, onProgress) => join(core, line, onProgress),
     close: () => core.lifecycle.stop(),
   };

@@ -9,6 +9,7 @@ import { LOOP_OPTIONS, METRICS_OPTIONS } from '../protocol/ops/monitor/options.j
 import { addressRange } from '../protocol/runtime/addresses.js';
 import { liveOption, type OptionValues, option } from '../protocol/runtime/config/config.js';
 import type { LiveOptions } from '../protocol/runtime/config/live-options.js';
+import { emailDomain } from './accounts/admission/policy.js';
 import { AUDIT_EVENTS_MAX } from './accounts/audit-log.js';
 import { openIdProviders } from './accounts/openid/options.js';
 import { fileSources } from './data/file-sources/file-sources.js';
@@ -62,6 +63,29 @@ export const NODE_OPTIONS = {
   ...METRICS_OPTIONS,
   ...LOOP_OPTIONS,
   allowRegistration: liveOption(z.boolean(), true, 'Whether visitors may create their own account.'),
+  'accounts.providerOnly': liveOption(
+    z.boolean(),
+    false,
+    "Whether this institution's users sign up and sign in only through openid.providers. Their passwords are refused; API keys still work.",
+  ),
+  'accounts.emailDomains': liveOption(
+    z.array(emailDomain).min(1).max(1000).nullable(),
+    null,
+    'The e-mail domains that users may sign up with or change to, for example [uni.example, "*.uni.example"]. Existing accounts, and\naddresses that an administrator enters, are exempt. null: all domains.',
+  ),
+  'accounts.verifyEmail': liveOption(
+    z.boolean(),
+    true,
+    'Whether users must confirm a new or changed address with a mailed link. This needs mail.server.',
+  ),
+  'accounts.termsUrl': liveOption(
+    z
+      .url({ protocol: /^https?$/ })
+      .max(1024)
+      .nullable(),
+    null,
+    'The URL of the terms of use. Each user must accept them in the browser, and again when this URL changes. null: none.',
+  ),
   'openid.providers': liveOption(
     openIdProviders,
     [],
@@ -130,7 +154,7 @@ export const NODE_OPTIONS = {
   'uploads.fileSources': liveOption(
     fileSources,
     [],
-    'Folders of this machine, and buckets of S3-compatible stores, that every signed-in user may browse and take files from:\n[{id: sequencer, label: Sequencer runs, folder: /srv/runs}, {id: archive, label: Archive, bucket: "https://s3.example.org/archive",\nkeyFile: /etc/galaxy-node/archive.key}], with a `doc` that describes it if need be. A key file holds the key and its secret;\nwithout one the bucket is public. `prefix` and `region` may be said as well. Files are copied,\nunless somebody asks for a link to one in a folder; with `linked: true` those of a folder stay there unless a copy is asked for.',
+    'Folders of this machine, and buckets of S3-compatible stores, that signed-in users may browse and take files from:\n[{id: sequencer, label: Sequencer runs, folder: /srv/runs}, {id: archive, label: Archive, bucket: "https://s3.example.org/archive",\nkeyFile: /etc/galaxy-node/archive.key}], with a `doc` that describes it if need be. A key file holds the key and its secret;\nwithout one the bucket is public. `prefix` and `region` may be said as well. Files are copied,\nunless somebody asks for a link to one in a folder; with `linked: true` those of a folder stay there unless a copy is asked for.\n`groups: [NAME]` restricts a source to administrators and the members of these groups.',
   ),
   'storage.minFreeBytes': liveOption(
     bytes,

@@ -1,4 +1,5 @@
 /** The command tree of `galaxy-node`. Each group of commands is one file and one line below; the help lists them in that order. */
+
 import { Command } from 'commander';
 import type { NodeOptions } from '../../node/options.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
@@ -9,6 +10,7 @@ import { addBackupCommands } from '../shared-commands/backup-commands.js';
 import { addUpgradeCommand } from '../shared-commands/upgrade-command.js';
 import { addUsageCommands } from '../shared-commands/usage-commands.js';
 import { addVersionCommand } from '../shared-commands/version-command.js';
+import { addAuditCommand } from './audit.js';
 import { addConfigCommands } from './config.js';
 import { addDataCommands } from './data-commands.js';
 import { addJobCommands } from './job-commands.js';
@@ -57,6 +59,7 @@ Example:
   addVersionCommand(program, 'node', optionsOf);
   addBackupCommands(program, { kind: 'node', optionsOf });
   addUserCommands(program, optionsOf);
+  addAuditCommand(program, optionsOf);
   addConfigCommands(program);
   addToolCommands(program, optionsOf);
   addDataCommands(program, optionsOf);

@@ -41,6 +41,27 @@ export function addUserAdminCommands(user: Command, ask: Ask): void {
     .addHelpText('after', '\nExample:\n  $ galaxy-node user show ada@example.org\n')
     .action((login: string, flags: CommonFlags) => run(flags, 'user-show', { login }, detailsText));
 
+  dataFlags(user.command('revoke'))
+    .description('Revoke all API keys and sessions of a user. The user can sign in again.')
+    .argument('<email>', LOGIN)
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user revoke ada@example.org\n')
+    .action((login: string, flags: CommonFlags) =>
+      run(flags, 'user-revoke', { login }, ({ email, keys, networkSessionsEnded }) => [
+        `Revoked ${counted(keys, 'API key')} and the sessions of ${printable(email)}.`,
+        networkSessionsEnded
+          ? 'The password still works. If it may be stolen, run `galaxy-node user passwd` and then this command again.'
+          : "Sessions at the network's address remain, because the coordinator is older than 0.3.0. `galaxy-node user passwd` ends them.",
+      ]),
+    );
+
+  dataFlags(user.command('verify'))
+    .description("Confirm a user's e-mail address without the mailed link.")
+    .argument('<email>', LOGIN)
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user verify ada@example.org\n')
+    .action((login: string, flags: CommonFlags) =>
+      run(flags, 'user-verify', { login }, ({ email }) => [`The address ${printable(email)} is confirmed.`]),
+    );
+
   dataFlags(user.command('disable'))
     .description('Shut a user out: sign-ins and API keys stop working at once. All data is kept.')
     .argument('<email>', LOGIN)

@@ -83,7 +83,7 @@ function createdText({ username, created, wasAdmin }: CreatedUser, email: string
 }
 
 /** The same command on a running node and on a stopped one. */
-async function beside(
+export async function beside(
   { options, folder }: { options: NodeOptions; folder: string },
   command: keyof OpenCore['commands'],
   args: Record<string, unknown>,

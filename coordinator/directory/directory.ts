@@ -160,14 +160,18 @@ export class Directory {
   }
 
   /** Errors: `directory/not-found`, `directory/email-taken`, `directory/username-taken`. */
-  async update(id: string, change: { email?: string; username?: string; passwordHash?: string }): Promise<Account> {
+  async update(
+    id: string,
+    change: { email?: string; username?: string; passwordHash?: string },
+    { endSessions = false } = {},
+  ): Promise<Account> {
     const names = [`account/${id}`];
     if (change.email !== undefined) names.push(`email/${fold(change.email)}`);
     if (change.username !== undefined) names.push(`username/${fold(change.username)}`);
     return this.turns.take(names, async () => {
       const before = await this.required(id);
       const after: Account = { ...before, ...defined(change), isFromLog: undefined };
-      if (change.passwordHash !== undefined && change.passwordHash !== before.passwordHash) {
+      if (endSessions || (change.passwordHash !== undefined && change.passwordHash !== before.passwordHash)) {
         after.sessionsAfter = this.deps.clock.now();
       }
       await this.write(after, [accountOp(after), ...(await this.renameOps(before, after))]);

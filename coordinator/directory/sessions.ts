@@ -33,6 +33,8 @@ const session = z.object({
   account: entityIdSchema,
   issuedAt: z.number(),
   expiresAt: z.number(),
+  /** The user signed in with a password. It is passed on to tickets, because her home may not accept passwords. */
+  byPassword: z.boolean().optional(),
 });
 export type Session = z.output<typeof session>;
 
@@ -59,8 +61,8 @@ export class Sessions {
     await this.spent.start();
   }
 
-  issueHandOff(account: string): string {
-    return this.issue(HAND_OFF, account, HAND_OFF_LIFE_MS);
+  issueHandOff(account: string, byPassword?: boolean): string {
+    return this.issue(HAND_OFF, account, HAND_OFF_LIFE_MS, byPassword);
   }
 
   /** The network cookie for a hand-off, once. Errors: `gateway/bad-token`, `gateway/too-many-sign-ins`. */
@@ -70,7 +72,7 @@ export class Sessions {
     await this.spent.spend(handOff);
     const lifeMs = this.options.sessionDays * DAY_MS;
     return {
-      cookie: this.issue(NETWORK_SESSION, handOff.account, lifeMs),
+      cookie: this.issue(NETWORK_SESSION, handOff.account, lifeMs, handOff.byPassword),
       maxAgeSeconds: Math.floor(lifeMs / 1000),
       account: handOff.account,
     };
@@ -83,16 +85,23 @@ export class Sessions {
     return found === undefined ? undefined : this.accountOf(found);
   }
 
-  /** `nonceHash`: SHA-256 of the nonce cookie that the node set. */
-  issueTicket(account: string, node: string, nonceHash: string): string {
+  /** `nonceHash`: SHA-256 of the nonce cookie that the node set. `cookie`: the browser's network cookie. */
+  issueTicket(account: string, node: string, nonceHash: string, cookie?: string): string {
+    const byPassword = cookie === undefined ? undefined : this.open(cookie, this.cookies)?.byPassword;
     const id = randomHex(this.deps.random, 16);
-    return issueTicket(this.deps.signer, { id, account, node, nonceHash }, this.deps.clock.now());
+    return issueTicket(this.deps.signer, { id, account, node, nonceHash, byPassword }, this.deps.clock.now());
   }
 
-  private issue(kind: string, account: string, lifeMs: number): string {
+  private issue(kind: string, account: string, lifeMs: number, byPassword?: boolean): string {
     const now = this.deps.clock.now();
     const id = randomHex(this.deps.random, 16);
-    return signToken(this.deps.signer, kind, { id, account, issuedAt: now, expiresAt: now + lifeMs } satisfies Session);
+    return signToken(this.deps.signer, kind, {
+      id,
+      account,
+      issuedAt: now,
+      expiresAt: now + lifeMs,
+      byPassword,
+    } satisfies Session);
   }
 
   private open(token: string, kind: OpenedTokens<typeof session>): Session | undefined {

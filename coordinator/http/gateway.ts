@@ -152,7 +152,8 @@ export class Gateway {
     const { home } = await this.home(visit);
     if (home?.record.peerId !== node) return redirect(reply, `/network/go?to=${encodeURIComponent(to)}`);
     this.deps.registry.assigned(node, visit.account.account);
-    const ticket = this.deps.sessions.issueTicket(visit.account.account, node, nonceHash);
+    const cookie = reply.request.cookies[NETWORK_COOKIE];
+    const ticket = this.deps.sessions.issueTicket(visit.account.account, node, nonceHash, cookie);
     redirect(reply, `${enterUrl(home, to)}&ticket=${ticket}`);
   }
 

@@ -84,7 +84,7 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
     })),
     answer(directoryCalls.signIn, async ({ login, password }, { peer }) => {
       const account = await deps.signIn.check(login, password, peer);
-      return { account: message(account, peer), handOff: sessions.issueHandOff(account.account) };
+      return { account: message(account, peer), handOff: sessions.issueHandOff(account.account, true) };
     }),
     answer(directoryCalls.handOff, async ({ account }, { peer }) => {
       await homed(account, peer);
@@ -101,10 +101,11 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       for (const hash of hashes) if (await directory.isKeyRevoked(hash)) revoked.push(hash);
       return { revoked, sessionsNotBefore: sessionsAfter };
     }),
-    answer(directoryCalls.update, async ({ account, change }, { peer }) => {
+    answer(directoryCalls.update, async ({ account, change, endSessions = false }, { peer }) => {
       await homed(account, peer);
       if (change.passwordHash !== undefined) assertHash(change.passwordHash);
-      return { account: message(await directory.update(account, change), peer) };
+      const updated = await directory.update(account, change, { endSessions });
+      return { account: message(updated, peer), ...(endSessions ? { sessionsEnded: true } : {}) };
     }),
     answer(directoryCalls.prefer, async ({ account, node }, { peer }) => {
       const before = await homed(account, peer);

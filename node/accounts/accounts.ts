@@ -21,6 +21,8 @@ import type { Signer } from '../../protocol/trust/identity.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 import { checkEmail, checkPassword, checkUsername } from './account-rules.js';
 import { Admins } from './admins.js';
+import { Admission, type AdmissionDeps, isUnverified } from './admission/admission.js';
+import type { AddressSource, AdmissionRules } from './admission/policy.js';
 import { AccountKeys, activeKeys, isGranted, type WhenHere } from './auth/account-keys.js';
 import type { Sealer } from './auth/api-keys.js';
 import { Identities } from './auth/identities.js';
@@ -36,7 +38,7 @@ import { Roles } from './roles.js';
 import { Usage } from './usage.js';
 import { Visitors, type VisitorsDeps } from './visitors.js';
 
-export interface AccountsDeps {
+export interface AccountsDeps extends Pick<AdmissionDeps, 'audit' | 'isOwnUser'> {
   store: Store;
   accountLog: AccountLog;
   leases: LeaseSource;
@@ -57,6 +59,8 @@ export interface AccountsDeps {
 export interface AccountsOptions {
   passwordHashing: PasswordOptions;
   sessionHours: number;
+  /** If absent, anybody may sign up. */
+  rules?: AdmissionRules;
 }
 
 export interface SignedIn {
@@ -76,6 +80,7 @@ export class Accounts implements Part {
   readonly sessions: Sessions;
   readonly links: PresentedLinks;
   readonly admins: Admins;
+  readonly admission: Admission;
   readonly keys: AccountKeys;
   readonly identities: Identities;
   readonly roles: Roles;
@@ -95,6 +100,7 @@ export class Accounts implements Part {
     this.sessions = new Sessions({ clock, random, signer, leases, trust }, options);
     this.links = new PresentedLinks(deps.sealer);
     this.admins = new Admins({ store, clock });
+    this.admission = new Admission(deps, options.rules);
     this.roles = new Roles(deps);
     this.quotas = new Quotas({ ...deps, roles: this.roles });
     this.usage = new Usage({ ...deps, quotas: this.quotas });
@@ -129,14 +135,16 @@ export class Accounts implements Part {
   }
 
   /**
-   * `visitor`: who has worked here without an account, and keeps what she made.
-   * Errors: `accounts/invalid`, `accounts/email-exists`, `accounts/username-exists`, `accounts/busy`, `directory/away`.
+   * `visitor`: who has worked here without an account, and keeps what she made. `source`: who supplied the address.
+   * Errors: the policy's, `accounts/invalid`, `accounts/email-exists`, `accounts/username-exists`, `accounts/busy`, `directory/away`.
    */
   async signUp(
     wish: { email: string; username: string; password: string; confirm?: string | null },
     visitor?: string,
+    source: AddressSource = 'admin',
   ): Promise<SignedIn> {
     const email = checkEmail(wish.email);
+    this.admission.require({ action: 'sign-up', email, source });
     const username = checkUsername(wish.username);
     const password = checkPassword(wish.password, wish.confirm);
     // Looked up first: a taken name must not cost a hash.
@@ -147,20 +155,37 @@ export class Accounts implements Part {
     const claimed = await this.deps.directory
       .claim({ account, email, username, passwordHash })
       .catch((error: unknown) => Promise.reject(asTaken(error, email)));
-    await this.ensureCreated(claimed);
+    await this.ensureCreated(claimed, source);
     if (visitor !== undefined) await this.visitors.signedUp(visitor);
     return this.signedIn(account);
   }
 
   /**
    * By e-mail or public name. `from` is the visitor's address.
-   * Errors: `accounts/wrong-login`, `accounts/too-many-attempts`, `accounts/deleted`, `accounts/busy`, `directory/away`.
+   * Errors: `accounts/provider-only`, `accounts/wrong-login`, `accounts/too-many-attempts`, `accounts/deleted`, `accounts/busy`, `directory/away`.
    */
   async signIn(attempt: { login: string; password: string; from: string }): Promise<SignedIn> {
+    const { audit } = this.deps;
+    try {
+      const signedIn = await this.checkSignIn(attempt);
+      await audit?.record({ type: 'sign-in', actor: signedIn.account, via: 'password' });
+      return signedIn;
+    } catch (error) {
+      // Throttled attempts are not recorded, because they cost their sender nothing.
+      if (audit && isDomainError(error) && ['unauthenticated', 'forbidden'].includes(error.kind)) {
+        const owner = await this.heldByLogin(attempt.login);
+        await audit.record({ type: 'sign-in-failed', owner, via: 'password', details: { reason: error.code } });
+      }
+      throw error;
+    }
+  }
+
+  private async checkSignIn(attempt: Parameters<Logins['check']>[0]): Promise<SignedIn> {
     const { account: found, handOff } = await this.logins.check(attempt);
     const here = this.isHome(found.account);
     if (here) {
-      await this.ensureCreated(found);
+      this.admission.require({ action: 'use-password' }, found.account);
+      await this.ensureCreated(found, 'user');
       if ((await this.record(found.account)).deleted) throw accountErrors('deleted');
     }
     return { account: found.account, home: found.home, here, ...(handOff === undefined ? {} : { handOff }) };
@@ -207,6 +232,19 @@ export class Accounts implements Part {
     await this.append(account, 'account.updated', { id: account, sessionsNotBefore });
   }
 
+  /**
+   * Revokes all API keys and sessions. `networkSessionsEnded` is false if the coordinator is too old to end the sessions at
+   * the network's address. Errors: `directory/away`.
+   */
+  async revokeAccess(account: string): Promise<{ keys: number; networkSessionsEnded: boolean }> {
+    // The order matters: a network session can open a session here, and a session here can create a key.
+    const networkSessionsEnded = (await this.deps.directory.endSessions?.(account)) ?? true;
+    await this.signOutEverywhere(account);
+    const keys = activeKeys(await this.deps.accountLog.view(account)).length;
+    await this.keys.revokeAll(account);
+    return { keys, networkSessionsEnded };
+  }
+
   /** Ends every sign-in but those issued from now on. Errors: `accounts/invalid`, `accounts/wrong-password`. */
   async changePassword(
     account: string,
@@ -226,12 +264,17 @@ export class Accounts implements Part {
     });
   }
 
-  /** Errors: `accounts/invalid`, `accounts/email-exists`, `accounts/username-exists`. */
-  async rename(account: string, change: { email?: string; username?: string }): Promise<void> {
+  /** Errors: the policy's, `accounts/invalid`, `accounts/email-exists`, `accounts/username-exists`. */
+  async rename(
+    account: string,
+    change: { email?: string; username?: string },
+    source: AddressSource = 'admin',
+  ): Promise<void> {
     const before = await this.record(account);
     const email = change.email === undefined ? before.email : checkEmail(change.email);
     const username = change.username === undefined ? before.username : checkUsername(change.username);
     if (email === before.email && username === before.username) return;
+    if (email !== before.email) this.admission.require({ action: 'change-email', email, source }, account);
     await this.deps.directory
       .update(account, { email, username })
       .catch((error: unknown) => Promise.reject(asTaken(error, email)));
@@ -367,12 +410,19 @@ export class Accounts implements Part {
     return found;
   }
 
+  membershipsOf(account: string): { roles: string[]; groups: string[]; isAdmin: boolean } {
+    return { ...this.roles.namesOf(account), isAdmin: this.isAdmin(account) };
+  }
+
   isAdmin(account: string): boolean {
     return this.admins.has(account);
   }
 
-  grantAdmin(account: string): Promise<void> {
-    return this.admins.grant(account);
+  /** Errors: `accounts/unverified-admin`, because anybody can register the address of a future administrator. */
+  async grantAdmin(account: string): Promise<void> {
+    const record = (await this.deps.accountLog.view(account)).get('account', account);
+    if (record && isUnverified(record)) throw accountErrors('unverified-admin', { email: record.email });
+    await this.admins.grant(account);
   }
 
   revokeAdmin(account: string): Promise<void> {
@@ -384,8 +434,9 @@ export class Accounts implements Part {
   }
 
   /** For somebody who has shown by other means than her password that the account is hers. At its home. */
-  async signedIn(account: string): Promise<SignedIn> {
+  async signedIn(account: string, via?: 'provider' | 'password-link'): Promise<SignedIn> {
     await this.mustBeHere(account);
+    if (via !== undefined) await this.deps.audit?.record({ type: 'sign-in', actor: account, via });
     return { account, home: this.deps.signer.peerId, here: true, ...(await this.handOff(account)) };
   }
 
@@ -410,7 +461,7 @@ export class Accounts implements Part {
     return known ? this.deps.accountLog.view(account) : undefined;
   }
 
-  private async ensureCreated(known: DirectoryAccount): Promise<void> {
+  private async ensureCreated(known: DirectoryAccount, source: AddressSource): Promise<void> {
     const { account, email, username, passwordHash } = known;
     const view = await this.deps.accountLog.view(account);
     const isDone = (record: AccountRecord | undefined) => record !== undefined && !isVisitor(record);
@@ -420,8 +471,10 @@ export class Accounts implements Part {
       const record = current.get('account', account);
       if (isDone(record)) return [];
       const names = { id: account, email, username, passwordHash };
-      return [record ? draft('account.updated', names) : draft('account.created', { ...names, createdAt })];
+      const first = record ? draft('account.updated', names) : draft('account.created', { ...names, createdAt });
+      return [first, ...this.admission.draftsForNew(account, source)];
     });
+    await this.deps.audit?.record({ type: 'sign-up', owner: account, details: { by: source } });
   }
 
   private async append<T extends Parameters<typeof draft>[0]>(

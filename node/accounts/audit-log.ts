@@ -6,6 +6,7 @@
  *
  * Namespace `audit`: TYPE/POSITION → JSON of an AuditRecord.
  */
+import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -32,6 +33,8 @@ export interface AuditEvent {
   via?: string | undefined;
   details?: Record<string, boolean | number | string | string[]> | undefined;
 }
+
+export type Actor = Pick<AuditEvent, 'actor' | 'via'>;
 
 export interface AuditRecord extends AuditEvent {
   /** Increases with each event of this node. */
@@ -66,6 +69,8 @@ export class AuditLog implements Part {
   /** The position of the newest event of each type. */
   private readonly positions = new Map<AuditType, number>();
   private readonly foldedUntil = new Recent<string, number>(FOLDED_MAX);
+  private readonly scope = new AsyncLocalStorage<{ actor: Actor | undefined }>();
+  private openScopes = 0;
   private seq = 0;
   private lastWrite: Promise<void> = Promise.resolve();
 
@@ -106,12 +111,24 @@ export class AuditLog implements Part {
     const position = (this.positions.get(event.type) ?? 0) + 1;
     this.positions.set(event.type, position);
     this.seq += 1;
-    const record: AuditRecord = { seq: this.seq, at, ...event };
+    const record: AuditRecord = { seq: this.seq, at, ...this.scope.getStore()?.actor, ...event };
     const ops: StoreOp[] = [{ ns: NS, key: keyOf(event.type, position), value: JSON.stringify(record) }];
     const expired = position - this.options.eventsMax;
     if (expired > 0) ops.push({ ns: NS, key: keyOf(event.type, expired), delete: true });
     this.lastWrite = store.commit(ops).catch((err: unknown) => log.error({ err, record }, 'audit event not stored'));
     return this.lastWrite;
+  }
+
+  /** Events that `work` causes name `actor` unless they name their own. This lasts until `work` calls `end`, once. */
+  withActor<T>(actor: Actor, work: (end: () => void) => T): T {
+    const scope: { actor: Actor | undefined } = { actor };
+    this.openScopes += 1;
+    return this.scope.run(scope, work, () => {
+      // Background work that inherited the scope does not act for the caller.
+      scope.actor = undefined;
+      this.openScopes -= 1;
+      if (this.openScopes === 0) this.scope.disable();
+    });
   }
 
   /** The newest events that match, newest first. */

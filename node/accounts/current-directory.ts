@@ -77,6 +77,11 @@ export class CurrentDirectory implements Directory {
     }
   }
 
+  async endSessions(account: string): Promise<boolean> {
+    this.changing();
+    return (await this.of(account).endSessions?.(account)) ?? true;
+  }
+
   handOff(account: string): Promise<string | undefined> {
     return this.of(account).handOff(account);
   }

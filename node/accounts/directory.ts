@@ -47,6 +47,8 @@ export interface Directory {
    * `directory/away`.
    */
   signIn(login: string, password: string, check: PasswordCheck): Promise<VerifiedSignIn>;
+  /** Ends the sessions at the network's address. False if the coordinator is too old for that. Errors: `directory/away`. */
+  endSessions?(account: string): Promise<boolean>;
   /** For somebody who is signed in here, at her home; undefined outside a network. Errors: `directory/away`. */
   handOff(account: string): Promise<string | undefined>;
 }

@@ -18,6 +18,57 @@ export const accountErrors = defineErrors('accounts', {
     say: 'User registration is disabled. Please contact the local Galaxy administrator for an account.',
     mend: '',
   },
+  'provider-only': {
+    kind: 'forbidden',
+    say: "Users of this institution sign in only with the institution's login, not with a Galaxy password.",
+    mend: "Use the login button on the sign-in page of your institution's Galaxy. Scripts use an API key.",
+  },
+  'no-provider': {
+    kind: 'bad-request',
+    say: 'accounts.providerOnly is set and openid.providers is empty, so nobody could sign in.',
+    mend: 'Configure a provider, or turn accounts.providerOnly off.',
+  },
+  'email-domain': {
+    kind: 'forbidden',
+    say: 'This Galaxy accepts only e-mail addresses at {domains}.',
+    mend: 'Use such an address, or ask the administrator.',
+  },
+  'email-fixed': {
+    kind: 'forbidden',
+    say: "Your e-mail address comes from the institution's login.",
+    mend: 'Ask the administrator to change it.',
+  },
+  'verify-email': {
+    kind: 'forbidden',
+    say: 'The e-mail address of this account has not been confirmed.',
+    mend: 'Open the link that was mailed to it, or sign in with a browser to get a new link.',
+  },
+  'accept-terms': {
+    kind: 'forbidden',
+    say: 'This account has not accepted the terms of use.',
+    mend: 'Open or reload this Galaxy in a browser, and accept them.',
+  },
+  'bad-verification': {
+    kind: 'bad-request',
+    say: 'This link has expired, is incomplete, or belongs to another account.',
+    mend: 'Sign in to the account that asked for it, or ask for a new link.',
+  },
+  'already-verified': { kind: 'bad-request', say: 'The address of this account needs no confirmation.', mend: '' },
+  'cannot-verify': {
+    kind: 'not-implemented',
+    say: 'This Galaxy cannot send e-mail.',
+    mend: 'Its administrator can confirm an address with `galaxy-node user verify`.',
+  },
+  'too-many-mails': {
+    kind: 'too-many',
+    say: 'Too many links were requested for this account or from this network address.',
+    mend: 'Wait five minutes and try again.',
+  },
+  'unverified-admin': {
+    kind: 'conflict',
+    say: 'Somebody registered {email} without confirming the address, so the account was not made an administrator.',
+    mend: 'If the account belongs to the right person, run `galaxy-node user verify` first.',
+  },
   'no-mail': {
     kind: 'not-implemented',
     say: 'This Galaxy cannot send e-mail.',
@@ -32,6 +83,11 @@ export const accountErrors = defineErrors('accounts', {
     kind: 'conflict',
     say: 'This identity opens another account already.',
     mend: 'Sign in to that one and disconnect it there first.',
+  },
+  'identity-not-linked': {
+    kind: 'forbidden',
+    say: 'An account with your e-mail address exists, but this identity is not connected to it.',
+    mend: 'Ask the administrator for a sign-in link (`galaxy-node user link`), then connect the identity in your preferences.',
   },
   'identity-worn': {
     kind: 'conflict',

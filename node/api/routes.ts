@@ -56,6 +56,7 @@ import { uploadRoutes } from './uploads/uploads.js';
 import { workbookRoutes } from './uploads/workbooks.js';
 import { adminFormRoutes } from './users/admin-forms.js';
 import { adminGridRoutes } from './users/admin-grids.js';
+import { admissionRoutes } from './users/admission.js';
 import { customBuildRoutes } from './users/custom-builds.js';
 import { favoriteRoutes } from './users/favorites.js';
 import { impersonationRoutes } from './users/impersonation.js';
@@ -84,6 +85,7 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   handOffRoutes,
   userRoutes,
   userKeyRoutes,
+  admissionRoutes,
   favoriteRoutes,
   userFormRoutes,
   roleRoutes,

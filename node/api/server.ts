@@ -20,6 +20,7 @@ import { withoutSecrets } from '../../protocol/runtime/logging/redaction.js';
 import { KEEP_ALIVE_MS, splitHostPort, webListenError } from '../../protocol/runtime/p2p/listen.js';
 import { API_BODY_BYTES_MAX } from '../../protocol/wire/limits.js';
 import { homeErrors } from '../network/homes/home-errors.js';
+import { installAudit } from './http/audit.js';
 import { cookieOptions, installAuth } from './http/auth.js';
 import { installBodies } from './http/bodies.js';
 import type { ApiDeps } from './http/context.js';
@@ -36,6 +37,7 @@ import { isAbsentResource, resourceOf } from './site/absent.js';
 import { type BootClient, createClientBoot } from './site/boot.js';
 import { installDetours } from './site/failover.js';
 import { installMonitor } from './site/monitor.js';
+import { installAdmission } from './users/admission.js';
 
 /** The web door, as the root hands it in: a door does not import another. */
 export interface WebDoor {
@@ -159,6 +161,8 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installDetours(app, context);
   installLongAnswers(app, log);
   installAuth(app, deps, options);
+  installAdmission(app, deps);
+  if (deps.audit) installAudit(app, deps.audit);
   await deps.web?.register(app, boot);
   for (const register of [...ROUTE_FILES, ...(options.routes ?? [])]) register(app, context);
   app.setNotFoundHandler(async (request, reply) => {

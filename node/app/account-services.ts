@@ -1,5 +1,7 @@
 /** Builds the services that notify users and sign them in. Called by services.ts. */
 
+import { EmailVerification } from '../accounts/admission/email-verification.js';
+import { checkAdmissionOptions } from '../accounts/admission/policy.js';
 import { PasswordLinks } from '../accounts/auth/password-links.js';
 import { carrierOf } from '../accounts/mail/from-options.js';
 import { Mail } from '../accounts/mail/mail.js';
@@ -14,6 +16,7 @@ import type { NodeCore } from './core.js';
 export async function createAccountServices(core: NodeCore, siteUrl: () => string) {
   const { options, lifecycle, key, store, ids, log, accounts, neighbours, guests: leases } = core;
   const { clock, random, logger } = core.runtime;
+  checkAdmissionOptions(options);
   const mail = lifecycle.add('e-mail', new Mail({ store, clock, log: logger, carrier: await carrierOf(options) }));
   const notices = lifecycle.add(
     'notices of jobs',
@@ -30,6 +33,7 @@ export async function createAccountServices(core: NodeCore, siteUrl: () => strin
     clock,
     log: logger,
   });
+  const verification = new EmailVerification({ accounts, mail, sealer: core.keyRing, url: siteUrl, clock });
   const notifications = new Notifications({ accounts, accountLog: log, mail, url: siteUrl, ids, clock });
   const broadcasts = lifecycle.add('broadcasts', new Broadcasts({ store, ids, clock }));
   const landings = lifecycle.add(
@@ -48,5 +52,5 @@ export async function createAccountServices(core: NodeCore, siteUrl: () => strin
     openId,
     elsewhere: () => neighbours.now.accountCalls,
   });
-  return { mail, notices, passwords, notifications, broadcasts, landings, identities, openId, entrance };
+  return { mail, notices, passwords, verification, notifications, broadcasts, landings, identities, openId, entrance };
 }

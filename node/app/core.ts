@@ -27,6 +27,8 @@ import { loadNodeKey, type NodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import { IdSource } from '../../protocol/wire/ids.js';
 import { Accounts } from '../accounts/accounts.js';
+import { restrictsUsers } from '../accounts/admission/policy.js';
+import { auditEventOf } from '../accounts/audit-entries.js';
 import { AuditLog } from '../accounts/audit-log.js';
 import { openSealer } from '../accounts/auth/api-keys.js';
 import { KeyRing } from '../accounts/auth/key-ring.js';
@@ -182,7 +184,6 @@ export async function openNodeCore(
     const { store, lineage, info } = storage;
     const { unclaimed, ...ownership } = await openOwnership(base, storage);
     const data = await openData(base, storage, ownership);
-    const accounts = createAccounts(base, storage, { ...ownership, unclaimed }, data.log);
     const isOwn = (account: string) =>
       isOwnUser(account, {
         self: ownership.membership.record,
@@ -190,6 +191,7 @@ export async function openNodeCore(
         origin: data.origins.of(account),
         members: ownership.membership.members,
       });
+    const accounts = createAccounts(base, storage, { ...ownership, unclaimed }, data.log, isOwn);
     await lifecycle.start();
     return { ...base, store, lineage, info, ...ownership, ...data, ...accounts, isOwnUser: isOwn };
   } catch (error) {
@@ -303,6 +305,7 @@ function createAccounts(
   { store, sealer }: Storage,
   { membership, ids, unclaimed, guests, neighbours }: Ownership,
   log: AccountLog,
+  isOwnUser: NodeCore['isOwnUser'],
 ) {
   const { clock, random, logger } = runtime;
   const keyRing = new KeyRing(sealer, { random });
@@ -320,6 +323,10 @@ function createAccounts(
     'audit log',
     new AuditLog({ store, clock, log: logger }, { eventsMax: options['audit.eventsMax'] }),
   );
+  log.onApplied(({ entries, own }) => {
+    for (const event of own ? entries.map(auditEventOf) : []) if (event !== undefined) void audit.record(event);
+  });
+  const allowsVisitors = () => (restrictsUsers(options) ? options.requireLogin === false : admitsVisitors(options));
   const accounts = lifecycle.add(
     'accounts',
     new Accounts(
@@ -336,14 +343,20 @@ function createAccounts(
         log: logger,
         hasher: runtime.hasher,
         visitors: {
-          mayCome: () => membership.record === undefined && admitsVisitors(options),
-          mayStay: () => options.requireLogin !== true,
+          mayCome: () => membership.record === undefined && allowsVisitors(),
+          mayStay: () => !(options.requireLogin ?? restrictsUsers(options)),
           onCome: (account) => unclaimed.add(account),
           elsewhere: () => neighbours.now.accountCalls,
         },
         trust: sessionTrust,
+        audit,
+        isOwnUser,
       },
-      live.follow(() => ({ passwordHashing: options.passwordHashing, sessionHours: options.sessionHours })),
+      live.follow(() => ({
+        passwordHashing: options.passwordHashing,
+        sessionHours: options.sessionHours,
+        rules: options,
+      })),
     ),
   );
   return { keyRing, sessionTrust, accounts, audit };

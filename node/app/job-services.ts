@@ -50,7 +50,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
         dataManagers,
         executor: pool,
         ...rules,
-        belongsTo: (account) => accounts.roles.namesOf(account),
+        belongsTo: (account) => accounts.membershipsOf(account),
         nodeName: () => membership.record?.name ?? options.name,
         home: {
           deliver: (...message) => neighbours.now.jobCalls.deliver(...message),

@@ -3,6 +3,7 @@
  * Part of the composition root (services.ts).
  */
 
+import { checkAdmissionOptions } from '../accounts/admission/policy.js';
 import { carrierOf } from '../accounts/mail/from-options.js';
 import type { Mail } from '../accounts/mail/mail.js';
 import type { OpenId } from '../accounts/openid/openid.js';
@@ -24,7 +25,7 @@ interface LiveParts {
   tours: Pick<Tours, 'load'>;
 }
 
-export function keepDomainLive({ live, folder, runtime }: NodeCore, parts: LiveParts): void {
+export function keepDomainLive({ live, folder, runtime, audit }: NodeCore, parts: LiveParts): void {
   live.prepare(JOB_OPTIONS, async (next) => {
     const rules = await jobRulesOf(next);
     return () => {
@@ -43,6 +44,13 @@ export function keepDomainLive({ live, folder, runtime }: NodeCore, parts: LiveP
     return () => parts.mail.use(carrier);
   });
   live.prepare(['openid.providers'], async (next) => () => parts.openId.use(next['openid.providers']));
+  live.prepare(['openid.providers', 'accounts.providerOnly'], async (next) => {
+    checkAdmissionOptions(next);
+    return () => {};
+  });
+  for (const option of Object.keys(NODE_OPTIONS) as (keyof NodeOptions)[]) {
+    live.onChange([option], () => void audit.record({ type: 'admin', action: 'option.changed', details: { option } }));
+  }
   // A wrapper or a tour that cannot be used refuses nothing: it is named in the log, as at a start.
   live.prepare(['tools.folders'], async () => () => parts.toolbox.reload());
   live.prepare(['tours.folder'], async () => () => parts.tours.load());

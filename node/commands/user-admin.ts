@@ -30,6 +30,8 @@ export interface UserAdminCommands {
   /** `total` is larger than the number of rows where they would not fit into one answer. */
   'user-list': Command<{ users: UserSummary[]; total: number }>;
   'user-show': Command<UserDetails>;
+  'user-revoke': Command<UserSummary & { keys: number; networkSessionsEnded: boolean }>;
+  'user-verify': Command<UserSummary>;
   'user-disable': Command<UserSummary>;
   'user-delete': Command<UserSummary>;
   'user-quota': Command<UserSummary>;
@@ -53,6 +55,11 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
     return account;
   };
 
+  const writable = (args: unknown): Promise<string> => {
+    if (mayHaveMoved) throw commandErrors('needs-running', { reason: 'the account may have moved to another node' });
+    return homed(parseArguments(z.object({ login }), args).login);
+  };
+
   return {
     async 'user-list'(args) {
       const { search, all } = parseArguments(listArgs, args);
@@ -73,10 +80,18 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
         ...accounts.roles.namesOf(account),
       };
     },
+    async 'user-revoke'(args) {
+      const account = await writable(args);
+      return { ...(await summary(account)), ...(await accounts.revokeAccess(account)) };
+    },
+    async 'user-verify'(args) {
+      const account = await writable(args);
+      await accounts.admission.setVerified(account);
+      return summary(account);
+    },
     async 'user-disable'(args) {
       const asked = parseArguments(z.object({ login, disabled: z.boolean() }), args);
-      if (mayHaveMoved) throw commandErrors('needs-running', { reason: 'the account may have moved to another node' });
-      const account = await homed(asked.login);
+      const account = await writable(asked);
       await accounts.setDeleted(account, asked.disabled);
       return summary(account);
     },

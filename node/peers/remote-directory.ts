@@ -68,6 +68,11 @@ export class RemoteDirectory implements Directory {
     return this.ask(directoryCalls.signIn, { login, password });
   }
 
+  async endSessions(account: string): Promise<boolean> {
+    const { sessionsEnded = false } = await this.ask(directoryCalls.update, { account, change: {}, endSessions: true });
+    return sessionsEnded;
+  }
+
   async handOff(account: string): Promise<string> {
     return (await this.ask(directoryCalls.handOff, { account })).handOff;
   }

@@ -5,7 +5,7 @@ export const sourceErrors = defineErrors('file-sources', {
   unknown: {
     kind: 'not-found',
     say: 'This node has no file source "{id}".',
-    mend: 'Choose one of those under "Choose remote files"; each node has its own.',
+    mend: 'Choose one of those under "Choose remote files"; each node has its own, and some are restricted to a group.',
   },
   'bad-path': { kind: 'bad-request', say: '{uri} names no file of a file source: {reason}.', mend: '' },
   'not-there': {

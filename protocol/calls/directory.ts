@@ -87,8 +87,10 @@ export const directoryCalls = {
         username: username.optional(),
         passwordHash: passwordHash.min(1).optional(),
       }),
+      /** Also ends the sessions at the network's address. Coordinators before 0.3.0 ignore it, and omit `sessionsEnded`. */
+      endSessions: z.boolean().optional(),
     }),
-    response: z.object({ account: directoryAccount }),
+    response: z.object({ account: directoryAccount, sessionsEnded: z.boolean().optional() }),
   }),
   /**
    * The node that the user of an account at home on the caller prefers; with `node` she chooses it.

@@ -23,6 +23,8 @@ export const ticketSchema = z.object({
   node: peerIdSchema,
   /** SHA-256 of the nonce cookie that the browser has at the target; null on a first visit, where it has none yet. */
   nonceHash: hex(64).nullable(),
+  /** The user signed in with a password. Coordinators before 0.3.0 omit it. */
+  byPassword: z.boolean().optional(),
   issuedAt: timeSchema,
   expiresAt: timeSchema,
   /** The last acknowledged position of each segment (segment key → seq): the user reads her own writes. */

@@ -59,6 +59,7 @@ const UNBUILT: Record<string, string> = {
   'POST /api/histories/{history_id}/contents': 'from libraries, and sample sheets',
   'POST /api/histories/{history_id}/contents/{type}s': 'from libraries, and sample sheets',
   'POST /api/tools/fetch': 'from places that are not offered',
+  'POST /api/users/{user_id}/send_activation_email': 'there is no mail',
   'POST /user/change_password': 'the client uses /api/users/{id}/password',
   'POST /user/resend_verification': 'there is no mail',
   'POST /user/reset_password': 'there is no mail',

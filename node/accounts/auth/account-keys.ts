@@ -2,10 +2,12 @@
  * An account's API keys: made, shown again, taken back, and whom a key stands for. What holds is the log's word; the
  * directory knows each key's hash, so that any node and the network's address can tell whose it is.
  */
+
 import type { AccountView, KeyRecord } from '../../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Random } from '../../../protocol/runtime/random.js';
+import { Turns } from '../../../protocol/runtime/waiting/turns.js';
 import type { Directory } from '../directory.js';
 import { accountOfApiKey, hashApiKey, newApiKey, type Sealer } from './api-keys.js';
 
@@ -29,11 +31,22 @@ const KEYS_PER_ACCOUNT_MAX = 50;
 export class AccountKeys {
   /** Hash of a key → its account, for keys seen before. Whether it still holds is asked of the view each time. */
   private readonly known = new Map<string, string>();
+  private readonly turns = new Turns();
 
   constructor(private readonly deps: AccountKeysDeps) {}
 
-  /** A further key. Older ones go on; past the bound the oldest is taken back, so that no script is ever locked out. */
-  async create(account: string): Promise<string> {
+  /**
+   * Adds a key. Older keys stay valid, except that the oldest is revoked at the bound. `authorize` runs after any revocation
+   * in progress and throws to refuse, so that a stolen key cannot outlive its revocation by creating a successor.
+   */
+  create(account: string, authorize?: () => Promise<void>): Promise<string> {
+    return this.turns.take(account, async () => {
+      await authorize?.();
+      return this.add(account);
+    });
+  }
+
+  private async add(account: string): Promise<string> {
     const { accountLog, directory, sealer, ids, clock, random } = this.deps;
     const key = newApiKey(account, random);
     const hash = hashApiKey(key);
@@ -53,7 +66,19 @@ export class AccountKeys {
     return undefined;
   }
 
-  async revokeAll(account: string): Promise<void> {
+  /** A new key that revokes all earlier ones. */
+  replace(account: string, authorize?: () => Promise<void>): Promise<string> {
+    return this.create(account, async () => {
+      await authorize?.();
+      await this.revokeActive(account);
+    });
+  }
+
+  revokeAll(account: string): Promise<void> {
+    return this.turns.take(account, () => this.revokeActive(account));
+  }
+
+  private async revokeActive(account: string): Promise<void> {
     await this.revoke(account, activeKeys(await this.deps.accountLog.view(account)));
   }
 

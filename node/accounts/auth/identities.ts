@@ -49,6 +49,10 @@ export class Identities {
     return linkedTo(await this.deps.accountLog.view(account)).some(({ hash }) => hashes.has(hash));
   }
 
+  async hasAny(account: string): Promise<boolean> {
+    return linkedTo(await this.deps.accountLog.view(account)).length > 0;
+  }
+
   /** Errors: `accounts/identity-taken`, `accounts/identity-worn`. */
   async link(account: string, identity: Identity): Promise<void> {
     const owner = await this.accountOf(identity);

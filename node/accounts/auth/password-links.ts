@@ -39,7 +39,8 @@ export interface PasswordsElsewhere {
 }
 
 export interface PasswordLinksDeps {
-  accounts: Pick<Accounts, 'byLogin' | 'record' | 'isHome' | 'changePassword' | 'signedIn'>;
+  accounts: Pick<Accounts, 'byLogin' | 'record' | 'isHome' | 'changePassword' | 'signedIn'> &
+    Partial<Pick<Accounts, 'admission'>>;
   mail: Pick<Mail, 'isOn' | 'send'>;
   leases: LeaseSource;
   signer: Signer;
@@ -84,7 +85,7 @@ export class PasswordLinks {
   async mailTo(account: string): Promise<void> {
     const { accounts, mail, clock } = this.deps;
     const { email, username, deleted } = await accounts.record(account);
-    if (deleted) return;
+    if (deleted || accounts.admission?.allowsPassword(account) === false) return;
     const { url } = await this.issue(account, BY_MAIL_MS);
     await mail.send({
       // One at a time: whoever asks again and again fills no mailbox faster than the server takes it.
@@ -118,7 +119,7 @@ export class PasswordLinks {
     if (!isGood || payload.replaces !== digest(passwordHash)) throw accountErrors('bad-link');
     await accounts.changePassword(account, { password, ...(confirm === undefined ? {} : { confirm }) });
     log.info({ account }, 'password changed with a link');
-    return accounts.signedIn(account);
+    return accounts.signedIn(account, 'password-link');
   }
 }
 

@@ -99,9 +99,9 @@ export class Mail implements Part {
 
   /**
    * Resolves when the letter is on disk. One with the same id takes the place of one that still waits.
-   * Errors: `mail/off`, `mail/full`.
+   * With `persist: false` the letter waits in memory only. Errors: `mail/off`, `mail/full`.
    */
-  async send(wish: Letter): Promise<void> {
+  async send(wish: Letter, { persist = true } = {}): Promise<void> {
     if (!this.isOn) throw mailErrors('off');
     if (this.waiting.size >= LETTERS_MAX && !this.waiting.has(wish.id)) {
       this.deps.log.warn({ letter: wish.id, waiting: LETTERS_MAX }, 'an e-mail was not taken: too many wait');
@@ -112,7 +112,8 @@ export class Mail implements Part {
     // Counted at once: many at the same moment are many.
     this.waiting.set(wish.id, { ...item, due: Number.POSITIVE_INFINITY });
     try {
-      await this.deps.store.commit([{ ns: NODE_NAMESPACE.mail, key: wish.id, value: JSON.stringify(item.letter) }]);
+      const row = { ns: NODE_NAMESPACE.mail, key: wish.id, value: JSON.stringify(item.letter) };
+      if (persist) await this.deps.store.commit([row]);
     } catch (error) {
       if (before) this.waiting.set(wish.id, before);
       else this.waiting.delete(wish.id);

@@ -2,16 +2,20 @@
  * From a provider's word to an account: an identity that is linked opens its account; one that is new gets an account, if its
  * owner says so; and one whose address has an account already opens it only once she has signed in with her password and
  * linked the two herself. An address alone opens nothing: providers differ in how they make sure of it.
+ * The exception is a user whose password the institution no longer accepts: see `migrate`.
  */
+
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import type { Clock } from '../../../protocol/runtime/clock.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import type { Accounts, SignedIn } from '../accounts.js';
+import type { AddressSource } from '../admission/policy.js';
 import type { Sealer } from '../auth/api-keys.js';
 import type { Identities } from '../auth/identities.js';
+import type { DirectoryAccount } from '../directory.js';
 import { accountErrors } from '../errors.js';
 import { type Claims, flow, type OpenId, openIdErrors } from './openid.js';
 
@@ -26,13 +30,21 @@ const kept = z.object({
   account: z.string().optional(),
   to: z.string().optional(),
   claims: z
-    .object({ provider: z.string(), issuer: z.string(), subject: z.string(), email: z.string(), name: z.string() })
+    .object({
+      provider: z.string(),
+      issuer: z.string(),
+      subject: z.string(),
+      email: z.string(),
+      emailVerified: z.boolean().optional(),
+      name: z.string(),
+    })
     .optional(),
 });
 type Kept = z.output<typeof kept>;
 
 export type Entered =
   | { what: 'signed-in'; signedIn: SignedIn; to: string | undefined }
+  | { what: 'migrated'; signedIn: SignedIn }
   | { what: 'linked' }
   | { what: 'has-account'; email: string }
   /** `keep` for the browser, `token` for the page that asks her. */
@@ -48,7 +60,8 @@ export class Entrance {
     private readonly deps: {
       openId: OpenId;
       identities: Identities;
-      accounts: Pick<Accounts, 'isHome' | 'signedIn' | 'record' | 'byLogin' | 'signUp'>;
+      accounts: Pick<Accounts, 'isHome' | 'signedIn' | 'record' | 'byLogin' | 'signUp'> &
+        Partial<Pick<Accounts, 'admission' | 'revokeAccess'>>;
       /** Every node of the network opens what one has sealed: the browser may come back to another. */
       sealer: Pick<Sealer, 'seal' | 'open'>;
       elsewhere: () => EntranceElsewhere;
@@ -86,7 +99,9 @@ export class Entrance {
       return { what: 'signed-in', signedIn, to: begun.to };
     }
     const { email } = claims;
-    if (email !== '' && (await accounts.byLogin(email)) !== undefined) return { what: 'has-account', email };
+    const existing = email === '' ? undefined : await accounts.byLogin(email);
+    if (existing !== undefined) return (await this.migrate(existing, claims)) ?? { what: 'has-account', email };
+    accounts.admission?.require({ action: 'sign-up', email, source: sourceOf(claims) });
     const { idToken: _, ...known } = claims;
     const asked = this.keep({ claims: known });
     return { what: 'new', keep: asked, token: tokenOf(asked) };
@@ -111,7 +126,7 @@ export class Entrance {
           password: randomHex(random, 32),
           username: n === 1 ? name : `${name}-${n}`,
         };
-        const signedIn = await accounts.signUp(wish, visitor);
+        const signedIn = await accounts.signUp(wish, visitor, sourceOf(claims));
         await identities.link(signedIn.account, claims);
         log.info({ account: signedIn.account, provider }, 'an account was made for an identity');
         return signedIn;
@@ -126,6 +141,24 @@ export class Entrance {
     return this.openHere(account, await this.deps.openId.check(word.issuer, word.idToken, word.nonce));
   }
 
+  /**
+   * Links the first identity of a user who may not use her password any more, if the provider has verified her address.
+   * Her keys and sessions are revoked, because somebody else may have registered that address. Undefined if passwords work.
+   */
+  private async migrate({ account, email }: DirectoryAccount, claims: Claims): Promise<Entered | undefined> {
+    const { accounts, identities, clock } = this.deps;
+    if (!accounts.isHome(account) || accounts.admission?.allowsPassword(account) !== false) return undefined;
+    const isProven = claims.emailVerified && claims.email.toLowerCase() === email.toLowerCase();
+    if (!isProven || (await identities.hasAny(account))) throw accountErrors('identity-not-linked');
+    if ((await accounts.record(account)).deleted) throw accountErrors('deleted');
+    await accounts.revokeAccess?.(account);
+    await accounts.admission.setVerified(account);
+    await identities.link(account, claims);
+    // The revocation covers the sessions of its own millisecond.
+    await sleep(clock, 2);
+    return { what: 'migrated', signedIn: await accounts.signedIn(account, 'provider') };
+  }
+
   private async open(account: string, claims: Claims, nonce: string): Promise<SignedIn> {
     if (this.deps.accounts.isHome(account)) return this.openHere(account, claims);
     return this.deps.elsewhere().enter(account, { issuer: claims.issuer, idToken: claims.idToken, nonce });
@@ -135,7 +168,7 @@ export class Entrance {
     const { accounts, identities } = this.deps;
     if (!(await identities.opens(account, claims))) throw stale(claims.provider);
     if ((await accounts.record(account)).deleted) throw accountErrors('deleted');
-    return accounts.signedIn(account);
+    return accounts.signedIn(account, 'provider');
   }
 
   private keep(what: Omit<Kept, 'until'>): string {
@@ -147,6 +180,10 @@ export class Entrance {
     const found = opened === undefined ? undefined : kept.parse(JSON.parse(opened));
     return found !== undefined && found.until > this.deps.clock.now() ? found : undefined;
   }
+}
+
+function sourceOf({ emailVerified }: Pick<Claims, 'emailVerified'>): AddressSource {
+  return emailVerified ? 'verifying-provider' : 'provider';
 }
 
 function stale(provider: string) {

@@ -39,6 +39,8 @@ export interface Claims {
   subject: string;
   /** Empty: the provider does not say, or does not vouch for it. */
   email: string;
+  /** The provider states that it has verified the address. */
+  emailVerified?: boolean | undefined;
   name: string;
   idToken: string;
 }
@@ -148,6 +150,7 @@ function claimsOf(provider: string, claims: client.IDToken | undefined, idToken:
   return {
     ...{ provider, issuer, subject, idToken },
     email: verified === false ? '' : text(email),
+    emailVerified: verified === true,
     name: text(preferred_username) || text(name),
   };
 }

@@ -1,4 +1,5 @@
 /** Archives of Galaxy that a user sends, or has sent before, or names by a URL, and what one of a history becomes. */
+
 import { z } from 'zod';
 import { randomHex } from '../../../protocol/runtime/random.js';
 import { isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.js';
@@ -14,6 +15,7 @@ import { apiErrors } from '../http/errors.js';
 import { type FormBody, jsonField, releaseAll } from '../http/form-body.js';
 import { parse } from '../http/validation.js';
 import { jobSummary } from '../serializers/job.js';
+import { fileSourcesOf } from '../uploads/allowed-sources.js';
 import { uploadReference } from '../uploads/fetch-request.js';
 import { urlSource } from '../uploads/upload-source.js';
 
@@ -125,7 +127,7 @@ async function other(
   refusePrivate(planned, privateHosts);
   const limits = { bytesMax: options['uploads.sizeMaxBytes'], signal };
   const bytes = isSourceUri(planned.url)
-    ? readSource({ clock }, sourcePlace(options['uploads.fileSources'], planned.url), limits)
+    ? readSource({ clock }, sourcePlace(fileSourcesOf(deps, { account }), planned.url), limits)
     : download({ clock }, planned, { ...limits, privateHosts });
   return uploads.receive('history', inWords(bytes));
 }

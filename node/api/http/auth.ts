@@ -46,6 +46,8 @@ declare module 'fastify' {
     session: Session | undefined;
     /** The visitor's own: for counting failures. Found out when it is asked for. */
     readonly clientAddress: string;
+    /** The route let the request pass only because an administrator sent it. The audit log records such requests. */
+    usesAdminRights: boolean;
   }
   interface FastifyContextConfig {
     /** The route does not ask who calls: plain files. */
@@ -66,6 +68,7 @@ export interface AuthOptions {
 export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthOptions = {}): void {
   app.decorateRequest('caller');
   app.decorateRequest('session');
+  app.decorateRequest('usesAdminRights', false);
   const parsed = (texts: readonly string[]) => ({ texts, ranges: texts.map(parseCidr) });
   let proxies = parsed(deps.options.trustedProxies);
   app.decorateRequest('clientAddress', {
@@ -117,6 +120,7 @@ export function requireHistory(request: FastifyRequest): Owner {
 
 /** Errors: `api/sign-in-needed`, `api/admin-needed`. */
 export function requireAdmin(request: FastifyRequest): Caller {
+  request.usesAdminRights = request.caller.admin;
   if (request.caller.admin) return request.caller;
   throw apiErrors(isNobody(request.caller) ? 'sign-in-needed' : 'admin-needed');
 }
@@ -130,6 +134,23 @@ export function requireCaller(request: FastifyRequest): Caller {
 /** As `requireCaller`, or a visitor. Errors: `api/sign-in-needed`. */
 export function requireSomebody(request: FastifyRequest): Caller {
   return request.caller.via === 'visitor' ? request.caller : requireCaller(request);
+}
+
+/** Whether the request may change something. */
+export function hasEffects({ method, routeOptions }: FastifyRequest): boolean {
+  return !SAFE_METHODS.has(method) || UNSAFE_GETS.has(routeOptions.url);
+}
+
+/** Checks that the caller's key or session was not revoked while the request waited. Errors: `api/bad-key`, `api/sign-in-needed`. */
+export async function requireUnrevoked(
+  request: FastifyRequest,
+  { accounts }: Pick<ApiDeps, 'accounts'>,
+): Promise<void> {
+  const { via } = request.caller;
+  if (via === 'api-key' && !(await accounts.keys.accountOf(keyOf(request) ?? ''))) throw apiErrors('bad-key');
+  if (via === 'session' && !(await accounts.sessionOf(request.cookies[SESSION_COOKIE] ?? ''))) {
+    throw apiErrors('sign-in-needed');
+  }
 }
 
 /** Has not signed in. */
@@ -256,7 +277,8 @@ async function runAs(deps: AuthDeps, request: FastifyRequest, caller: Caller): P
     if (isDomainError(error, 'accounts/not-found')) throw apiErrors('bad-run-as', { id: named });
     throw error;
   });
-  return { account: named, view, admin: caller.via === 'master-key' || deps.accounts.isAdmin(named), via: caller.via };
+  const admin = caller.via === 'master-key' || deps.accounts.isAdmin(named);
+  return { account: named, view, admin, via: caller.via, actingAdmin: { account: caller.account } };
 }
 
 async function callerBySession(
@@ -279,8 +301,7 @@ async function callerBySession(
     forgetMoves(request, reply, cookieOptions(request, deps.options.publicUrl));
     return welcome(deps, request, reply);
   }
-  const effects = !SAFE_METHODS.has(request.method) || UNSAFE_GETS.has(request.routeOptions.url);
-  if (effects && isForeign(request, deps, options)) throw apiErrors('cross-site');
+  if (hasEffects(request) && isForeign(request, deps, options)) throw apiErrors('cross-site');
   const { session, view } = found;
   request.session = session;
   const { sessions } = deps.accounts;
@@ -295,7 +316,7 @@ async function callerBySession(
     view,
     admin: deps.accounts.isAdmin(session.account),
     via: 'session',
-    ...(isActing ? { isActing } : {}),
+    ...(isActing ? { isActing, actingAdmin: { account: session.actor?.account } } : {}),
   };
   if (sessions.isDue(session)) {
     setSessionCookie(request, reply, sessions.issue(session.account, session).token, deps);

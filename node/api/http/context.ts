@@ -10,6 +10,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import type { Accounts } from '../../accounts/accounts.js';
+import type { EmailVerification } from '../../accounts/admission/email-verification.js';
 import type { AuditLog } from '../../accounts/audit-log.js';
 import type { Identities } from '../../accounts/auth/identities.js';
 import type { Impersonations } from '../../accounts/auth/impersonations.js';
@@ -56,6 +57,7 @@ export interface ApiDeps {
   accounts: Accounts;
   audit?: AuditLog | undefined;
   passwords: PasswordLinks;
+  verification?: EmailVerification | undefined;
   impersonations: Impersonations;
   identities: Identities;
   entrance: Entrance;
@@ -99,6 +101,8 @@ export interface Caller {
   admin: boolean;
   /** An administrator acts as this account's owner. */
   isActing?: true;
+  /** The administrator behind an impersonation or `run_as`. The master key has no account. */
+  actingAdmin?: { account: string | undefined };
   /** `visitor`: somebody with a history, who has not signed up. */
   via: 'session' | 'api-key' | 'master-key' | 'visitor' | 'anonymous';
   /** The id of the request, which its jobs carry. */

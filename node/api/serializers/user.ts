@@ -1,7 +1,9 @@
 /** Users as Galaxy's clients read them. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { type AccountRecord, type AccountView, isVisitor } from '../../../protocol/account/records.js';
 import type { Accounts } from '../../accounts/accounts.js';
+import { isUnverified, RESERVED_PREFERENCES } from '../../accounts/admission/admission.js';
 import { galaxyTime, niceSize } from './time.js';
 
 type Schemas = components['schemas'];
@@ -35,7 +37,7 @@ export function detailedUser(record: AccountRecord, view: AccountView, accounts:
     username: record.username,
     deleted: record.deleted ?? false,
     purged: record.purged,
-    active: true,
+    active: !isUnverified(record),
     is_admin: accounts.isAdmin(record.id),
     preferences: shownPreferences(record),
     preferred_object_store_id: null,
@@ -61,12 +63,16 @@ export function plainUser(record: AccountRecord): PlainUser {
     email: record.email,
     username: record.username,
     deleted: record.deleted ?? false,
-    active: true,
+    active: !isUnverified(record),
     last_password_change: galaxyTime(record.sessionsNotBefore ?? record.createdAt),
   };
 }
 
 /** A removed preference is null in the log and absent to the client. */
 function shownPreferences(record: AccountRecord): Record<string, unknown> {
-  return Object.fromEntries(Object.entries(record.preferences).filter(([, value]) => value !== null));
+  return Object.fromEntries(
+    Object.entries(record.preferences).filter(
+      ([name, value]) => value !== null && !name.startsWith(RESERVED_PREFERENCES),
+    ),
+  );
 }

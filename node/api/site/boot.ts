@@ -42,7 +42,7 @@ export function createClientBoot(
         root: '/',
         user: currentUser(view, deps.accounts),
         config: {
-          ...configurationOf(deps, request.caller, startedAt),
+          ...configurationOf({ ...deps, server }, request.caller, startedAt),
           active_view: 'analysis',
           show_inactivity_warning: false,
           tool_dynamic_configs: [],

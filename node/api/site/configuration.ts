@@ -5,13 +5,16 @@
 
 import type { FastifyInstance } from 'fastify';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
+import { needsVerification } from '../../accounts/admission/policy.js';
 import { lineageKey } from '../../toolbox/shed-tools.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { compareVersions } from '../../toolbox/toolbox.js';
 import { GALAXY_VERSION } from '../../version.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Caller } from '../http/context.js';
+import type { ApiServerOptions } from '../http/route-file.js';
 import { entityIdParam } from '../http/validation.js';
+import { fileSourcesOf } from '../uploads/allowed-sources.js';
 import { OWN_ACCOUNT_PATH } from '../users/impersonation.js';
 
 /** As TUS sends it, piece by piece; small enough to pass any proxy, large enough to be quick. */
@@ -26,10 +29,11 @@ const THEMES = {
 const SOURCE_URL = 'https://galaxyproject.org/';
 
 type ConfigurationUses = 'options' | 'identity' | 'accounts';
+type WithNetwork = { server?: Pick<ApiServerOptions, 'networkUrl'> };
 
 export function configurationRoutes(
   app: FastifyInstance,
-  deps: Pick<ApiDeps, ConfigurationUses | 'clock' | 'toolbox'>,
+  deps: Pick<ApiDeps, ConfigurationUses | 'clock' | 'toolbox'> & WithNetwork,
 ): void {
   const startedAt = deps.clock.now();
   app.get('/api/configuration', async (request) => configurationOf(deps, request.caller, startedAt));
@@ -81,7 +85,7 @@ function bar(color: string, text: string, chosen: string): Record<string, string
 }
 
 export function configurationOf(
-  deps: Pick<ApiDeps, ConfigurationUses>,
+  deps: Pick<ApiDeps, ConfigurationUses> & WithNetwork,
   caller: Pick<Caller, 'admin' | 'isActing' | 'account' | 'view' | 'via'>,
   startedAt: number,
 ) {
@@ -97,11 +101,13 @@ export function configurationOf(
     require_login: caller.via !== 'visitor' && !deps.accounts.visitors.mayCome,
     single_user: false,
     allow_user_creation: options.allowRegistration,
-    allow_local_account_creation: options.allowRegistration,
+    allow_local_account_creation: options.allowRegistration && !options['accounts.providerOnly'],
     allow_user_deletion: true,
     allow_user_dataset_purge: true,
     allow_user_impersonation: options.allowUserImpersonation,
-    disable_local_accounts: false,
+    // In a network, users of other institutions may be sent to this sign-in page and need its password form.
+    disable_local_accounts: options['accounts.providerOnly'] && deps.server?.networkUrl?.() === undefined,
+    user_activation_on: needsVerification(options, 'user'),
     enable_account_interface: true,
     enable_oidc: options['openid.providers'].length > 0,
     oidc: Object.fromEntries(
@@ -117,7 +123,7 @@ export function configurationOf(
     server_mail_configured: options['mail.server'] !== null,
     expose_user_email: false,
     cookie_domain: null,
-    terms_url: null,
+    terms_url: options['accounts.termsUrl'],
     show_welcome_with_login: false,
 
     logo_url: '/',
@@ -156,7 +162,7 @@ export function configurationOf(
     user_library_import_dir_available: false,
     library_import_dir: null,
     datatypes_disable_auto: false,
-    file_sources_configured: options['uploads.fileSources'].length > 0,
+    file_sources_configured: fileSourcesOf(deps, caller).length > 0,
 
     enable_quotas: true,
     object_store_allows_id_selection: false,

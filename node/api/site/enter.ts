@@ -7,11 +7,13 @@
  * The nonce is kept for some minutes rather than made anew each time, or two tabs that come at once would spoil each
  * other's.
  */
+
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
-import { nonceHash } from '../../../protocol/trust/ticket.js';
+import { nonceHash, type Ticket } from '../../../protocol/trust/ticket.js';
 import type { Tickets } from '../../accounts/auth/tickets.js';
+import { accountErrors } from '../../accounts/errors.js';
 import { awaitArrival, type HomeGate } from '../../network/homes/home-gate.js';
 import { ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
 import { cookieOptions, letIn, SESSION_COOKIE } from '../http/auth.js';
@@ -40,7 +42,7 @@ export interface EnterDeps {
 }
 
 export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }: EnterDeps): RouteFile {
-  return (app, { accounts, identity, options, random, clock, log, server }) => {
+  return (app, { accounts, audit, identity, options, random, clock, log, server }) => {
     app.get(ENTER_PATH, { exposeHeadRoute: false, config: { public: true } }, async (request, reply) => {
       const wish = parse(query, request.query);
       const to = localTarget(wish.to);
@@ -59,9 +61,9 @@ export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }:
         return reply.redirect(`${network}/network/ticket?${asked}`, 303);
       }
 
-      let account: string;
+      let ticket: Ticket;
       try {
-        account = (await tickets.accept(wish.ticket, known)).account;
+        ticket = await tickets.accept(wish.ticket, known);
       } catch (error) {
         if (!isDomainError(error, 'trust/ticket-refused')) throw error;
         // The address was loaded once more, with the back button or from the browser's memory.
@@ -80,6 +82,7 @@ export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }:
             }),
           );
       }
+      const { account, byPassword } = ticket;
       if (!(await awaitArrival({ homes, clock }, account, arrivalWaitMs))) {
         // The ticket is spent; whoever is the home then, the network knows.
         return reply
@@ -95,6 +98,14 @@ export function enterRoutes({ tickets, homes, arrivalWaitMs = ARRIVAL_WAIT_MS }:
             }),
           );
       }
+      if (byPassword && !accounts.admission.allowsPassword(account)) {
+        const { code, message, mend } = accountErrors('provider-only');
+        await audit?.record({ type: 'sign-in-failed', owner: account, via: 'network', details: { reason: code } });
+        const link = { url: `${network}/network/signed-out?to=/`, text: 'Go to the sign-in' };
+        const page = entryPage({ title: 'You are not signed in', text: [message, mend], link });
+        return reply.code(403).type('text/html; charset=utf-8').send(page);
+      }
+      await audit?.record({ type: 'sign-in', actor: account, via: 'network' });
       await letIn(request, reply, { account, here: true }, { accounts, options });
       forgetHandOff(request, reply, options.publicUrl);
       forgetMoves(request, reply, cookie);

@@ -1,4 +1,5 @@
 /** /api/remote_files: the file sources of this node, and what is in them. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
@@ -7,6 +8,7 @@ import { listSource } from '../../data/file-sources/sources.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { flag, parse, texts, whole } from '../http/validation.js';
+import { fileSourcesOf } from './allowed-sources.js';
 
 type Plugin = components['schemas']['BrowsableFilesSourcePlugin'];
 type Entry = components['schemas']['RemoteFile'] | components['schemas']['RemoteDirectory'];
@@ -27,17 +29,17 @@ const listQuery = z.object({
 /** What Galaxy calls a source that is neither a repository of records nor a stock one. */
 const KIND = 'rfs';
 
-export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, { options, clock }) => {
-  const sources = () => options['uploads.fileSources'];
+export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, deps) => {
+  const { clock } = deps;
 
   app.get('/api/remote_files/plugins', async (request) => {
-    requireAccount(request);
+    const sources = fileSourcesOf(deps, requireAccount(request));
     const { include_kind: wanted, exclude_kind: unwanted = [] } = parse(pluginsQuery, request.query);
-    return (wanted?.includes(KIND) ?? true) && !unwanted.includes(KIND) ? sources().map(pluginOf) : [];
+    return (wanted?.includes(KIND) ?? true) && !unwanted.includes(KIND) ? sources.map(pluginOf) : [];
   });
 
   app.get('/api/remote_files', async (request, reply) => {
-    requireAccount(request);
+    const sources = fileSourcesOf(deps, requireAccount(request));
     const query = parse(listQuery, request.query);
     if (!query.target.includes('://')) {
       throw uploadErrors('not-offered', {
@@ -49,7 +51,7 @@ export const remoteFileRoutes: Routes<'options' | 'clock'> = (app, { options, cl
       throw uploadErrors('not-offered', { what: 'The format "jstree"', mend: 'Ask for the format "uri" or "flat".' });
     }
     const { recursive = false, limit = ENTRIES_MAX, offset = 0 } = query;
-    const place = sourcePlace(sources(), query.target);
+    const place = sourcePlace(sources, query.target);
     const { entries, total } = await listSource({ clock }, place, { recursive, limit, offset, query: query.query });
     reply.header('total_matches', total);
     const shown = query.format === 'flat' ? entries.filter(({ isFolder }) => !isFolder) : entries;
@@ -67,7 +69,7 @@ function pluginOf(source: FileSource): Plugin {
     writable: false,
     browsable: true,
     requires_roles: null,
-    requires_groups: null,
+    requires_groups: source.groups?.join(' or ') ?? null,
     url: null,
     supports: { pagination: true, search: true, sorting: false },
   };

@@ -3,6 +3,7 @@
  * named. A request may name a whole folder; its files are looked up before anything is made, so that it is known how many
  * datasets there will be.
  */
+
 import { relative, resolve, sep } from 'node:path';
 import { uploadErrors } from '../../data/datasets/errors.js';
 import {
@@ -18,6 +19,7 @@ import { FETCH_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import { isNobody } from '../http/auth.js';
 import type { ApiDeps, Caller } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { fileSourcesOf, type SourceDeps } from './allowed-sources.js';
 
 export interface ServerFile {
   uri: string;
@@ -63,6 +65,7 @@ export function tooManyFiles() {
   return uploadErrors('bad-request', { reason: `it names more than ${FETCH_ITEMS_MAX} files` });
 }
 
+type Requester = Pick<Caller, 'admin' | 'via'> & Partial<Pick<Caller, 'account'>>;
 type Fields = Record<string, unknown>;
 
 /** As deep as elements may be nested, and what stands in them. */
@@ -74,8 +77,8 @@ const DEPTH_MAX = 24;
  * Errors: `api/admin-needed` for a path, `uploads/bad-request`, `uploads/not-offered`, those of file sources.
  */
 export function withServerFiles(
-  deps: Pick<ApiDeps, 'clock' | 'options'>,
-  caller: Pick<Caller, 'admin' | 'via'>,
+  deps: Pick<ApiDeps, 'clock'> & SourceDeps,
+  caller: Requester,
   targets: unknown,
 ): Promise<unknown> {
   return new Expansion(deps, caller).expand(targets, 0);
@@ -86,10 +89,10 @@ class Expansion {
   private files = 0;
 
   constructor(
-    private readonly deps: Pick<ApiDeps, 'clock' | 'options'>,
-    private readonly caller: Pick<Caller, 'admin' | 'via'>,
+    private readonly deps: Pick<ApiDeps, 'clock'> & SourceDeps,
+    private readonly caller: Requester,
   ) {
-    this.sources = deps.options['uploads.fileSources'];
+    this.sources = fileSourcesOf(deps, caller);
   }
 
   async expand(given: unknown, depth: number): Promise<unknown> {

@@ -1,4 +1,5 @@
 /** /api/upload/resumable_upload (TUS) and /api/tools/fetch */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { UPLOAD_PATH, type UploadedFile } from '../../data/uploads/uploads.js';
@@ -15,6 +16,7 @@ import { intoLibrary } from '../libraries/library-uploads.js';
 import { collectionDetailed } from '../serializers/collection.js';
 import { datasetDetailed, namedOutput } from '../serializers/dataset.js';
 import { jobSummary } from '../serializers/job.js';
+import { fileSourcesOf, type SourceDeps } from './allowed-sources.js';
 import { planTargets, uploadReference } from './fetch-request.js';
 import { withServerFiles } from './server-files.js';
 import { inGalaxysShape } from './tus-answers.js';
@@ -100,13 +102,17 @@ function lengthOf(request: FastifyRequest): number {
  * the route releases them if the request is rejected.
  */
 export async function resolveItems(
-  deps: Pick<ApiDeps, 'uploads' | 'datatypes' | 'options' | 'identity'>,
+  deps: Pick<ApiDeps, 'uploads' | 'datatypes' | 'identity'> & SourceDeps,
   caller: Pick<ReturnType<typeof requireHistory>, 'account' | 'via'>,
   planned: readonly PlannedItem[],
   fields: Record<string, unknown>,
   files: Map<string, UploadedFile>,
 ): Promise<FetchItem[]> {
-  return resolveUpload(deps, planned, {
+  const options = {
+    'uploads.privateHosts': deps.options['uploads.privateHosts'],
+    'uploads.fileSources': fileSourcesOf(deps, caller),
+  };
+  return resolveUpload({ datatypes: deps.datatypes, identity: deps.identity, options }, planned, {
     requireFileSourceAccess() {
       if (isNobody(caller)) throw apiErrors('sign-in-needed');
     },

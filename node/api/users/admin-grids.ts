@@ -2,9 +2,11 @@
  * The tables of the client's administration pages. Each asks with a search text, an order and a page, and wants rows and
  * their number.
  */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountRecord } from '../../../protocol/account/records.js';
+import { isUnverified } from '../../accounts/admission/admission.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { parse, whole } from '../http/validation.js';
@@ -165,7 +167,7 @@ function userRow(record: AccountRecord): Row {
     username: record.username,
     deleted: record.deleted ?? false,
     purged: record.purged,
-    active: true,
+    active: !isUnverified(record),
     external: false,
     status: record.deleted ? 'deleted' : 'ok',
     last_login: null,

@@ -1,4 +1,5 @@
 /** /authnz: sign-in by OpenID Connect providers, and the identities that open an account, as Galaxy's client asks for them. */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -11,6 +12,7 @@ import { readForm, releaseAll } from '../http/form-body.js';
 import { addressHere, beginHandOff, leaveToNextPage } from '../http/hand-off.js';
 import type { RouteFile } from '../http/route-file.js';
 import { parse } from '../http/validation.js';
+import { sendFirstLink } from './admission.js';
 import { ownPath } from './user-legacy.js';
 
 const COOKIE = 'galaxyopenid';
@@ -65,6 +67,10 @@ export const openIdRoutes: RouteFile = (app, context) => {
       switch (entered.what) {
         case 'signed-in':
           return reply.redirect(await leadOn(request, reply, entered.signedIn, entered.to ?? '/'), 303);
+        case 'migrated': {
+          const to = `/user/external_ids?${new URLSearchParams({ notification: MIGRATED })}`;
+          return reply.redirect(await leadOn(request, reply, entered.signedIn, to), 303);
+        }
         case 'linked':
           return reply.redirect(`/user/external_ids?${new URLSearchParams({ notification: LINKED })}`, 303);
         case 'has-account':
@@ -86,6 +92,9 @@ export const openIdRoutes: RouteFile = (app, context) => {
     } catch (error) {
       if (!isDomainError(error)) throw error;
       log.info({ request: request.id, provider, reason: describeError(error) }, 'a sign-in by a provider was refused');
+      // Anybody can request this address at no cost, so identical failures are folded.
+      const details = { reason: error.code };
+      await context.audit?.record({ type: 'sign-in-failed', via: 'provider', details }, { fold: true });
       const text = [error.message, error.mend].filter((sentence) => sentence !== '');
       const link = { url: '/login/start', text: 'Go to the sign-in' };
       const page = entryPage({ title: 'You are not signed in', text, link, request: request.id });
@@ -99,6 +108,7 @@ export const openIdRoutes: RouteFile = (app, context) => {
     const { caller } = request;
     const visitor = caller.via === 'visitor' ? caller.account : undefined;
     const signedIn = await entrance.create(providerOf(request), request.cookies[COOKIE] ?? '', token, visitor);
+    await sendFirstLink(context, request, signedIn.account);
     reply.clearCookie(COOKIE, cookie(request));
     // The client goes on within its page, which cannot lead through the network's address: the next page load does.
     if ((await leadOn(request, reply, signedIn, '/')) !== '/') leaveToNextPage(request, reply, options.publicUrl);
@@ -109,6 +119,7 @@ export const openIdRoutes: RouteFile = (app, context) => {
     app.delete(url, async (request) => {
       const { account } = requireAccount(request);
       const provider = providerOf(request);
+      context.accounts.admission.require({ action: 'unlink-identity' }, account);
       if ((await identities.unlink(account, provider)) === 0) throw accountErrors('no-identity', { provider });
       return { message: 'The identity does not open this account any more.' };
     });
@@ -124,4 +135,5 @@ export const openIdRoutes: RouteFile = (app, context) => {
 };
 
 const LINKED = 'From now on this identity opens your account.';
+const MIGRATED = `${LINKED} Any earlier API keys were revoked, so create a new one for your scripts.`;
 const NOTHING = { fields: {}, files: new Map<string, never>() };

@@ -1,6 +1,8 @@
 /** The forms of Galaxy's preferences page: what it shows (GET) and what it saves (PUT), described as its form builder takes them. */
+
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
+import { needsVerification } from '../../accounts/admission/policy.js';
 import { requireCaller, setSessionCookie } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -11,8 +13,11 @@ const text = z.string().max(2048);
 const informationBody = z.object({ email: text.nullish(), username: text.nullish() });
 const passwordBody = z.object({ current: text.nullish(), password: text, confirm: text.nullish() });
 
-export function userFormRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'options' | 'log'>): void {
-  const { accounts, log } = deps;
+export function userFormRoutes(
+  app: FastifyInstance,
+  deps: Pick<ApiDeps, 'accounts' | 'options' | 'log' | 'verification'>,
+): void {
+  const { accounts, verification, options, log } = deps;
 
   app.get('/api/users/:id/information/inputs', async (request) => {
     const { email, username } = await accounts.record(ownOrAny(request));
@@ -36,10 +41,13 @@ export function userFormRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accoun
   app.put('/api/users/:id/information/inputs', async (request) => {
     const account = ownOrAny(request);
     const { email, username } = parse(informationBody, request.body);
-    await accounts.rename(account, {
-      ...(email ? { email } : {}),
-      ...(username ? { username } : {}),
-    });
+    const source = request.caller.admin ? 'admin' : 'user';
+    const change = { ...(email ? { email } : {}), ...(username ? { username } : {}) };
+    if (verification === undefined || !needsVerification(options, source)) {
+      await accounts.rename(account, change, source);
+    } else if (await verification.requestChange(account, request.clientAddress, change)) {
+      return { message: 'A link was mailed to the new address. Your address changes when you open it.' };
+    }
     return { message: 'User information has been saved.' };
   });
 

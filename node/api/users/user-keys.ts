@@ -1,7 +1,9 @@
 /** API keys: /api/users/{id}/api_key, and how a script gets one with a password. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { accountErrors } from '../../accounts/errors.js';
+import { requireUnrevoked } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendText } from '../http/text.js';
@@ -15,13 +17,16 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
   const create = async (request: FastifyRequest) => {
     const account = ownOrAny(request);
     await accounts.servedViewOf(account);
-    return accounts.keys.create(account);
+    const authorize = () => requireUnrevoked(request, deps);
+    // The web client shows one key, so regenerating it replaces all. Scripts rely on creating several keys.
+    return request.session ? accounts.keys.replace(account, authorize) : accounts.keys.create(account, authorize);
   };
 
   app.get('/api/users/:id/api_key', async (request, reply) => {
     const account = ownOrAny(request);
     await accounts.servedViewOf(account);
-    return sendText(reply, (await accounts.keys.newest(account))?.key ?? (await accounts.keys.create(account)));
+    const newest = await accounts.keys.newest(account);
+    return sendText(reply, newest?.key ?? (await accounts.keys.create(account, () => requireUnrevoked(request, deps))));
   });
   app.get('/api/users/:id/api_key/detailed', async (request, reply) => {
     const key = await accounts.keys.newest(ownOrAny(request));
@@ -43,7 +48,11 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
     const { login, password } = basicAuth(request);
     const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress });
     if (!here) throw accountErrors('elsewhere');
-    return { api_key: (await accounts.keys.newest(account))?.key ?? (await accounts.keys.create(account)) };
+    const newest = await accounts.keys.newest(account);
+    const step = accounts.admission.pendingStep(await accounts.record(account));
+    // New terms must not stop scripts that already have a key.
+    if (step !== undefined && (step !== 'accept-terms' || newest === undefined)) throw accountErrors(step);
+    return { api_key: newest?.key ?? (await accounts.keys.create(account)) };
   });
 }
 

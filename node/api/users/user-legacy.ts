@@ -21,6 +21,7 @@ import { apiErrors } from '../http/errors.js';
 import { beginHandOff, forgetHandOff, leaveToNextPage } from '../http/hand-off.js';
 import type { RouteFile } from '../http/route-file.js';
 import { flag, parse } from '../http/validation.js';
+import { BEFORE_ADMISSION, sendFirstLink } from './admission.js';
 
 const text = z.string().max(2048);
 const loginForm = z.object({
@@ -44,7 +45,11 @@ const changeForm = z.object({
   password: text,
   confirm: text.nullish(),
 });
-const logoutQuery = z.object({ session_csrf_token: text.optional(), logout_all: flag.optional() });
+const logoutQuery = z.object({
+  session_csrf_token: text.optional(),
+  logout_all: flag.optional(),
+  show_login: flag.optional(),
+});
 
 export const userLegacyRoutes: RouteFile = (app, context) => {
   const { accounts, passwords, impersonations, options, server, clock } = context;
@@ -78,7 +83,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     return way.plain ? way.url : (to ?? null);
   };
 
-  app.post('/user/login', async (request, reply) => {
+  app.post('/user/login', BEFORE_ADMISSION, async (request, reply) => {
     const form = parse(loginForm, request.body);
     refuseForeignForm(request, context, server, form.session_csrf_token);
     const signedIn = await accounts.signIn({ login: form.login, password: form.password, from: request.clientAddress });
@@ -91,11 +96,14 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     const form = parse(createForm, request.body);
     refuseForeignForm(request, context, server, form.session_csrf_token);
     const byAdmin = request.caller.admin && request.caller.account !== undefined;
+    // An embedding program may have built `accounts` without the rules.
     if (!options.allowRegistration && !byAdmin) throw accountErrors('no-registration');
     const { caller } = request;
-    const signedIn = await accounts.signUp(form, caller.via === 'visitor' ? caller.account : undefined);
+    const visitor = caller.via === 'visitor' ? caller.account : undefined;
+    const signedIn = await accounts.signUp(form, visitor, byAdmin ? 'admin' : 'user');
     // An administrator who makes an account for somebody stays who she is.
     if (byAdmin) return { message: `Created new user account (${form.email}).`, status: 'info' };
+    await sendFirstLink(context, request, signedIn.account);
     const redirect = next(request, reply, signedIn, form.redirect);
     setSessionCookie(request, reply, accounts.sessions.issue(signedIn.account).token, context);
     return { message: 'Success.', redirect };
@@ -105,7 +113,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     app.route({
       method,
       url: '/user/logout',
-      exposeHeadRoute: false,
+      ...BEFORE_ADMISSION,
       handler: async (request, reply) => {
         const query = parse(logoutQuery, { ...(request.query as object), ...(request.body as object | undefined) });
         const { session } = request;
@@ -130,6 +138,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
         // The client goes there; the network's address forgets her too, or it would send her straight back in.
         const network = server.networkUrl?.();
         const signedOut = network === undefined ? {} : { redirect_uri: `${network}/network/signed-out?to=/` };
+        if (query.show_login) return reply.redirect(signedOut.redirect_uri ?? '/login/start', 303);
         return { message: 'Success.', ...signedOut };
       },
     });
@@ -160,11 +169,6 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
       setSessionCookie(request, reply, accounts.sessions.issue(account).token, context);
     }
     return { message: 'Password has been changed.' };
-  });
-
-  // No address is verified here, so there is nothing to send. The client shows the sentence.
-  app.post('/user/resend_verification', async (request) => {
-    throw apiErrors('not-implemented', { method: 'POST', path: request.url.split('?')[0] });
   });
 };
 

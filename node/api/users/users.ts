@@ -55,6 +55,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     if (filter.deleted) requireAdmin(request);
     // E-mail addresses are nobody else's business: an ordinary user finds herself.
     const found = caller.admin ? await accounts.list(filter) : ownRecord(caller.view, filter);
+    request.usesAdminRights = caller.admin;
     const offset = query.offset ?? 0;
     return found.slice(offset, query.limit === undefined ? undefined : offset + query.limit).map(plainUser);
   };
@@ -88,7 +89,10 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   app.put('/api/users/:id', async (request) => {
     const account = ownOrAny(request);
     const body = parse(updateBody, request.body);
+    const activates = body.active === true && accounts.admission.awaitsVerification(await accounts.record(account));
+    if (activates) requireAdmin(request);
     if (body.username != null) await accounts.rename(account, { username: body.username });
+    if (activates) await accounts.admission.setVerified(account);
     return shown(accounts, account);
   });
 
@@ -168,6 +172,7 @@ export function ownOrAny(request: FastifyRequest): string {
   if (isCurrent(request)) return requireAccount(request).account;
   const account = entityIdParam(request.params);
   if (account !== caller.account && !caller.admin) throw apiErrors('no-access', { what: 'user' });
+  if (account !== caller.account) request.usesAdminRights = true;
   return account;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Galaxy's file sources: places that the administrator names and that every user may browse and take files from. They are
+ * Galaxy's file sources: places that the administrator names and that users may browse and take files from. They are
  * addressed as `gxfiles://ID/path`, with the path as it is, nothing in it encoded: this is how clients send it back.
  */
 import { z } from 'zod';
@@ -9,6 +9,8 @@ const common = {
   id: z.string().regex(/^[a-zA-Z0-9_][\w.-]{0,99}$/, 'must be a short name of letters, digits, "_", "." and "-"'),
   label: z.string().min(1).max(200),
   doc: z.string().max(1000).default(''),
+  /** The names of the groups whose members may use the source. If absent, every user may. */
+  groups: z.array(z.string().min(1).max(255)).min(1).max(100).optional(),
 };
 const inFolder = z.strictObject({
   ...common,
@@ -70,6 +72,14 @@ export interface SourcePlace<S extends FileSource = FileSource> {
 
 const SCHEME = 'gxfiles://';
 const URI_CHARS_MAX = 10_000;
+
+/** The sources that a user may use. Requests and upload jobs get only these, so the others do not exist for her. */
+export function allowedSources(
+  sources: readonly FileSource[],
+  user: { groups: readonly string[]; isAdmin?: boolean | undefined },
+): FileSource[] {
+  return sources.filter(({ groups }) => user.isAdmin || (groups?.some((name) => user.groups.includes(name)) ?? true));
+}
 
 export function isSourceUri(text: string): boolean {
   return text.slice(0, SCHEME.length).toLowerCase() === SCHEME;

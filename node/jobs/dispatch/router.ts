@@ -1,5 +1,7 @@
 /** Asks the administrator's rules (routing/) about jobs of this node, and turns their answer into what a run is given. */
+
 import { type AccountView, contentOf, type JobRecord } from '../../../protocol/account/records.js';
+import { allowedSources } from '../../data/file-sources/file-sources.js';
 import type { Destination } from '../destination.js';
 import { type JobFacts, type Resubmission, type Route, Routing } from '../routing/routing.js';
 import type { RunLimits, RunResult, RunSpec } from '../run-spec.js';
@@ -10,7 +12,7 @@ export interface RouterDeps {
   /** Absent: there are no rules. */
   routing?: Routing;
   /** The names of an account's roles and groups at this node. */
-  belongsTo?: (account: string) => { roles: string[]; groups: string[] };
+  belongsTo?: (account: string) => { roles: string[]; groups: string[]; isAdmin?: boolean };
   executor: { slots(): number };
 }
 
@@ -61,8 +63,10 @@ export class Router {
     Object.assign(item, { destination, lane, cost, claim: destination?.claim });
   }
 
-  provision({ destination, cost = 1 }: TrackedJob): Provision {
-    const { cores, memoryMb, limits } = this.options;
+  provision(item: TrackedJob): Provision {
+    const { destination, cost = 1 } = item;
+    const { cores, memoryMb } = this.options;
+    const limits = this.limitsOf(item);
     if (destination === undefined) return { cores, memoryMb, limits };
     if (this.routing.isEmpty) return { cores, memoryMb, limits, slots: cost };
     const { runner, gpus, submitArguments, walltimeMs, outputBytesMax } = destination;
@@ -89,6 +93,14 @@ export class Router {
     if (job === undefined || failure === undefined || this.routing.isEmpty) return undefined;
     const [secondsRunning, secondsSinceQueued] = [(endedAt - startedAt) / 1000, (endedAt - job.createdAt) / 1000];
     return this.routing.resubmit(this.factsOf(view, job, item.note), { failure, secondsRunning, secondsSinceQueued });
+  }
+
+  /** An upload gets its owner's file sources when it starts, because a deferred dataset is fetched long after its request. */
+  private limitsOf({ account, note }: TrackedJob): RunLimits {
+    const { limits } = this.options;
+    if (note.fetch === undefined) return limits;
+    const user = this.deps.belongsTo?.(account) ?? { groups: [] };
+    return { ...limits, fileSources: allowedSources(limits.fileSources ?? [], user) };
   }
 
   private factsOf(view: AccountView, job: JobRecord, note: TrackedJob['note'] | undefined): JobFacts {

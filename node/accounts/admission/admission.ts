@@ -1,0 +1,99 @@
+/**
+ * Applies the policy to accounts, and tracks what a user must still do before she may work.
+ *
+ * That state is kept in reserved preferences of the account, so it follows the user to another home, and older nodes
+ * replicate it unchanged. No route lets a user choose the name of a preference.
+ */
+import { hash } from 'node:crypto';
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountRecord } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { AuditLog } from '../audit-log.js';
+import {
+  type AddressSource,
+  type AdmissionRequest,
+  type AdmissionRules,
+  NO_RULES,
+  needsVerification,
+  refusalOf,
+} from './policy.js';
+
+export const RESERVED_PREFERENCES = 'admission:';
+const UNVERIFIED = `${RESERVED_PREFERENCES}unverified`;
+
+export type PendingStep = 'verify-email' | 'accept-terms';
+type WithPreferences = Pick<AccountRecord, 'preferences'>;
+
+export interface AdmissionDeps {
+  accountLog: Pick<AccountLog, 'append'>;
+  clock: Clock;
+  audit?: Pick<AuditLog, 'record'> | undefined;
+  /** Whether the user signed up at this institution. If absent, every user did. */
+  isOwnUser?: (account: string) => boolean;
+}
+
+export class Admission {
+  /** `rules` is read at each decision, because options change while the node runs. */
+  constructor(
+    private readonly deps: AdmissionDeps,
+    readonly rules: AdmissionRules = NO_RULES,
+  ) {}
+
+  /** Throws the policy's refusal. `account` is absent for a sign-up. */
+  require(request: AdmissionRequest, account?: string): void {
+    const refusal = refusalOf(this.rulesFor(account), request);
+    if (refusal !== undefined) throw refusal;
+  }
+
+  allowsPassword(account: string): boolean {
+    return refusalOf(this.rulesFor(account), { action: 'use-password' }) === undefined;
+  }
+
+  /** The entries that must be written together with a new account. */
+  draftsForNew(account: string, source: AddressSource): Draft[] {
+    return needsVerification(this.rules, source) ? [preferenceDraft(account, { [UNVERIFIED]: true })] : [];
+  }
+
+  awaitsVerification(record: WithPreferences): boolean {
+    return this.rules['accounts.verifyEmail'] && isUnverified(record);
+  }
+
+  pendingStep(record: WithPreferences): PendingStep | undefined {
+    if (this.awaitsVerification(record)) return 'verify-email';
+    const url = this.rules['accounts.termsUrl'];
+    return url === null || record.preferences[termsPreference(url)] ? undefined : 'accept-terms';
+  }
+
+  setVerified(account: string): Promise<void> {
+    return this.save(account, 'email.verified', { [UNVERIFIED]: null });
+  }
+
+  acceptTerms(account: string, url: string): Promise<void> {
+    return this.save(account, 'terms.accepted', { [termsPreference(url)]: this.deps.clock.now() });
+  }
+
+  /** Another institution's user, who may be here after a failover, has no identity at our provider and no address in our domains. */
+  private rulesFor(account: string | undefined): AdmissionRules {
+    return account === undefined || (this.deps.isOwnUser?.(account) ?? true) ? this.rules : NO_RULES;
+  }
+
+  private async save(account: string, action: string, preferences: JsonObject): Promise<void> {
+    await this.deps.accountLog.append(account, () => [preferenceDraft(account, preferences)]);
+    await this.deps.audit?.record({ type: 'account', action, owner: account });
+  }
+}
+
+/** False for an account that was created while no verification was required. */
+export function isUnverified({ preferences }: WithPreferences): boolean {
+  return preferences[UNVERIFIED] === true;
+}
+
+/** Each URL has its own preference, because a user may accept the terms of several nodes. */
+function termsPreference(url: string): string {
+  return `${RESERVED_PREFERENCES}terms:${hash('sha256', url).slice(0, 16)}`;
+}
+
+function preferenceDraft(id: string, preferences: JsonObject): Draft {
+  return { type: 'account.updated', payload: { id, preferences } };
+}

@@ -1,0 +1,76 @@
+/** The institution's rules for who gets an account, how users sign in, and which addresses they may have. Pure. */
+import { domainToASCII } from 'node:url';
+import { z } from 'zod';
+import type { DomainError } from '../../../protocol/runtime/errors.js';
+import { accountErrors } from '../errors.js';
+
+/** The options of a node that the policy reads. */
+export interface AdmissionRules {
+  allowRegistration: boolean;
+  'accounts.providerOnly': boolean;
+  'accounts.emailDomains': readonly string[] | null;
+  'accounts.verifyEmail': boolean;
+  'accounts.termsUrl': string | null;
+  'mail.server': string | null;
+}
+
+export const NO_RULES: AdmissionRules = {
+  allowRegistration: true,
+  'accounts.providerOnly': false,
+  'accounts.emailDomains': null,
+  'accounts.verifyEmail': true,
+  'accounts.termsUrl': null,
+  'mail.server': null,
+};
+
+/** Who supplied an e-mail address. A `verifying-provider` also stated that it has verified the address. */
+export type AddressSource = 'user' | 'provider' | 'verifying-provider' | 'admin';
+
+export type AdmissionRequest =
+  | { action: 'sign-up' | 'change-email'; email: string; source: AddressSource }
+  | { action: 'use-password' | 'unlink-identity' };
+
+export const emailDomain = z
+  .string()
+  .max(255)
+  .regex(/^(\*\.)?[\p{L}\p{N}-]+(\.[\p{L}\p{N}-]+)*$/u, 'must be a domain such as uni.example or *.uni.example');
+
+/** Why the rules refuse a request, or undefined if they allow it. An administrator may give any address to an account. */
+export function refusalOf(rules: AdmissionRules, request: AdmissionRequest): DomainError | undefined {
+  const providerOnly = rules['accounts.providerOnly'];
+  if (!('email' in request)) return providerOnly ? accountErrors('provider-only') : undefined;
+  const { action, email, source } = request;
+  if (source === 'admin') return undefined;
+  if (action === 'sign-up' && !rules.allowRegistration) return accountErrors('no-registration');
+  if (providerOnly && source === 'user') return accountErrors(action === 'sign-up' ? 'provider-only' : 'email-fixed');
+  const domains = rules['accounts.emailDomains'];
+  if (domains === null || domains.some((domain) => isInDomain(email, domain))) return undefined;
+  return accountErrors('email-domain', { domains: domains.join(', ') });
+}
+
+/** Whether an address must be confirmed with a mailed link. */
+export function needsVerification(rules: AdmissionRules, source: AddressSource): boolean {
+  if (!rules['accounts.verifyEmail'] || rules['mail.server'] === null) return false;
+  // Some providers let users type any address, which matters when the address decides who is admitted.
+  return source === 'user' || (source === 'provider' && rules['accounts.emailDomains'] !== null);
+}
+
+/** Whether there are rules that somebody could avoid by working without an account. */
+export function restrictsUsers(rules: AdmissionRules): boolean {
+  return (
+    rules['accounts.providerOnly'] || rules['accounts.emailDomains'] !== null || rules['accounts.termsUrl'] !== null
+  );
+}
+
+/** Rejects options with which nobody could sign in. Errors: `accounts/no-provider`. */
+export function checkAdmissionOptions(options: AdmissionRules & { 'openid.providers': readonly unknown[] }): void {
+  if (options['accounts.providerOnly'] && options['openid.providers'].length === 0) throw accountErrors('no-provider');
+}
+
+function isInDomain(email: string, allowed: string): boolean {
+  // Mail servers may forward `user%other.example@…` and `other.example!user@…` to the other domain.
+  const [, typed] = /^[^@%!]+@([\p{L}\p{N}.-]+)$/u.exec(email) ?? [];
+  const domain = domainToASCII(typed ?? '');
+  const wanted = domainToASCII(allowed.replace(/^\*\./, ''));
+  return wanted !== '' && (allowed.startsWith('*.') ? domain.endsWith(`.${wanted}`) : domain === wanted);
+}

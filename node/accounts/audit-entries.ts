@@ -1,0 +1,48 @@
+/**
+ * Derives audit events from the entries that this node writes to account logs. Every change of a permission or a credential
+ * is such an entry, so a new route or record kind is audited without code of its own. Pure.
+ */
+import type { Entry, JsonObject } from '../../protocol/account/entry.js';
+import type { AuditEvent } from './audit-log.js';
+
+/** The values of these fields are flags or lists of ids. */
+const PERMISSION_FIELDS = ['published', 'importable', 'access', 'newAccess', 'manage', 'modify', 'add'];
+/** Only the names of these fields are recorded. */
+const ACCOUNT_FIELDS = ['email', 'username', 'passwordHash', 'deleted', 'sessionsNotBefore'];
+const CREDENTIAL_KINDS = ['key', 'identity', 'impersonation'];
+
+export function auditEventOf({
+  account,
+  type,
+  payload,
+}: Pick<Entry, 'account' | 'type' | 'payload'>): AuditEvent | undefined {
+  const [kind = '', verb] = type.split('.');
+  const subject = { action: type, owner: account, kind, id: typeof payload.id === 'string' ? payload.id : undefined };
+  if (CREDENTIAL_KINDS.includes(kind) || type === 'account.purged') return { type: 'account', ...subject };
+  const changed = type === 'account.updated' ? ACCOUNT_FIELDS.filter((field) => payload[field] !== undefined) : [];
+  if (changed.length > 0) return { type: 'account', ...subject, details: { changed } };
+  const details = kind === 'role' ? { users: idsIn(payload.users) } : permissionsIn(verb, payload);
+  return details && { type: 'permission', ...subject, details };
+}
+
+/** The entity ids in a value or a list of values. */
+export function idsIn(value: unknown): string[] {
+  return [value].flat().filter((one): one is string => typeof one === 'string' && /^[0-9a-f]{16}$/.test(one));
+}
+
+function permissionsIn(verb: string | undefined, payload: JsonObject): AuditEvent['details'] {
+  if (verb === 'shared') {
+    const users = payload.with as JsonObject;
+    const ids = Object.keys(users);
+    return { granted: ids.filter((id) => users[id] !== null), revoked: ids.filter((id) => users[id] === null) };
+  }
+  let details: AuditEvent['details'];
+  for (const field of PERMISSION_FIELDS) {
+    const value = payload[field];
+    // The roles of a new record are its defaults, so its creation counts only if it is published at once.
+    if (value === undefined || (verb === 'created' && value !== true)) continue;
+    details ??= {};
+    details[field] = typeof value === 'boolean' ? value : idsIn(value);
+  }
+  return details;
+}

@@ -1,0 +1,55 @@
+/**
+ * Connects every route to the audit log. It names the caller as the actor of the events that a request causes, and records
+ * each request of an administrator that can change something or that needs her rights.
+ */
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { idsIn } from '../../accounts/audit-entries.js';
+import type { Actor, AuditLog } from '../../accounts/audit-log.js';
+import { hasEffects } from './auth.js';
+
+/** Tracking an actor slows every promise (see effects.ts). These routes are busy, and change no permission. */
+const UNTRACKED = /^\/api\/(tools|upload)(\/|$)/;
+/** Only these parameters are searched for ids, because a password or a name can look like one. */
+const ID_PARAMETER = /(^|_)(ids?|users|groups|roles)$/;
+const IDS_MAX = 100;
+
+export function installAudit(app: FastifyInstance, audit: AuditLog): void {
+  app.addHook('preHandler', (request, { raw }, done) => {
+    // A destroyed response emits no further `close`.
+    if (!hasEffects(request) || UNTRACKED.test(request.routeOptions.url ?? '') || raw.destroyed) return done();
+    audit.withActor(actorOf(request), (end) => {
+      raw.once('close', end);
+      done();
+    });
+  });
+
+  app.addHook('onSend', (request, reply, _payload, done) => {
+    // `caller` is unset if an earlier hook has answered.
+    const { caller, method, routeOptions } = request;
+    if (caller?.admin !== true && caller?.actingAdmin === undefined) return done();
+    const isForAnother = caller.actingAdmin !== undefined;
+    const isChange = hasEffects(request);
+    if (routeOptions.url !== undefined && (isChange || isForAnother || request.usesAdminRights)) {
+      const event = {
+        ...actorOf(request),
+        owner: isForAnother ? caller.account : undefined,
+        action: `${method} ${routeOptions.url}`,
+        details: { status: reply.statusCode, ids: idsNamedBy(request) },
+      };
+      void audit.record({ type: 'admin', ...event }, { fold: !isChange });
+    }
+    done();
+  });
+}
+
+function actorOf({ caller }: FastifyRequest): Actor {
+  return { actor: (caller.actingAdmin ?? caller).account, via: caller.via };
+}
+
+function idsNamedBy({ params, query, body }: FastifyRequest): string[] {
+  const named = [query, body].flatMap((fields) => {
+    if (typeof fields !== 'object' || fields === null || Symbol.iterator in fields) return [];
+    return Object.entries(fields).flatMap(([name, value]) => (ID_PARAMETER.test(name) ? idsIn(value) : []));
+  });
+  return [...new Set([...idsIn(Object.values(params ?? {})), ...named])].slice(0, IDS_MAX);
+}

@@ -1,0 +1,14 @@
+/** The file sources of a request. Routes use this instead of the option, which also lists restricted sources. */
+import { allowedSources, type FileSource } from '../../data/file-sources/file-sources.js';
+import type { ApiDeps } from '../http/context.js';
+
+/** Without `accounts`, only unrestricted sources are allowed. */
+export type SourceDeps = Pick<ApiDeps, 'options'> & Partial<Pick<ApiDeps, 'accounts'>>;
+
+export function fileSourcesOf(
+  { options, accounts }: SourceDeps,
+  { account }: { account?: string | undefined },
+): FileSource[] {
+  const user = account === undefined ? undefined : accounts?.membershipsOf(account);
+  return allowedSources(options['uploads.fileSources'], user ?? { groups: [] });
+}

@@ -1,0 +1,130 @@
+/**
+ * What a user must do before she may work: confirm her address, and accept the terms of use. Until then one hook refuses
+ * every route that is not marked `beforeAdmission`, and sends her browser to a page that shows the next step.
+ */
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import type { PendingStep } from '../../accounts/admission/admission.js';
+import { ACTIVATE_PATH } from '../../accounts/admission/email-verification.js';
+import { accountErrors } from '../../accounts/errors.js';
+import { isNobody, refuseForeignForm, requireAccount, requireAdmin } from '../http/auth.js';
+import type { ApiDeps, Caller } from '../http/context.js';
+import { sendFormPage } from '../http/form-page.js';
+import { isPageLoad, localTarget } from '../http/moved.js';
+import type { ApiContext, RouteFile } from '../http/route-file.js';
+import { entityIdParam, parse } from '../http/validation.js';
+import { RESEND_PATH, resultPage, TERMS_PATH, termsPage, verificationPage } from './admission-pages.js';
+
+declare module 'fastify' {
+  interface FastifyContextConfig {
+    /** The route also serves users who have not confirmed their address or accepted the terms. */
+    beforeAdmission?: boolean;
+  }
+}
+
+const STEP_PATH = '/user/admission';
+export const BEFORE_ADMISSION = { config: { beforeAdmission: true }, exposeHeadRoute: false };
+
+const text = z.string().max(4096);
+const stepQuery = z.object({ to: text.optional() });
+const activateQuery = z.object({ token: text.default('') });
+const termsForm = z.object({ terms_url: text, to: text.optional(), session_csrf_token: text });
+
+export function installAdmission(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts'>): void {
+  app.addHook('onRequest', (request, reply, done) => {
+    const step = pendingStep(deps, request.caller);
+    if (step === undefined || request.routeOptions.config?.beforeAdmission) done();
+    else if (request.session && isPageLoad(request)) reply.redirect(stepUrl(request.url), 303);
+    else done(accountErrors(step));
+  });
+}
+
+/** A failure does not undo the sign-up, because the user can ask for another link. */
+export async function sendFirstLink(context: ApiContext, request: FastifyRequest, account: string): Promise<void> {
+  await context.verification?.send(account, request.clientAddress).catch((err: unknown) => {
+    context.log.warn({ account, err }, 'the link to verify an address was not sent');
+  });
+}
+
+export const admissionRoutes: RouteFile = (app, context) => {
+  const { accounts, verification, options, identity, server } = context;
+
+  app.get(STEP_PATH, BEFORE_ADMISSION, async (request, reply) => {
+    const to = localTarget(parse(stepQuery, request.query).to);
+    const step = pendingStep(context, request.caller);
+    if (step === undefined || request.session === undefined) return reply.redirect(encodeNonAscii(to), 303);
+    const { account, csrf } = request.session;
+    const page =
+      step === 'verify-email'
+        ? verificationPage({ email: (await accounts.record(account)).email, csrf })
+        : termsPage({ institution: identity.name, url: options['accounts.termsUrl'] ?? '', to, csrf });
+    return sendFormPage(reply, page);
+  });
+
+  app.post(TERMS_PATH, BEFORE_ADMISSION, async (request, reply) => {
+    const caller = requireAccount(request);
+    const form = parse(termsForm, request.body);
+    refuseForeignForm(request, context, server, form.session_csrf_token);
+    // If the terms changed while the page was open, the next page shows the new ones.
+    if (pendingStep(context, caller) === 'accept-terms' && form.terms_url === options['accounts.termsUrl']) {
+      await accounts.admission.acceptTerms(caller.account, form.terms_url);
+    }
+    return reply.redirect(stepUrl(form.to), 303);
+  });
+
+  app.get(ACTIVATE_PATH, BEFORE_ADMISSION, async (request, reply) => {
+    if (isNobody(request.caller))
+      return reply.redirect(`/login/start?redirect=${encodeURIComponent(request.url)}`, 303);
+    try {
+      if (verification === undefined) throw accountErrors('bad-verification');
+      await verification.confirm(requireAccount(request).account, parse(activateQuery, request.query).token);
+    } catch (error) {
+      if (!isDomainError(error)) throw error;
+      return sendFormPage(reply.code(400), resultPage('The address was not confirmed', describeError(error)));
+    }
+    return sendFormPage(reply, resultPage('Your address is confirmed', 'Your account uses it from now on.'));
+  });
+
+  /** Errors: `accounts/cannot-verify`, `accounts/already-verified`, and those of `send`. */
+  const resend = async (request: FastifyRequest, accountOf: () => string) => {
+    if (verification === undefined || options['mail.server'] === null) throw accountErrors('cannot-verify');
+    const record = await accounts.record(accountOf());
+    if (!accounts.admission.awaitsVerification(record)) throw accountErrors('already-verified');
+    await verification.send(record.id, request.clientAddress);
+    return { message: 'A new link is on its way.' };
+  };
+
+  app.post(RESEND_PATH, BEFORE_ADMISSION, async (request, reply) => {
+    const sending = resend(request, () => requireAccount(request).account);
+    if (!request.headers.accept?.includes('text/html')) return sending;
+    try {
+      return sendFormPage(reply, resultPage('Check your e-mail', (await sending).message));
+    } catch (error) {
+      if (!isDomainError(error)) throw error;
+      return sendFormPage(reply.code(400), resultPage('No link was sent', describeError(error)));
+    }
+  });
+
+  app.post('/api/users/:id/send_activation_email', async (request) => {
+    requireAdmin(request);
+    return resend(request, () => entityIdParam(request.params));
+  });
+};
+
+function pendingStep({ accounts }: Pick<ApiDeps, 'accounts'>, caller: Caller): PendingStep | undefined {
+  if (isNobody(caller) || caller.actingAdmin !== undefined) return undefined;
+  const record = caller.view?.get('account', caller.view.account);
+  const step = record && accounts.admission.pendingStep(record);
+  // New terms must not stop scripts that already have a key.
+  return step === 'accept-terms' && caller.via === 'api-key' ? undefined : step;
+}
+
+function stepUrl(to: string | undefined): string {
+  return `${STEP_PATH}?${new URLSearchParams({ to: localTarget(to) })}`;
+}
+
+/** A Location header holds only ASCII. */
+function encodeNonAscii(path: string): string {
+  return path.replace(/[^ -~]+/g, encodeURIComponent);
+}

@@ -1,0 +1,99 @@
+/** An institution's rules for accounts in a network: in Galaxy's client, and for users who come through another node. */
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import { Visitor } from '../../bin/demo/visitor.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { activationLink } from '../support/activation-link.js';
+import { TestBrowser } from '../support/chromium.js';
+import { CLIENT, openIdProvider } from '../support/openid-provider.js';
+import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { itWith } from '../support/programs.js';
+import { openSmtpServer } from '../support/smtp-server.js';
+import { eventually, newVisitor, passwordOf } from '../support/stand-alone.js';
+
+const scratch = scratchFolder();
+const network = new DemoNetwork({ folder: scratch.path, logLevel: 'warn', port: 0, publicUrls: false });
+const NODES = ['uppsala', 'freiburg'] as const;
+type NodeId = (typeof NODES)[number];
+
+const urlOf = (id: NodeId) => network.node(id).ready.url;
+const set = (id: NodeId, name: string, value: unknown) =>
+  callControl(network.node(id).folder, 'option', { name, value });
+
+/** Goes through the network's address, and returns who is signed in afterwards. */
+async function nameOf(user: Visitor): Promise<string | undefined> {
+  await user.open(`${network.networkUrl}/network/go?to=/`);
+  return (await user.api<{ username: string } | null>('/api/whoami'))?.username;
+}
+
+async function signIn(id: NodeId, name: string): Promise<Visitor> {
+  const user = new Visitor(urlOf(id));
+  await user.signIn(name, passwordOf(name));
+  return user;
+}
+
+beforeAll(async () => {
+  await network.startCoordinator();
+  for (const id of NODES) {
+    await network.startNode(id, PLACES[id], []);
+    await network.join(id);
+  }
+  await eventually(
+    'both nodes serve',
+    async () => (await network.peers()).filter(({ state }) => state === 'serving').length === 2,
+  );
+  await newVisitor(urlOf('uppsala'), 'ulla');
+  await newVisitor(urlOf('freiburg'), 'fritz');
+});
+
+afterAll(async () => {
+  await endAllPrograms();
+  scratch.remove();
+});
+
+it('revokes the session at the network’s address too', async () => {
+  const ulla = await signIn('freiburg', 'ulla');
+  expect(await nameOf(ulla)).toBe('ulla');
+  const revoked = await callControl(network.node('uppsala').folder, 'user-revoke', { login: 'ulla' });
+  expect(revoked).toMatchObject({ networkSessionsEnded: true });
+  expect(await nameOf(ulla)).toBeUndefined();
+});
+
+it('refuses its own user’s password from another node, and still signs in other institutions’ users', async () => {
+  const provider = await openIdProvider();
+  onTestFinished(() => provider.close());
+  await set('uppsala', 'openid.providers', [{ id: 'uni', issuer: provider.issuer, clientId: CLIENT.id }]);
+  await set('uppsala', 'accounts.providerOnly', true);
+  expect(await nameOf(await signIn('freiburg', 'ulla'))).toBeUndefined();
+  expect(await nameOf(await signIn('uppsala', 'fritz'))).toBe('fritz');
+});
+
+itWith('chromium')('leads a new user through address verification and the terms of use', async () => {
+  const [smtp, browser] = await Promise.all([openSmtpServer(), TestBrowser.open('admission')]);
+  onTestFinished(async () => void (await Promise.all([smtp.close(), browser.close()])));
+  await set('freiburg', 'mail.from', 'galaxy@example.org');
+  await set('freiburg', 'mail.security', 'none');
+  await set('freiburg', 'mail.server', smtp.address);
+  await set('freiburg', 'accounts.termsUrl', `${urlOf('uppsala')}/robots.txt`);
+  const { page } = browser;
+  await page.goto(`${urlOf('freiburg')}/register/start`);
+  await page.frameLocator('.terms-iframe').getByText('User-agent').waitFor();
+  const password = passwordOf('nora');
+  const form = { email: 'nora@example.org', username: 'nora', password, confirm: password };
+  for (const [name, value] of Object.entries(form)) await page.locator(`input[name=${name}]`).fill(value);
+  await page.getByRole('button', { name: 'Create', exact: true }).click();
+  await page.getByRole('button', { name: 'Send a new link' }).click();
+  await smtp.received(2);
+  await page.getByRole('link', { name: 'Continue' }).click();
+  await page.getByRole('link', { name: 'Sign out' }).click();
+  await page.locator('#login-form-name').waitFor();
+
+  await page.goto(await activationLink(smtp, form.email));
+  await page.locator('#login-form-name').fill('nora');
+  await page.locator('#login-form-password').fill(password);
+  await page.keyboard.press('Enter');
+  await page.getByText('Your address is confirmed').waitFor();
+  await page.getByRole('link', { name: 'Continue' }).click();
+  await page.getByRole('button', { name: 'I accept' }).click();
+  await page.getByText('This history is empty').waitFor();
+});

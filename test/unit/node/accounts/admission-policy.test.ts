@@ -1,0 +1,34 @@
+/** The pure rules for sign-ups and addresses. */
+import { expect, it } from 'vitest';
+import { NO_RULES, needsVerification, refusalOf } from '../../../../node/accounts/admission/policy.js';
+
+const rules = { ...NO_RULES, 'accounts.emailDomains': ['Uni.example', '*.lab.example', 'bücher.example'] };
+
+it.each([
+  ['ada@UNI.example', true],
+  ['ada@a.b.lab.example', true],
+  ['ada@xn--bcher-kva.example', true],
+  ['ada@lab.example', false],
+  ['ada@otherlab.example', false],
+  ['ada@sub.uni.example', false],
+  ['ada@uni.example.org', false],
+  ['ada@uni.example/.other.example', false],
+  ['uni.example@other.example', false],
+  ['ada%other.example@uni.example', false],
+  ['ada@un\u0456.example', false],
+])('the domain list allows %s: %s', (email, isAllowed) => {
+  for (const action of ['sign-up', 'change-email'] as const) {
+    expect(refusalOf(rules, { action, email, source: 'user' }) === undefined).toBe(isAllowed);
+    expect(refusalOf(rules, { action, email, source: 'admin' })).toBeUndefined();
+  }
+});
+
+it('requires a link for addresses that nobody vouches for, if mail can be sent', () => {
+  const sources = ['user', 'provider', 'verifying-provider', 'admin'] as const;
+  const verified = (given: typeof NO_RULES) => sources.filter((source) => needsVerification(given, source));
+  const mail = { 'mail.server': '127.0.0.1:25' };
+  expect(verified(rules)).toEqual([]);
+  expect(verified({ ...NO_RULES, ...mail })).toEqual(['user']);
+  expect(verified({ ...rules, ...mail })).toEqual(['user', 'provider']);
+  expect(verified({ ...rules, ...mail, 'accounts.verifyEmail': false })).toEqual([]);
+});
