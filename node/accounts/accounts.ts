@@ -257,6 +257,8 @@ export class Accounts implements Part {
     if (change.current !== undefined) await this.logins.confirm(known, change.current);
     const passwordHash = await this.logins.hash(password);
     await this.deps.directory.update(account, { passwordHash });
+    // The address's real owner may be taking the account over, so whoever registered it must lose every way in.
+    if (isUnverified(await this.record(account))) await this.identities.unlink(account);
     await this.append(account, 'account.updated', {
       id: account,
       passwordHash,

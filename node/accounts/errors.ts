@@ -25,7 +25,7 @@ export const accountErrors = defineErrors('accounts', {
   },
   'no-provider': {
     kind: 'bad-request',
-    say: 'accounts.providerOnly is set and openid.providers is empty, so nobody could sign in.',
+    say: 'The option accounts.providerOnly is set and openid.providers is empty, so nobody could sign in.',
     mend: 'Configure a provider, or turn accounts.providerOnly off.',
   },
   'email-domain': {

@@ -302,7 +302,7 @@ async function openData(
 
 function createAccounts(
   { options, live, runtime, key, lifecycle }: CoreBase,
-  { store, sealer }: Storage,
+  { store, lineage, sealer }: Storage,
   { membership, ids, unclaimed, guests, neighbours }: Ownership,
   log: AccountLog,
   isOwnUser: NodeCore['isOwnUser'],
@@ -319,9 +319,11 @@ function createAccounts(
       takesDetours: neighbours.now.takesDetours,
     };
   };
+  // Audit events are no news for peers, so they do not advance the folder's lineage.
+  const auditStore = { iterate: store.iterate, commit: lineage.uncounted.commit };
   const audit = lifecycle.add(
     'audit log',
-    new AuditLog({ store, clock, log: logger }, { eventsMax: options['audit.eventsMax'] }),
+    new AuditLog({ store: auditStore, clock, log: logger }, { eventsMax: options['audit.eventsMax'] }),
   );
   log.onApplied(({ entries, own }) => {
     for (const event of own ? entries.map(auditEventOf) : []) if (event !== undefined) void audit.record(event);

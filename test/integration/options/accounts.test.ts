@@ -128,6 +128,16 @@ it('limits repeated links, and lets an administrator confirm an address or turn 
   expect(await statusOf(users.uwe)).toBe(200);
 });
 
+it('disconnects the identity that claimed an unverified address when the password is reset', async () => {
+  await set('mail.server', smtp.address);
+  await set('accounts.emailDomains', ['uni.example']);
+  const claims = { sub: 'not-rita', email: 'rita@uni.example' };
+  expect(await statusOf((await byProvider(claims)).user)).toBe(403);
+  await command('user-passwd', { login: claims.email, password: passwordOf('rita') });
+  await command('user-verify', { login: claims.email });
+  expect([await baseauthStatus('rita'), await statusOf((await byProvider(claims)).user)]).toEqual([200, 403]);
+});
+
 it('requires the current terms for sessions and first keys, and lets existing keys work', async () => {
   const [tom] = await Promise.all([signUp('tom'), signUp('tina')]);
   const key = await newKey(tom);
