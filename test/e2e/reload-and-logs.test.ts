@@ -1,4 +1,5 @@
 /** One real network at the level debug: reloads, a request's id from the gateway to the handler, and no secret in any log. */
+
 import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -7,6 +8,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { Visitor } from '../../bin/demo/visitor.js';
 import { callControl } from '../../protocol/runtime/control.js';
+import { activationLink } from '../support/activation-link.js';
 import { CLIENT, type OpenIdProviderServer, openIdProvider } from '../support/openid-provider.js';
 import { endAllPrograms, type Program, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
 import { openSmtpServer, type SmtpServer } from '../support/smtp-server.js';
@@ -80,6 +82,10 @@ beforeAll(async () => {
   ada = new Visitor(url);
   await eventually('the node takes users', async () => (await ada.fetch('/api/version')).status === 200);
   await ada.signUp('ada@example.org', 'ada', SECRETS.password);
+  await ada.open('/');
+  const link = await activationLink(smtp, 'ada@example.org');
+  secrets.push(link.slice(-40));
+  await ada.open(link);
   history = (await ada.currentHistory()).id;
 });
 
@@ -185,8 +191,8 @@ it('no log has a secret, or a key twice', async () => {
   await browser.open(back);
 
   await script.api('/user/reset_password', post({ email: 'ada@example.org' }));
-  await smtp.received(1);
-  const letter = (smtp.letters[0]?.text ?? '').replaceAll('=\n', '').replaceAll('=3D', '=');
+  await smtp.received(2);
+  const letter = (smtp.letters[1]?.text ?? '').replaceAll('=\n', '').replaceAll('=3D', '=');
   const token = /token=([\w.-]+)/.exec(letter)?.[1] ?? '';
   const forgetful = new Visitor(url);
   await forgetful.open(`/login/start?token=${token}`);
