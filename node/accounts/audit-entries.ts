@@ -6,7 +6,7 @@ import type { Entry, JsonObject } from '../../protocol/account/entry.js';
 import type { AuditEvent } from './audit-log.js';
 
 /** The values of these fields are flags or lists of ids. */
-const PERMISSION_FIELDS = ['published', 'importable', 'access', 'newAccess', 'manage', 'modify', 'add'];
+const PERMISSION_FIELDS = ['published', 'importable', 'access', 'grants', 'newAccess', 'manage', 'modify', 'add'];
 /** Only the names of these fields are recorded. */
 const ACCOUNT_FIELDS = ['email', 'username', 'passwordHash', 'deleted', 'sessionsNotBefore'];
 const CREDENTIAL_KINDS = ['key', 'identity', 'impersonation'];
