@@ -1,4 +1,5 @@
 /** An institution's rules for accounts in a network: in Galaxy's client, and for users who come through another node. */
+import { fastify } from 'fastify';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
 import { Visitor } from '../../bin/demo/visitor.js';
@@ -74,10 +75,13 @@ itWith('chromium')('leads a new user through address verification and the terms 
   await set('freiburg', 'mail.from', 'galaxy@example.org');
   await set('freiburg', 'mail.security', 'none');
   await set('freiburg', 'mail.server', smtp.address);
-  await set('freiburg', 'accounts.termsUrl', `${urlOf('uppsala')}/robots.txt`);
+  const terms = fastify({ forceCloseConnections: true });
+  terms.get('/', async () => 'For research only.');
+  onTestFinished(() => terms.close());
+  await set('freiburg', 'accounts.termsUrl', await terms.listen({ host: '127.0.0.1', port: 0 }));
   const { page } = browser;
   await page.goto(`${urlOf('freiburg')}/register/start`);
-  await page.frameLocator('.terms-iframe').getByText('User-agent').waitFor();
+  await page.frameLocator('.terms-iframe').getByText('For research only.').waitFor();
   const password = passwordOf('nora');
   const form = { email: 'nora@example.org', username: 'nora', password, confirm: password };
   for (const [name, value] of Object.entries(form)) await page.locator(`input[name=${name}]`).fill(value);
