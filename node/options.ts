@@ -214,6 +214,26 @@ export const NODE_OPTIONS = {
     'cgroup v2',
     'What holds jobs to their memory, cores and processes: this, or the next best that is there of "cgroup v2", "cgroup v1", "prlimit", "none". `status` says which.',
   ),
+  'jobs.isolation': option(
+    z.enum(['auto', 'required', 'off']),
+    'auto',
+    'Whether bubblewrap hides the data folder, secrets and other jobs from local jobs. "auto": where it works; elsewhere jobs run\nwithout it, and the node warns. "required": jobs fail where it does not work. "off": jobs can read and change all that the node can.',
+  ),
+  'jobs.readable': option(
+    z.array(absolutePath).max(100),
+    [],
+    'Paths that every isolated job may read although they are hidden by default, for example a folder in a file source.',
+  ),
+  'jobs.writable': option(
+    z.array(absolutePath).max(100),
+    [],
+    'Folders and devices that every isolated job may write to, besides its own folder and the temporary folders.',
+  ),
+  'jobs.hidden': option(
+    z.array(absolutePath).max(100),
+    [],
+    'Further files and folders that isolated jobs must not see, for example snapshots of the data folder.',
+  ),
   'jobs.batchSlots': liveOption(
     z.number().int().min(1).max(10_000),
     200,
@@ -257,7 +277,7 @@ export const NODE_OPTIONS = {
   'tools.sheds': liveOption(
     z.array(shedAddress).max(100),
     [],
-    'Tool Sheds from which administrators may install by the API, as Ephemeris does; their tools run unconfined. Empty: none.\nThe first is also the one that `galaxy-node tool install` asks, instead of the main Tool Shed.',
+    'Tool Sheds from which administrators may install by the API, as Ephemeris does; their tools run on this machine. Empty: none.\nThe first is also the one that `galaxy-node tool install` asks, instead of the main Tool Shed.',
   ),
   'tools.dataTables': liveOption(
     z.array(absolutePath).max(100),

@@ -23,6 +23,7 @@ import {
   type Verdict,
   warning,
 } from './findings.js';
+import { checkIsolation } from './isolation.js';
 import {
   type Checks,
   checkCertificate,
@@ -68,6 +69,7 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
     'mail password': () => (passwordFile === null ? undefined : checkReadable(passwordFile)),
     sandbox: () =>
       options['tools.userTools'] === 'nobody' ? ok('Users add no tools, so none is needed.') : checkSandbox(),
+    'job isolation': () => checkIsolation(options, report),
     programs: async () => {
       const { tools, problems } = listTools(await openToolbox(options, folder.path, silentLogger));
       return judgePrograms(tools, problems.length);

@@ -98,7 +98,8 @@ TimeoutStopSec=150
 # Jobs run on while the node is restarted or upgraded.
 KillMode=process
 # A tool that runs out of memory must not take the node with it.
-OOMPolicy=continue`,
+OOMPolicy=continue
+# bubblewrap isolates jobs. RestrictNamespaces, SystemCallFilter and the settings that cover parts of /proc can prevent that.`,
   coordinator: `TimeoutStopSec=60
 # It may listen on ports 80 and 443.
 AmbientCapabilities=CAP_NET_BIND_SERVICE`,

@@ -95,6 +95,7 @@ Example:
                 'Stop it:             Ctrl+C',
               );
             }
+            if (about.isolationWarning) lines.push(about.isolationWarning);
             if (about.toolProblems > 0)
               lines.push(
                 `${counted(about.toolProblems, 'tool wrapper')} ${about.toolProblems === 1 ? 'was' : 'were'} not loaded; galaxy-node status says why.`,

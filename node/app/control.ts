@@ -7,6 +7,7 @@ import { jobCommands } from '../commands/jobs.js';
 import { userAdminCommands } from '../commands/user-admin.js';
 import { linkCommands, userCommands } from '../commands/users.js';
 import { workflowCommands } from '../commands/workflows.js';
+import { notIsolatedText } from '../jobs/isolation/job-isolation.js';
 import { awayCommand } from '../network/away/command.js';
 import { drainCommand } from '../network/drain/command.js';
 import type { Drain } from '../network/drain/drain.js';
@@ -76,7 +77,16 @@ export function controlCommands(deps: ControlDeps): Record<string, ControlHandle
       const report = status.report({ admin: true });
       const backups = backupStatus(folder.path);
       const text = [...statusText(report, toolbox.problems()), ...backupText(backups)];
-      return { ...report, ...backups, addresses: neighbours.now.addresses(), fetched: neighbours.now.fetched, text };
+      const { isolationProblem = null } = jobs;
+      if (isolationProblem) text.push(notIsolatedText(isolationProblem));
+      return {
+        ...report,
+        ...backups,
+        isolationProblem,
+        addresses: neighbours.now.addresses(),
+        fetched: neighbours.now.fetched,
+        text,
+      };
     },
   };
 }

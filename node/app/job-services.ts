@@ -6,6 +6,7 @@ import { UnwantedJobs } from '../jobs/dispatch/unwanted.js';
 import { HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
 import { ContainerConnector } from '../jobs/interactive/connector.js';
 import { InteractiveTools } from '../jobs/interactive/interactive-tools.js';
+import { JobIsolation } from '../jobs/isolation/job-isolation.js';
 import { JOB_DEFAULTS, JobManager } from '../jobs/manager.js';
 import type { JobNotices } from '../jobs/notices.js';
 import { ThreadIsolate } from '../toolbox/user-tool/isolate.js';
@@ -14,6 +15,7 @@ import { StepRun } from '../workflows/invocations/step-run.js';
 import { definitionOf } from '../workflows/versions.js';
 import type { NodeCore } from './core.js';
 import type { BringBlob } from './data-services.js';
+import { isolationOptionsOf } from './isolation-options.js';
 import { jobLimitsOf, jobRulesOf, logProblems } from './job-options.js';
 import type { ToolServices } from './tool-services.js';
 
@@ -30,8 +32,16 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
         handlers: options['jobs.handlers'],
         slots: options['jobs.slots'],
         bounds: options['jobs.bounds'],
+        probesIsolation: options['jobs.isolation'] !== 'off',
         logLevel: options.logLevel,
       })),
+    ),
+  );
+  const isolation = lifecycle.add(
+    'job isolation',
+    new JobIsolation(
+      { executor: pool, coordinator: () => membership.record?.coordinator, clock, log: logger },
+      live.follow(() => isolationOptionsOf(core)),
     ),
   );
   const rules = await jobRulesOf(options);
@@ -47,6 +57,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
         toolbox,
         tables,
         programs,
+        isolation,
         dataManagers,
         executor: pool,
         ...rules,

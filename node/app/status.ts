@@ -2,6 +2,7 @@
 
 import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
+import { notIsolatedText } from '../jobs/isolation/job-isolation.js';
 import { leftHere } from '../network/away/absence.js';
 import { canStopCommand, leftText } from '../network/away/command.js';
 import { NodeStatus } from '../status/node-status.js';
@@ -44,6 +45,7 @@ export function createReports({ core, domain, replication, drain }: NodeServices
       roomBytes: blobs.room(),
       unloadedTools: toolbox.problems().length,
       areJobsLocked: jobs.isLocked,
+      isolationProblem: jobs.isolationProblem,
       lagMs: replication.lagMs(),
     }),
     options,
@@ -55,6 +57,8 @@ export function createReports({ core, domain, replication, drain }: NodeServices
     addresses: neighbours.now.addresses(),
     network: membership.record?.network,
     toolProblems: toolbox.problems().length,
+    isolationWarning:
+      jobs.isolationProblem && `${notIsolatedText(jobs.isolationProblem)} ${jobs.isolationProblem.remedy}`,
     metricsUrl: monitor.metricsUrl,
   });
   return { identity, status, canStop, overview, describe };
@@ -67,6 +71,8 @@ export interface NodeDescription {
   addresses: string[];
   network: string | undefined;
   toolProblems: number;
+  /** Present when jobs are not isolated. */
+  isolationWarning?: string | undefined;
   /** With `metrics.listen`. */
   metricsUrl?: string | undefined;
 }

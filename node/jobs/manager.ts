@@ -28,6 +28,7 @@ import { AcrossHomes } from './handover/across-homes.js';
 import { GiveUps } from './handover/give-ups.js';
 import { outcomeEpoch } from './handover/guest-jobs.js';
 import { type HomeLine, Outbox } from './handover/outbox.js';
+import type { JobIsolation } from './isolation/job-isolation.js';
 import type {
   FetchSubmission,
   ImplicitCollection,
@@ -59,6 +60,7 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'> {
   tables: Pick<DataTables, 'table'>;
   /** What decides where tools run, and refuses those whose programs are not here. */
   programs?: Programs;
+  isolation?: JobIsolation;
   dataManagers?: DataManagers | undefined;
   /** How long an interactive tool may run. */
   interactiveWalltimeMs?: number;
@@ -290,6 +292,10 @@ export class JobManager implements JobService, Part {
   /** What holds runs on this machine to their limits. */
   get bounds(): Bounds['by'] {
     return this.deps.executor.bounds?.() ?? 'none';
+  }
+
+  get isolationProblem(): JobIsolation['problem'] {
+    return this.deps.isolation?.problem;
   }
 
   lock(active: boolean): void {

@@ -97,8 +97,10 @@ export type RunWork =
       setUp?: string;
       /** Variables of the administrator's; the tool's own stand above them. */
       environment?: Record<string, string>;
-      /** Absent: as the node's own user, with nothing in between. */
+      /** Absent: the tool uses the machine's own programs. */
       place?: RunPlace;
+      /** Set for a local job without a `place`, unless the node cannot isolate jobs. */
+      isolation?: Isolation;
     }
   | { kind: 'fetch'; items: RunFetch[]; collections?: RunFetchCollection[] };
 
@@ -134,6 +136,36 @@ export interface ContainerPlace extends Enclosed {
   /** For the engine's own program; none of it goes into the container. */
   engineEnvironment: Record<string, string>;
 }
+
+/** What an installed tool sees of the machine (isolation/). */
+export interface Isolation {
+  bubblewrap: Bubblewrap;
+  rules: PathRule[];
+  /** The paths of the blobs that the job reads. */
+  blobs: string[];
+}
+
+export interface PathRule {
+  /** An absolute path, which need not exist. */
+  path: string;
+  access: 'hidden' | 'read' | 'write';
+}
+
+/** A way to call bubblewrap that has worked on this machine. */
+export interface Bubblewrap {
+  program: string;
+  /** Whether `env` can make it ignore signals (coreutils 8.31). */
+  ignoresSignals: boolean;
+  disablesUserNamespaces: boolean;
+}
+
+/** Why jobs are not isolated. `cause` is a clause, and `remedy` a sentence. */
+export interface IsolationProblem {
+  cause: string;
+  remedy: string;
+}
+
+export type IsolationSupport = Bubblewrap | IsolationProblem;
 
 export interface RunSpec {
   job: string;
@@ -319,6 +351,8 @@ export interface Executor {
   figures?(): ExecutorFigures;
   /** What holds runs to their limits. */
   bounds?(): Bounds['by'];
+  /** Whether this machine can isolate runs. An executor that starts no processes has no answer. */
+  isolationSupport?(): IsolationSupport | undefined;
   /** Takes up a run that an earlier start of the node has left. Absent: runs end with the node. */
   follow?(spec: RunSpec, events: RunEvents): void;
   /** Its start is being synced: what takes no process may be done meanwhile. `run` may follow, with the same `work`. */
@@ -349,6 +383,8 @@ export function runPaths(folder: string) {
     entered: `${folder}/tmp/.entered`,
     /** Made when `setUp` failed. */
     setUpFailed: `${folder}/tmp/.set_up_failed`,
+    /** Made by `entry` of an isolated run. Its shell reports there if a signal ended the tool, which bubblewrap does not pass on. */
+    shellLog: `${folder}/shell.log`,
     stdout: `${folder}/stdout`,
     stderr: `${folder}/stderr`,
   };

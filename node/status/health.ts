@@ -1,6 +1,8 @@
 /** Is all well? What an administrator has to know of a node's report, the worst first, each with what to do. Pure. */
 import type { Reason } from '../../protocol/ops/monitor/readiness.js';
 import { counted, inBytes, inTime } from '../../protocol/runtime/text/amounts.js';
+import { notIsolatedText } from '../jobs/isolation/job-isolation.js';
+import type { IsolationProblem } from '../jobs/run-spec.js';
 import { publicUrlMend } from '../network/public-url.js';
 import type { NodeReport } from './node-status.js';
 
@@ -26,6 +28,7 @@ export interface HealthFacts {
   minFreeBytes: number;
   unloadedTools: number;
   areJobsLocked: boolean;
+  isolationProblem?: IsolationProblem | undefined;
   hasHours: boolean;
   /** The age of the oldest file that nobody else has. */
   lagMs: number;
@@ -50,6 +53,7 @@ export function concernsOf(
     note('notice', `The disk has room for only ${inBytes(more.roomBytes)} more.`, 'Free some space soon.');
   }
   if (more.areJobsLocked) note('notice', 'Jobs are locked, so none starts.', "Unlock them in Galaxy's admin pages.");
+  if (more.isolationProblem) note('notice', notIsolatedText(more.isolationProblem), more.isolationProblem.remedy);
   const bad = (scrub?.damaged.objects ?? 0) + (scrub?.unreadable ?? 0);
   if (bad > 0) {
     const mend = network ? 'Other nodes send them again. Check the disk.' : 'Check the disk, and restore a backup.';

@@ -319,9 +319,7 @@ function parseRequest(text: string): z.output<typeof request> {
 function socketPath(folder: string): string {
   const inside = join(folder, CONTROL_SOCKET);
   if (Buffer.byteLength(inside) <= SOCKET_PATH_MAX) return inside;
-  // `userInfo` throws for a user id without a passwd entry, as containers often have.
-  const uid = process.geteuid?.() ?? userInfo().uid;
-  const outside = join(tmpdir(), `galaxy-${uid}`);
+  const { uid, outside } = privateFolder();
   const path = join(outside, outsideSocketName(folder));
   if (Buffer.byteLength(path) > SOCKET_PATH_MAX) {
     throw controlErrors('cannot-listen', { path, reason: 'it is too long; so is the path of the data folder' });
@@ -337,4 +335,23 @@ function socketPath(folder: string): string {
     throw controlErrors('cannot-listen', { path, reason: `${outside} is not a private folder of this user` });
   }
   return path;
+}
+
+function privateFolder(): { uid: number; outside: string } {
+  // `userInfo` throws for a user id without a passwd entry, as containers often have.
+  const uid = process.geteuid?.() ?? userInfo().uid;
+  return { uid, outside: join(tmpdir(), `galaxy-${uid}`) };
+}
+
+/**
+ * The folder of this user's control sockets that do not fit into their data folders. It is created now if `folder` needs it,
+ * because jobs may start before the socket opens, and only an existing folder can be hidden from them.
+ */
+export function outsideSocketFolder(folder: string): string {
+  try {
+    socketPath(folder);
+  } catch {
+    // The start of the control server reports this error.
+  }
+  return privateFolder().outside;
 }

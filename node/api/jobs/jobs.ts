@@ -111,8 +111,9 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
       ...waitingOf(found, jobs.prospect?.(found.record.id)),
     };
     const { account, admin } = request.caller;
+    if (admin) return { ...shown, command_line: found.record.outcome?.commandLine ?? null };
     // Paths and addresses are nobody else's.
-    return found.view.account === account || admin ? shown : { ...shown, command_line: null, user_email: null };
+    return found.view.account === account ? shown : { ...shown, command_line: null, user_email: null };
   });
 
   app.delete('/api/jobs/:id', async (request) => {

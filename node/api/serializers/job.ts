@@ -2,6 +2,7 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { type AccountView, hidOf, type JobRecord, lastChange } from '../../../protocol/account/records.js';
+import { withoutNodePaths } from '../../data/datasets/command-line.js';
 import { type JobState, jobState, type LocalJobState } from '../../data/datasets/job-state.js';
 import type { Prospect } from '../../jobs/job.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
@@ -69,7 +70,7 @@ export function jobDetails(facts: JobFacts): EncodedJobDetails & { user_id: stri
     ...jobSummary(facts),
     command_version: record.outcome?.toolVersion ?? '',
     copied_from_job_id: record.copiedFrom ?? null,
-    command_line: record.outcome?.commandLine ?? null,
+    command_line: record.outcome ? withoutNodePaths(record.outcome.commandLine) : null,
     user_id: view.account,
     user_email: view.get('account', view.account)?.email ?? null,
     params: jobParams(record.params),

@@ -11,6 +11,7 @@ import {
 import { datasetsIn, NESTING_MAX, placesIn } from '../collections/places.js';
 import { fileName } from '../datasets/archive-paths.js';
 import { checksumsOf } from '../datasets/checksums.js';
+import { withoutNodePaths } from '../datasets/command-line.js';
 import type { DatasetFacts, ItemFacts } from '../datasets/facts.js';
 import { EXPORT_VERSION, FILES } from './attributes.js';
 
@@ -232,7 +233,7 @@ function jobLine(job: JobRecord, known: ReadonlySet<string>): JsonObject {
     state: job.outcome?.state ?? 'new',
     info: null,
     traceback: null,
-    command_line: job.outcome?.commandLine ?? '',
+    command_line: withoutNodePaths(job.outcome?.commandLine ?? ''),
     stdout: job.outcome?.stdout ?? '',
     stderr: job.outcome?.stderr ?? '',
     tool_stdout: job.outcome?.stdout ?? '',

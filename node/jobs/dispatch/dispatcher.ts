@@ -24,6 +24,7 @@ import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { KeptRun } from '../handler/run-state.js';
 import type { Outbox } from '../handover/outbox.js';
+import type { JobIsolation } from '../isolation/job-isolation.js';
 import { viewOfLoan } from '../lending/loan.js';
 import type { EndWithout } from '../outputs/outcome.js';
 import { type Ran, type ReadyRun, RunEnd } from '../outputs/run-end.js';
@@ -50,6 +51,7 @@ export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   tables: Pick<DataTables, 'table'>;
   /** What decides where tools run; absent where none needs anything. */
   programs?: Programs;
+  isolation?: JobIsolation;
   dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
   blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'put'>;

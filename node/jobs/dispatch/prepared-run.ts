@@ -12,6 +12,8 @@ import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { Destination } from '../destination.js';
 import { asInteractive } from '../interactive/interactive-run.js';
+import type { JobIsolation } from '../isolation/job-isolation.js';
+import type { TableRows } from '../isolation/reference-files.js';
 import { filesFolder } from '../outputs/collect.js';
 import { staysInside } from '../outputs/work-files.js';
 import { type RunLink, type RunOutput, type RunSpec, type RunWork, runPaths } from '../run-spec.js';
@@ -59,6 +61,7 @@ export async function prepareRun(
     blobs: Pick<BlobStore, 'path'>;
     tables: ToolContextDeps['tables'];
     programs?: Programs | undefined;
+    isolation?: Pick<JobIsolation, 'of' | 'isWanted'> | undefined;
     dataManagers?: Pick<DataManagers, 'mayStart'> | undefined;
     interactiveWalltimeMs?: number;
     links: Pick<LinkedFiles, 'path'>;
@@ -66,7 +69,10 @@ export async function prepareRun(
   { job, view, fetch, run, sharedHome, destination }: ToPrepare,
 ): Promise<PreparedRun> {
   const { toolbox } = deps;
+  // The job will see only the files that its preparation has asked for.
   const reads = new Set<string>();
+  const linkedFiles: string[] = [];
+  const { tables, asked } = recording(deps.tables);
   const blobs = {
     path: (blob: string) => {
       const path = deps.blobs.path(blob);
@@ -106,13 +112,13 @@ export async function prepareRun(
     if (main.linked) {
       const { size, changedAt } = main.linked;
       const target = await deps.links.path(main.linked, dataset?.name ?? id);
-      reads.add(target);
+      linkedFiles.push(target);
       links.push({ path: file, target, stays: { size, changedAt, name: dataset?.name ?? id } });
     } else links.push({ path: file, target: blobs.path(main.id) });
     for (const one of extra) links.push({ path: `${filesFolder(file)}/${one.path}`, target: blobs.path(one.blob) });
   }
   const submitted = { state: job.params, inputs: job.inputs };
-  const known = toolContext(view, job.history, deps);
+  const known = toolContext(view, job.history, { blobs, tables });
   const { job: expanded, context } = asConverted(view, submitted, known, conversions);
   const plan = toolbox.outputPlan(tool, expanded, context);
   const planned = new Map(plan.outputs.map((output) => [output.name, output]));
@@ -156,7 +162,11 @@ export async function prepareRun(
     .filter(({ discover, name }) => discover.length > 0 && job.outputCollections?.[name] !== undefined)
     .map(({ name, collectionType, discover }) => ({ name, collectionType, discover }));
   const commandLine = command.commandLine ?? command.script;
-  const { place, setUp: ofPrograms } = runPlace(deps.programs, tool, command, [...reads]);
+  const { place, setUp: ofPrograms } = runPlace(deps.programs, tool, command, [...reads, ...linkedFiles]);
+  const needs = { tool, command, blobs: [...reads], linkedFiles, tables: asked, environment: destination?.env ?? {} };
+  const isolation = place === undefined && run.batch === undefined ? await deps.isolation?.of(needs) : undefined;
+  // Through a shared home, a job could read what other users' jobs left there, and plant start-up files for them.
+  const isApart = isolation !== undefined || (place !== undefined && deps.isolation?.isWanted);
   const setUp = [destination?.setUp, ofPrograms].filter(Boolean).join('\n');
   const work: RunWork = {
     kind: 'command',
@@ -164,12 +174,28 @@ export async function prepareRun(
     outputs,
     ...(collections.length > 0 ? { collections } : {}),
     ...(links.length > 0 ? { links } : {}),
-    ...(command.home === 'shared' ? { sharedHome } : {}),
+    ...(command.home === 'shared' && !isApart ? { sharedHome } : {}),
     ...(place ? { place } : {}),
+    ...(isolation ? { isolation } : {}),
     ...(setUp ? { setUp } : {}),
     ...(destination && Object.keys(destination.env).length > 0 ? { environment: destination.env } : {}),
   };
   return { spec: asInteractive({ ...base, work }, tool.id, deps.interactiveWalltimeMs), commandLine, inputBlobs };
+}
+
+function recording(all: ToolContextDeps['tables']): { tables: ToolContextDeps['tables']; asked: TableRows[] } {
+  const asked: TableRows[] = [];
+  const table = (name: string) => {
+    const found = all.table(name);
+    if (found) asked.push(found.rows);
+    return found;
+  };
+  const file = (name: string, separator: string) => {
+    const rows = all.file?.(name, separator);
+    if (rows && !asked.includes(rows)) asked.push(rows);
+    return rows;
+  };
+  return { tables: { table, file }, asked };
 }
 
 export function outputsOf({ work }: RunSpec): RunOutput[] {

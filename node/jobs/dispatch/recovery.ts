@@ -7,7 +7,14 @@ import { basename, join, resolve } from 'node:path';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { makeFolders } from '../../../protocol/runtime/folders.js';
 import { sweep } from '../handler/process-sweep.js';
-import { damageOfRun, type KeptRun, keptRunsIn, runFoldersIn, stateFolder } from '../handler/run-state.js';
+import {
+  damageOfRun,
+  type KeptRun,
+  keptRunsIn,
+  removeStagedInputs,
+  runFoldersIn,
+  stateFolder,
+} from '../handler/run-state.js';
 import { type AcrossHomes, withElsewhereNamed } from '../handover/across-homes.js';
 import type { Outbox } from '../handover/outbox.js';
 import { giveBackWaiting, type JobSide } from '../lending/job-side.js';
@@ -94,7 +101,11 @@ export class Recovery {
     // Tools share it.
     if (runs.length > 0) kept.add('home');
     for (const folder of runFoldersIn(this.options.jobsFolder)) {
-      const reason = folders.includes(folder) ? undefined : damageOfRun(folder);
+      if (folders.includes(folder)) continue;
+      await removeStagedInputs(folder).catch((err: unknown) => {
+        this.deps.logger.warn({ folder, err }, 'the staged inputs of an earlier job could not be removed');
+      });
+      const reason = damageOfRun(folder);
       if (reason !== undefined) this.deps.logger.warn({ folder, reason }, 'a run cannot be followed, and is ended');
     }
     const ended = sweep(this.options.jobsFolder, folders);

@@ -14,12 +14,14 @@ import type { Logger, LogLevel } from '../../../protocol/runtime/logging/logger.
 import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { jobPath } from '../../toolbox/requirements/job-path.js';
+import { probeBubblewrap } from '../isolation/bubblewrap.js';
 import {
   type Bounds,
   type Executor,
   type ExecutorFigures,
   type FromHandler,
   fromHandler,
+  type IsolationSupport,
   type RunEvents,
   type RunSpec,
   type ToHandler,
@@ -45,6 +47,8 @@ export interface HandlerPoolOptions {
   entry?: string;
   /** The best way of holding runs to their limits that is tried; none when absent. */
   bounds?: Bounds['by'];
+  /** Whether `start` finds out if runs can be isolated. */
+  probesIsolation?: boolean;
 }
 
 export const HANDLER_DEFAULTS = {
@@ -90,6 +94,7 @@ export class HandlerPool implements Executor, Part {
   private slotsTaken = 0;
   private replaced = 0;
   private found: Bounds = { by: 'none' };
+  private support: IsolationSupport | undefined;
   private stopped = true;
 
   constructor(
@@ -102,6 +107,7 @@ export class HandlerPool implements Executor, Part {
     this.stopped = false;
     this.found = findBounds(thisSystem(jobPath()), this.options.bounds ?? 'none');
     for (let place = 0; place < this.options.handlers; place++) this.spawn(place);
+    if (this.options.probesIsolation) this.support = await probeBubblewrap(jobPath());
   }
 
   async stop(): Promise<void> {
@@ -157,6 +163,10 @@ export class HandlerPool implements Executor, Part {
 
   bounds(): Bounds['by'] {
     return this.found.by;
+  }
+
+  isolationSupport(): IsolationSupport | undefined {
+    return this.support;
   }
 
   prepare(spec: RunSpec): void {

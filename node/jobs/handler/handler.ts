@@ -10,6 +10,8 @@ import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { Destination } from '../destination.js';
+import { isolatedStart } from '../isolation/isolated-start.js';
+import { stageInputs } from '../isolation/staged-inputs.js';
 import { explain, failedOutput } from '../outputs/collect.js';
 import { Collector } from '../outputs/collector.js';
 import { Indexer } from '../outputs/index-files.js';
@@ -175,6 +177,7 @@ export class Handler {
   private async runTool(spec: RunSpec, work: CommandWork, active: ActiveRun): Promise<Ending> {
     const start = this.prepared.get(runKey(spec)) ?? this.laidOut(spec, work);
     this.prepared.delete(runKey(spec));
+    if (work.isolation) await stageInputs(spec.folder, work.isolation.blobs, active.signal);
     const run: KeptRun = { spec, machineBoot: machineBoot(), givenAt: this.deps.clock.now() };
     keepRun(run);
     const id = await this.runnerOf(spec).start(spec, start, this.starting(spec, active));
@@ -246,8 +249,10 @@ export class Handler {
       environment: environmentOf(spec, this.options.path),
       killGraceMs: limits.killGraceMs,
       start: (script, environment) => {
+        const start = { script, cwd: folder, environment, purpose: 'index' } as const;
+        if (work.kind === 'command' && work.isolation) return isolatedStart(folder, work.isolation, start);
         if (work.kind !== 'command' || !isConfined(work.place)) return { argv: ['/bin/sh', script], environment };
-        return startOf(spec, work, { script, cwd: folder, environment, purpose: 'index' });
+        return startOf(spec, work, start);
       },
       run,
     });

@@ -7,7 +7,7 @@ import { z } from 'zod';
 import { ENGINES } from '../../toolbox/requirements/requirement-engine.js';
 import type { DiscoverRule, EntryPoint, FailureRule, PreparedCommand } from '../../toolbox/tool.js';
 import { dataManager } from '../../toolbox/wrapper/data-manager-conf.js';
-import type { Bounds, RunLimits, RunLink, RunOutput, RunPlace, RunSpec } from '../run-spec.js';
+import type { Bounds, Isolation, RunLimits, RunLink, RunOutput, RunPlace, RunSpec } from '../run-spec.js';
 
 const texts = z.array(z.string());
 const textsByName = z.record(z.string(), z.string());
@@ -110,6 +110,12 @@ const place: z.ZodType<RunPlace> = z.discriminatedUnion('kind', [
   }),
 ]);
 
+const isolation: z.ZodType<Isolation> = z.looseObject({
+  bubblewrap: z.looseObject({ program: z.string(), ignoresSignals: z.boolean(), disablesUserNamespaces: z.boolean() }),
+  rules: z.array(z.looseObject({ path: z.string(), access: z.enum(['hidden', 'read', 'write']) })),
+  blobs: texts,
+});
+
 /** File sources are never written: they may hold passwords. */
 const limits: z.ZodType<RunLimits> = z.looseObject({
   memoryMbMax: bound,
@@ -147,6 +153,7 @@ export const keptSpec: z.ZodType<RunSpec> = z.looseObject({
     setUp: z.string().optional(),
     environment: textsByName.optional(),
     place: place.optional(),
+    isolation: isolation.optional(),
   }),
   limits,
   cores: figure,

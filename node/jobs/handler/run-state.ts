@@ -5,6 +5,7 @@
  * | file                    | written by     | says                                                    |
  * |-------------------------|----------------|---------------------------------------------------------|
  * | run.json, run.sh, id    | the handler    | what runs, its supervisor, the runner's name for it     |
+ * | inputs                  | the handler    | a link to the staged inputs of an isolated run          |
  * | started.PID             | the supervisor | the tool runs, as this process group                    |
  * | stopped, stopped.REASON | either         | it is to end before its time                            |
  * | exit.CODE, memory, done | the supervisor | how the tool ended; all its logs are written            |
@@ -17,14 +18,20 @@
  * The supervisor's words are names of empty files: those can be made on a full disk, are never half written, and one listing
  * reads them all, which on NFS is also what shows them soonest. Nothing here is synced: a power cut ends the run anyway.
  */
-import { appendFileSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { lstat, readdir, rm, rmdir, unlink } from 'node:fs/promises';
-import { join } from 'node:path';
+import { appendFileSync, existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { lstat, readdir, readlink, rm, rmdir, unlink } from 'node:fs/promises';
+import { basename, join } from 'node:path';
 import { z } from 'zod';
 import type { RunSpec } from '../run-spec.js';
+import { runName } from '../runners/run-name.js';
 import { keptSpec } from './kept-spec.js';
 
 const SUFFIX = '.run';
+export const STAGED_INPUTS = 'inputs';
+
+export function stagedInputsName(folder: string): string {
+  return runName(`inputs-${basename(folder)}`, folder);
+}
 
 export function stateFolder(folder: string): string {
   return `${folder}${SUFFIX}`;
@@ -175,9 +182,18 @@ export function keptRunsIn(jobsFolder: string): KeptRun[] {
 
 /** The state goes first: a supervisor that is still there ends its tool then, and nobody finds half a run. */
 export async function removeRun(folder: string): Promise<void> {
+  await removeStagedInputs(folder);
   for (const path of [stateFolder(folder), folder]) {
     await removeShallow(path).catch(() => removeAll(path));
   }
+}
+
+export async function removeStagedInputs(folder: string): Promise<void> {
+  const link = stateFile(folder, STAGED_INPUTS);
+  if (!existsSync(link)) return;
+  const staged = await readlink(link);
+  // In a copy of the data folder, the link leads to the inputs of the original's run, which must stay.
+  if (basename(staged) === stagedInputsName(folder)) await removeAll(staged);
 }
 
 /** As a short job leaves it: files and empty folders. It takes half the calls of `rm`, which asks what each name is. */

@@ -2,8 +2,9 @@
  * What a tool says its version is: its wrapper's `<version_command>`, run after a job of it and remembered for a while,
  * because for small jobs it would take longer than they do.
  */
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { replaceFile } from '../outputs/work-files.js';
 import { runLocal } from '../runners/local.js';
 import type { Start } from '../runners/start.js';
 
@@ -16,6 +17,8 @@ const CHARS_MAX = 1024;
 
 export interface VersionRun {
   folder: string;
+  /** A folder for the command's output in which the tool cannot make links. The default is `folder`. */
+  logFolder?: string;
   /** Programs of one name may be others elsewhere. */
   where: string;
   /** The script is started where the tool ran. */
@@ -43,22 +46,22 @@ export class ToolVersions {
     return text || undefined;
   }
 
-  private async ask(script: string, { folder, start }: VersionRun): Promise<string> {
+  private async ask(script: string, { folder, logFolder = folder, start }: VersionRun): Promise<string> {
     const file = `${folder}/version.sh`;
-    const output = `${folder}/version.txt`;
-    await writeFile(file, script, { mode: 0o600 });
+    const output = `${logFolder}/version.txt`;
+    replaceFile(file, script);
     const run = runLocal(this.deps, {
       ...start(file),
       cwd: folder,
       stdoutFile: output,
-      stderrFile: `${folder}/version.err`,
+      stderrFile: `${logFolder}/version.err`,
       logBytesMax: BYTES_MAX,
       walltimeMs: COMMAND_MS_MAX,
       killGraceMs: 1000,
     });
     const { stdoutBytes, stderrBytes } = await run.ended;
     // Many programs say it on the other side.
-    const said = stdoutBytes > 0 ? output : stderrBytes > 0 ? `${folder}/version.err` : undefined;
+    const said = stdoutBytes > 0 ? output : stderrBytes > 0 ? `${logFolder}/version.err` : undefined;
     const text = said === undefined ? '' : await readFile(said, 'utf8');
     return [...text.trim()].slice(0, CHARS_MAX).join('').slice(0, CHARS_MAX);
   }

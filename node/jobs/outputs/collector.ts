@@ -5,7 +5,7 @@
  * each file is noted before it is moved, and put back the next time; and the result is kept, because the node takes the outputs
  * away.
  */
-import { existsSync, lstatSync, renameSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { existsSync, lstatSync, renameSync, truncateSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { z } from 'zod';
@@ -27,6 +27,7 @@ import {
   readMarks,
   readState,
   stateFile,
+  stateFolder,
 } from '../handler/run-state.js';
 import { type EndFacts, FILLED, type ToolEnd, toolEnd } from '../handler/tool-end.js';
 import { ToolVersions } from '../handler/tool-versions.js';
@@ -122,7 +123,8 @@ export class Collector {
     const paths = runPaths(folder);
     const logBytes = { stdout: sizeOf(paths.stdout), stderr: sizeOf(paths.stderr) };
     const outputBytes = work.outputs.reduce((most, { file }) => Math.max(most, sizeOf(file)), 0);
-    const isSignalled = (marks.exitCode ?? 0) > 128 && sizeOf(stateFile(folder, 'said')) > 0;
+    const shellLogs = [stateFile(folder, 'said'), paths.shellLog];
+    const isSignalled = (marks.exitCode ?? 0) > 128 && shellLogs.some((file) => sizeOf(file) > 0);
     const end = toolEnd(spec, { marks, gone, isSignalled, logBytes, outputBytes });
     if ('lost' in end) return end;
     for (const log of ['stdout', 'stderr'] as const) {
@@ -254,6 +256,7 @@ export class Collector {
     const environment = environmentOf(spec, this.options.path);
     return this.versions.of(script, {
       folder,
+      logFolder: stateFolder(folder),
       where: JSON.stringify([work.setUp, work.place?.kind === 'container' ? work.place.image : work.place?.kind]),
       start: (file) => startOf(spec, work, { script: file, cwd: folder, environment, purpose: 'version' }),
     });
@@ -301,7 +304,7 @@ function putBack(folder: string): void {
 
 function sizeOf(file: string): number {
   try {
-    return statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+    return lstatSync(file, { throwIfNoEntry: false })?.size ?? 0;
   } catch {
     return 0;
   }

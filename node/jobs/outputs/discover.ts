@@ -12,7 +12,7 @@ import { type FoundFile, type RunCollection, type RunOutput, type RunOutputResul
 import { explain, filesFolder, inspectOutput } from './collect.js';
 import { DEPTH_MAX, EXTRA_FILES_MAX, FOUND_MAX } from './found.js';
 import { ANY_OUTPUT, type DescribedFile, type Provided } from './provided-metadata.js';
-import { type BeforeMove, filesIn, isOwnFolder, staysInside, TakenFiles } from './work-files.js';
+import { type BeforeMove, filesIn, isOwnFolder, leadsOutside, staysInside, TakenFiles } from './work-files.js';
 
 export interface Discovered {
   files: FoundFile[];
@@ -208,9 +208,7 @@ class Finder {
     if (directory === undefined) return [];
     const extra: ExtraFiles = [];
     const root = join(runPaths(this.folder).working, directory);
-    const { paths, notes } = await filesIn(root, { recurse: true, shown: directory });
-    for (const sentence of notes) this.note(sentence);
-    for (const path of paths) {
+    for (const path of await this.filesBelow(root, { recurse: true, shown: directory })) {
       if (this.extraCount >= EXTRA_FILES_MAX) {
         this.note(`More than ${EXTRA_FILES_MAX} extra files were found; the rest was left out.`);
         break;
@@ -300,9 +298,18 @@ class Finder {
     const held = this.listings.get(key);
     if (held !== undefined) return held;
     const shown = rule.directory === '' ? 'the working folder' : rule.directory;
-    const { paths, notes } = await filesIn(root, { recurse: rule.recurse, shown });
-    for (const sentence of notes) this.note(sentence);
+    const paths = await this.filesBelow(root, { recurse: rule.recurse, shown });
     this.listings.set(key, paths);
+    return paths;
+  }
+
+  private async filesBelow(root: string, options: { recurse: boolean; shown: string }): Promise<string[]> {
+    if (await leadsOutside(this.folder, root)) {
+      this.note(`${options.shown} is a link out of the job's folder; it was not followed.`);
+      return [];
+    }
+    const { paths, notes } = await filesIn(root, options);
+    for (const sentence of notes) this.note(sentence);
     return paths;
   }
 

@@ -71,15 +71,14 @@ export class Indexer {
     if (walltimeMs <= 0) return false;
     const { folder, killGraceMs, environment, start, run: whole } = this.options;
     const script = `${folder}/index.sh`;
-    const log = `${folder}/index.log`;
     // The tool may have left anything under these names.
-    for (const path of [to, script, log]) await rm(path, { recursive: true, force: true });
+    for (const path of [to, script]) await rm(path, { recursive: true, force: true });
     await writeFile(script, `command -v ${program} >/dev/null 2>&1 || exit 3\n${line}\n`, { mode: 0o600 });
     const run = runLocal(this.deps, {
       ...start(script, { ...environment, INDEX_FROM: from, INDEX_TO: to }),
       cwd: folder,
-      stdoutFile: log,
-      stderrFile: log,
+      stdoutFile: '/dev/null',
+      stderrFile: '/dev/null',
       logBytesMax: 64 * 1024,
       walltimeMs,
       killGraceMs,

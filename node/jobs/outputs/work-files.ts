@@ -2,7 +2,7 @@
  * Files that a tool left in its folder, taken without trust: only plain files whose real place is inside the run's folder
  * come out of here, and a second name of a file that something may still write is copied.
  */
-import { constants, lstatSync, type Stats } from 'node:fs';
+import { constants, lstatSync, rmSync, type Stats, writeFileSync } from 'node:fs';
 import { copyFile, lstat, mkdir, readdir, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, sep } from 'node:path';
 import { atOnce, type InRoom } from '../room.js';
@@ -34,6 +34,18 @@ export async function plainFile(folder: string, path: string, shown: string): Pr
   }
   if (!(await lstat(real)).isFile()) throw new Error(`${shown} is not a plain file.`);
   return real;
+}
+
+/** Writes a file into a run's folder without following a link that the tool has left under its name. */
+export function replaceFile(path: string, text: string): void {
+  if (lookAt(path)) rmSync(path, { recursive: true });
+  writeFileSync(path, text, { flag: 'wx', mode: 0o600 });
+}
+
+/** Whether links lead `path` out of the run's folder. The node lists no such folder, because its names would reach the user. */
+export async function leadsOutside(folder: string, path: string): Promise<boolean> {
+  const real = await realpath(path).catch(notThere);
+  return real !== undefined && !(real + sep).startsWith((await realpath(folder)) + sep);
 }
 
 /** Over what is at `target`. */
@@ -178,6 +190,7 @@ export async function globbed(
     const fits = glob(part);
     const next: string[] = [];
     for (const path of paths) {
+      if (await leadsOutside(folder, join(working, path))) continue;
       const names = await readdir(join(working, path)).catch(noFolder);
       for (const name of names.sort()) {
         if (fits(name) && (!name.startsWith('.') || part.startsWith('.')))

@@ -1,10 +1,12 @@
 /**
- * How a script of a run is started: as it is, after the administrator's set-up, in a sandbox, in a container. Writes the
- * files that this takes into the run's folder, which no earlier process of the run could write to when it was confined.
+ * How a script of a run is started: directly, isolated, in a sandbox or in a container, and after the administrator's set-up.
+ * Writes the files that this takes into the run's folder.
  */
-import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, lstatSync, mkdirSync, readdirSync, readlinkSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { keepsImages } from '../../toolbox/requirements/requirement-engine.js';
+import { isolatedStart } from '../isolation/isolated-start.js';
+import { replaceFile } from '../outputs/work-files.js';
 import type { RunPlace, RunSpec, RunWork } from '../run-spec.js';
 import { isConfined, runPaths } from '../run-spec.js';
 import { containerCommand } from './container.js';
@@ -36,10 +38,11 @@ export function startOf(spec: RunSpec, work: CommandWork, start: ToStart): Start
   const { place } = work;
   const { environment, cwd, purpose } = start;
   const script = work.setUp === undefined ? start.script : writeSetUp(spec, work.setUp, start.script);
+  if (work.isolation) return isolatedStart(spec.folder, work.isolation, { ...start, script });
   if (place === undefined) return { argv: ['/bin/sh', script], environment };
   rmSync(paths.entered, { force: true });
-  write(paths.environment, environmentScript(environment));
-  write(paths.entry, entryScript({ entered: paths.entered, environment: paths.environment, script }));
+  replaceFile(paths.environment, environmentScript(environment));
+  replaceFile(paths.entry, entryScript({ entered: paths.entered, environment: paths.environment, script }));
   const { sharedHome } = work;
   const writes = isConfined(place) || sharedHome === undefined ? [] : [sharedHome];
   for (const folder of writes) mkdirSync(folder, { recursive: true, mode: 0o700 });
@@ -66,10 +69,11 @@ export function notStarted(
   const paths = runPaths(spec.folder);
   const { place } = work;
   // A tool that succeeded may have cleared its temporary folder, and the mark with it.
-  if (place !== undefined && exitCode !== 0 && !existsSync(paths.entered)) {
+  const mark = work.isolation ? paths.shellLog : place && paths.entered;
+  if (mark !== undefined && exitCode !== 0 && !existsSync(mark)) {
     const said = lastLine(lastWords());
     const reason = said === '' ? '' : `: ${said.replace(/\.$/, '')}`;
-    if (place.kind === 'sandbox') return `The sandbox for this tool could not be started${reason}.`;
+    if (place?.kind !== 'container') return `The sandbox for this tool could not be started${reason}.`;
     const { engine, image } = place;
     const isAbsent = !place.pull && keepsImages(engine) && /image/i.test(said);
     const mend = isAbsent ? ` Only images that are on this node are used for it: "${engine} pull ${image}".` : '';
@@ -86,9 +90,9 @@ export function notStarted(
 function writeSetUp(spec: RunSpec, text: string, script: string): string {
   const paths = runPaths(spec.folder);
   const first = `${paths.setUp}.first`;
-  write(paths.setUp, text);
+  replaceFile(paths.setUp, text);
   const failed = quoted(paths.setUpFailed);
-  write(
+  replaceFile(
     first,
     [
       BASH,
@@ -100,10 +104,6 @@ function writeSetUp(spec: RunSpec, text: string, script: string): string {
     ].join('\n'),
   );
   return first;
-}
-
-function write(path: string, text: string): void {
-  writeFileSync(path, text, { mode: 0o600 });
 }
 
 function lastLine(text: string): string {

@@ -6,6 +6,7 @@
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, JobRecord } from '../../../protocol/account/records.js';
 import { datasetsIn } from '../../data/collections/places.js';
+import { withoutNodePaths } from '../../data/datasets/command-line.js';
 import type { StoreMember } from '../../data/model-store/export.js';
 import { addressOf, type Crate, type Reference } from '../../data/model-store/ro-crate.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
@@ -169,7 +170,7 @@ class RunWriter {
     const { outcome } = job;
     const action = crate.add(`#job-${job.id}`, 'CreateAction', {
       name: `Run of ${job.tool} ${job.toolVersion}`,
-      description: outcome?.commandLine || undefined,
+      description: withoutNodePaths(outcome?.commandLine ?? '') || undefined,
       instrument,
       agent: crate.owner,
       startTime: timeOf(outcome?.startedAt ?? job.createdAt),

@@ -2,7 +2,7 @@
  * What a data folder knows of its backups: when the last good one was taken, and whether it was itself restored from one. Both
  * are small files and not rows, because the backup of a stopped process does not write to its store.
  */
-import { lchownSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, lchownSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { writeDurably } from '../../runtime/data-folder.js';
@@ -11,7 +11,8 @@ import { LAST_BACKUP_FILE, RESTORED_FILE } from './layout.js';
 
 /** A `Date` takes no larger number. */
 export const momentSchema = z.number().int().nonnegative().max(8.64e15);
-const lastBackup = z.object({ takenAt: momentSchema });
+const lastBackup = z.object({ takenAt: momentSchema.optional(), targets: z.array(z.string()).optional() });
+const TARGETS_MAX = 100;
 const restored = z.object({ snapshot: z.number().int(), takenAt: momentSchema, restoredAt: momentSchema });
 
 export type RestoredFrom = z.output<typeof restored>;
@@ -38,7 +39,24 @@ export function backupText({ lastBackupAt, restoredFrom }: BackupStatus): string
 }
 
 export function recordBackup(folder: string, takenAt: number): void {
-  writeDurably(folder, LAST_BACKUP_FILE, `${JSON.stringify({ takenAt })}\n`);
+  updateLastBackup(folder, { takenAt });
+}
+
+/** The folders that hold backups of this one. A node hides them from its jobs. */
+export function backupTargets(folder: string): string[] {
+  // Every job asks, and a failed read costs more than this check.
+  if (!existsSync(join(folder, LAST_BACKUP_FILE))) return [];
+  return recordIn(folder, LAST_BACKUP_FILE, lastBackup)?.targets ?? [];
+}
+
+export function recordBackupTarget(folder: string, target: string): void {
+  const known = backupTargets(folder);
+  if (!known.includes(target)) updateLastBackup(folder, { targets: [...known, target].slice(-TARGETS_MAX) });
+}
+
+function updateLastBackup(folder: string, change: z.output<typeof lastBackup>): void {
+  const record = { ...recordIn(folder, LAST_BACKUP_FILE, lastBackup), ...change };
+  writeDurably(folder, LAST_BACKUP_FILE, `${JSON.stringify(record)}\n`);
   if (process.getuid?.() !== 0) return;
   // The service runs as the folder's owner, and has to read what root has noted.
   const { uid, gid } = statSync(folder);

@@ -30,7 +30,7 @@ import {
 import { backupErrors } from './errors.js';
 import { NewFolder, settleTree } from './new-folder.js';
 import { inPool } from './pool.js';
-import { recordRestore } from './record.js';
+import { recordBackupTarget, recordRestore } from './record.js';
 import { bytesOfRow } from './rows.js';
 import { bytesOf, type FileEntry, type Snapshot } from './snapshot.js';
 import { blobsOf, entriesOf, lackingOf, pagesOf, TABLE_NAMES } from './tables.js';
@@ -257,6 +257,7 @@ class Restore {
     const { id, takenAt, folder } = this.snapshot;
     const write = (fields: object) => writeDurably(staging, 'folder.json', `${JSON.stringify(fields, null, 2)}\n`);
     recordRestore(staging, { snapshot: id, takenAt, restoredAt: Math.floor(clock.now()) });
+    recordBackupTarget(staging, this.target.path);
     write(folder);
     const { storeId, boot } = DataFolder.open(staging, this.target.info.kind).beginAnew(
       randomHex(random, 16),

@@ -23,6 +23,7 @@ import { changesBetween, type Entries, saveFile, walkFolder } from './folder-wal
 import { UNDER_WAY } from './layout.js';
 import { inPool } from './pool.js';
 import { type Pruned, prune } from './prune.js';
+import { recordBackupTarget } from './record.js';
 import { bytesOfRow } from './rows.js';
 import { runningSource } from './running-source.js';
 import { type Amount, type Snapshot, snapshotSchema, type Table } from './snapshot.js';
@@ -63,7 +64,9 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
     await refuseNested(options.target, folder.path);
     target = await Target.prepare(deps, options.target, folder.info);
     await target.take('write');
+    const notes = hideFromJobs(folder, target);
     const made = await withSource(deps, target, options);
+    made.notes.push(...notes);
     if (!(await target.isPrivate())) {
       made.notes.push(`Other users can read ${target.path}, and it holds keys: its file system keeps no permissions.`);
     }
@@ -74,6 +77,16 @@ export async function takeBackup(deps: BackupDeps, options: BackupOptions): Prom
     throw backupErrors('unreadable', { file: error.file, reason: error.message }, { cause: error });
   } finally {
     await target?.release();
+  }
+}
+
+/** Runs before any key is copied. Returns a note if it fails: a full or read-only data folder must still get its backup. */
+function hideFromJobs(folder: BackupOptions['folder'], target: Target): string[] {
+  try {
+    if (folder.info.kind === 'node') recordBackupTarget(folder.path, target.path);
+    return [];
+  } catch (error) {
+    return [`Add ${target.path} to jobs.hidden, because the node could not record it: ${describeError(error)}`];
   }
 }
 

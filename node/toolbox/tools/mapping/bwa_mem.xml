@@ -34,7 +34,11 @@ ln -s '${reference_source.ref_file.fields.path}.$part' genome.$part &&
 #elif $source == 'index'
   #set $index = 'index/reference.fa'
 mkdir index &&
-if ! tar -xf '$reference_source.index_file' -C index --no-same-owner --no-same-permissions reference.fa.amb reference.fa.ann reference.fa.bwt reference.fa.pac reference.fa.sa; then echo 'The chosen dataset is no index made by "Build a BWA index".' >&2; exit 1; fi &&
+## Only the bytes of each member are taken. A link has none, so it is refused and never created.
+for part in amb ann bwt pac sa; do
+tar -xOf '$reference_source.index_file' reference.fa.\$part > index/reference.fa.\$part && test -s index/reference.fa.\$part
+|| { echo 'The chosen dataset is no index made by "Build a BWA index".' >&2; exit 1; };
+done &&
 #else
   #set $index = 'reference.fa'
 @LINK_REFERENCE@

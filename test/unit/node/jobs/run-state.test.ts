@@ -20,6 +20,11 @@ const rule: Required<DiscoverRule> = {
 };
 const work: Required<Extract<RunWork, { kind: 'command' }>> = {
   ...{ kind: 'command', sharedHome: '/home', setUp: 'true', environment: { A: 'b' } },
+  isolation: {
+    bubblewrap: { program: '/usr/bin/bwrap', ignoresSignals: true, disablesUserNamespaces: false },
+    rules: [{ path: '/data', access: 'hidden' }],
+    blobs: ['/data/blobs/ab/blob'],
+  },
   command: {
     ...{ script: 'true', commandLine: 'true', versionScript: 'echo 1', home: 'shared', confine: 'sandbox' },
     ...{ configFiles: [{ path: '/c', text: '' }], environment: {}, providedMetadataFile: 'galaxy.json' },

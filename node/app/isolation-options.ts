@@ -1,0 +1,60 @@
+/** Derives from a node's options which paths its jobs may read and write. Called by job-services.ts. */
+import { tmpdir } from 'node:os';
+import { isAbsolute } from 'node:path';
+import { outsideSocketFolder } from '../../protocol/runtime/control.js';
+import { packageRoot } from '../../protocol/runtime/package.js';
+import type { JobIsolationOptions } from '../jobs/isolation/job-isolation.js';
+import { privateSystemPaths } from '../jobs/isolation/machine-paths.js';
+import { jobPath } from '../toolbox/requirements/job-path.js';
+import { TOOL_FOLDERS } from '../toolbox/tool-folders.js';
+import type { NodeCore } from './core.js';
+
+export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobIsolationOptions {
+  const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed);
+  // Most of the machine is read-only anyway. These are listed because they may lie in a hidden or a writable folder.
+  const read = [
+    packageRoot(),
+    process.execPath,
+    jobPath().split(':').filter(isAbsolute),
+    folder.file(TOOL_FOLDERS.installed),
+    folder.file(TOOL_FOLDERS.tables),
+    managedFolder,
+    options['tools.folders'],
+    options['tools.dataTables'],
+    options['tools.conda'],
+    options['tools.container']?.folder,
+    options['tools.container']?.readable,
+    options['client.folder'],
+    options['tours.folder'],
+  ];
+  const hidden = [
+    options['storage.sharedFolder'],
+    options['uploads.fileSources'].flatMap((source) => ('folder' in source ? source.folder : [])),
+    outsideSocketFolder(folder.path),
+    runtime.sources.file,
+    // Routing rules may give passwords to some tools.
+    options['jobs.conf'],
+    options['jobs.tpv'],
+    secretFilesIn(options),
+    privateSystemPaths(process.env),
+  ];
+  return {
+    mode: options['jobs.isolation'],
+    dataFolder: folder.path,
+    managedFolder,
+    defaults: {
+      read: read.flatMap((paths) => paths ?? []),
+      write: ['/tmp', '/var/tmp', '/dev/shm', tmpdir()],
+      hidden: hidden.flatMap((paths) => paths ?? []),
+    },
+    added: { read: options['jobs.readable'], write: options['jobs.writable'], hidden: options['jobs.hidden'] },
+  };
+}
+
+/** Every option or nested key whose name ends in "File" counts as a secret, so a new one is hidden without being listed. */
+function secretFilesIn(value: unknown): string[] {
+  if (typeof value !== 'object' || value === null) return [];
+  return Object.entries(value).flatMap(([name, inner]) =>
+    typeof inner === 'string' && name.endsWith('File') ? [inner] : secretFilesIn(inner),
+  );
+}

@@ -1,0 +1,68 @@
+/** The command line that isolates a job, and the trial that shows whether this machine can run it. */
+import { existsSync } from 'node:fs';
+import { isAbsolute, join } from 'node:path';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+import type { Bubblewrap, IsolationSupport } from '../run-spec.js';
+import { asking } from '../runners/local.js';
+import { hasOption } from '../runners/program-option.js';
+import { canSealUsers } from '../runners/sandbox-program.js';
+import { ENV_PROGRAM, RESET_OPTION } from '../runners/supervisor.js';
+import { mountPlan } from './mount-plan.js';
+
+/**
+ * bubblewrap is in the tool's process group, and forwards no signals. If SIGTERM ended it, the tool would be killed without its
+ * grace period. So bubblewrap ignores these signals, and the tool gets their default actions back.
+ */
+const SIGNALS = 'HUP,INT,QUIT,TERM,USR1,USR2';
+
+/**
+ * The command becomes process 1, so the kernel has ended all of the job's processes when bubblewrap exits. The parent with which
+ * it dies is the supervisor, which outlives the node. `--new-session` is not needed, because a supervisor has no terminal.
+ */
+export function bubblewrapCommand(
+  bubblewrap: Bubblewrap,
+  mounts: readonly string[],
+  command: readonly string[],
+): string[] {
+  return [
+    bubblewrap.ignoresSignals ? [ENV_PROGRAM, `--ignore-signal=${SIGNALS}`] : [],
+    [bubblewrap.program, '--unshare-pid', '--unshare-ipc', '--as-pid-1', '--die-with-parent', '--cap-drop', 'ALL'],
+    bubblewrap.disablesUserNamespaces ? ['--unshare-user', '--disable-userns'] : [],
+    mounts,
+    command,
+  ].flat();
+}
+
+export function withDefaultSignals({ ignoresSignals }: Bubblewrap, command: readonly string[]): readonly string[] {
+  return ignoresSignals ? [ENV_PROGRAM, `${RESET_OPTION}=${SIGNALS}`, ...command] : command;
+}
+
+/** Runs bubblewrap once, because many systems have it installed but forbid its namespaces. `path` is the PATH of jobs. */
+export async function probeBubblewrap(path: string): Promise<IsolationSupport> {
+  const program = path
+    .split(':')
+    .map((folder) => join(folder, 'bwrap'))
+    .find((file) => isAbsolute(file) && existsSync(file));
+  if (program === undefined) {
+    return {
+      cause: 'bubblewrap is not installed',
+      remedy: 'Install it (apt install bubblewrap), and restart the node.',
+    };
+  }
+  const ask = asking({ PATH: path });
+  const ignoresSignals = hasOption(ENV_PROGRAM, RESET_OPTION.slice(2));
+  // Inside a user namespace, root could not reach the paths to hide in other users' private folders.
+  const choices = process.geteuid?.() !== 0 && canSealUsers(path) ? [true, false] : [false];
+  let failure = '';
+  for (const disablesUserNamespaces of choices) {
+    const bubblewrap = { program, ignoresSignals, disablesUserNamespaces };
+    const trial = withDefaultSignals(bubblewrap, ['/bin/sh', '-c', 'cd "$0"', packageRoot()]);
+    const { exitCode, said } = await ask(bubblewrapCommand(bubblewrap, mountPlan([]), trial));
+    if (exitCode === 0) return bubblewrap;
+    failure = said;
+  }
+  return {
+    cause: `bubblewrap does not work here (${failure})`,
+    remedy: 'Allow user namespaces for the node (see docs/ISOLATION.md), and restart it.',
+  };
+}

@@ -1,0 +1,68 @@
+/**
+ * Starts a script of a run in isolation. The run's folder is one writable mount, because tools rename files from `working` to
+ * `outputs`, which fails between mounts. The node therefore trusts no name in that folder once the tool has started.
+ */
+import { replaceFile } from '../outputs/work-files.js';
+import { type Isolation, type PathRule, RUN_MARKER, runPaths } from '../run-spec.js';
+import { quoted } from '../runners/enclosed.js';
+import type { Start, ToStart } from '../runners/start.js';
+import { exportsOf, words } from '../runners/supervisor.js';
+import { bubblewrapCommand, withDefaultSignals } from './bubblewrap.js';
+import { mountPlan, type ResolvedRule } from './mount-plan.js';
+import { pathResolver } from './path-resolver.js';
+import { stagingOf } from './staged-inputs.js';
+
+/** bubblewrap accepts 9,000 arguments, and its time grows with the square of the number of mounts. */
+const MOUNTS_MAX = 2000;
+
+export function isolatedStart(folder: string, isolation: Isolation, start: ToStart): Start {
+  const { bubblewrap } = isolation;
+  const paths = runPaths(folder);
+  const isTool = start.purpose === 'tool';
+  if (isTool) for (const log of [paths.stdout, paths.stderr]) replaceFile(log, '');
+  // The tool's variables are set inside: one such as LD_PRELOAD must not act on bubblewrap itself.
+  replaceFile(
+    paths.entry,
+    `cd ${quoted(start.cwd)} || exit 125
+unset OLDPWD
+exec 3>&2 2>${quoted(isTool ? paths.shellLog : '/dev/null')}
+(
+  command ${exportsOf(start)} 2>/dev/null
+  exec ${words(withDefaultSignals(bubblewrap, ['/bin/sh', start.script]))} 2>&3 3>&-
+)
+exit $?
+`,
+  );
+  const mounts = mountPlan(resolvedRules(folder, isTool ? isolation : { ...isolation, blobs: [] }));
+  if (mounts.filter((word) => word === '--ro-bind').length > MOUNTS_MAX) {
+    throw new Error(
+      `it reads more than ${MOUNTS_MAX} linked files, which is the limit for an isolated job. ` +
+        'Import copies of them, or ask the administrator to add their folder to jobs.readable.',
+    );
+  }
+  return {
+    argv: bubblewrapCommand(bubblewrap, mounts, ['/bin/sh', paths.entry]),
+    environment: { [RUN_MARKER]: folder },
+  };
+}
+
+function resolvedRules(folder: string, isolation: Isolation): ResolvedRule[] {
+  const { stdout, stderr } = runPaths(folder);
+  const staging = stagingOf(folder, isolation.blobs);
+  const inputs = staging
+    ? [{ path: staging.blobFolder, source: staging.folder }]
+    : isolation.blobs.map((path) => ({ path }));
+  const rules: PathRule[] = [
+    ...isolation.rules,
+    ...inputs.map((input) => ({ ...input, access: 'read' as const })),
+    { path: folder, access: 'write' },
+    // The supervisor writes the logs from outside, and would follow a link that the tool put in their place.
+    { path: stdout, access: 'read' },
+    { path: stderr, access: 'read' },
+  ];
+  const resolve = pathResolver();
+  return rules.flatMap(({ path, ...rule }) => {
+    const resolved = resolve(path);
+    return resolved ? [{ ...rule, ...resolved }] : [];
+  });
+}

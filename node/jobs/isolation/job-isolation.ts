@@ -1,0 +1,141 @@
+/** Decides whether local jobs are isolated, and which paths each of them may read and write (docs/ISOLATION.md). */
+import { dirname, isAbsolute, resolve } from 'node:path';
+import { backupTargets } from '../../../protocol/ops/backup/record.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+import type { PreparedCommand, Tool } from '../../toolbox/tool.js';
+import type { Executor, Isolation, IsolationProblem, PathRule } from '../run-spec.js';
+import { acceleratorDevices, linkedParts, runningFoldersOf, siblingFolders } from './machine-paths.js';
+import { referenceFiles, type TableRows } from './reference-files.js';
+
+type PathsByAccess = Record<PathRule['access'], readonly string[]>;
+
+export interface JobIsolationOptions {
+  mode: 'auto' | 'required' | 'off';
+  dataFolder: string;
+  /** The reference data that data managers may write. */
+  managedFolder: string;
+  defaults: PathsByAccess;
+  /** The administrator's paths, which override the defaults. */
+  added: PathsByAccess;
+}
+
+export interface JobIsolationDeps {
+  executor: Pick<Executor, 'isolationSupport'>;
+  /** The peer id of this network's coordinator. */
+  coordinator(): string | undefined;
+  clock: Clock;
+  log: Pick<Logger, 'warn'>;
+}
+
+export interface JobNeeds {
+  tool: Pick<Tool, 'file' | 'dataManager'>;
+  command: PreparedCommand;
+  blobs: string[];
+  linkedFiles: readonly string[];
+  /** The data tables that the command's templates asked for. */
+  tables: readonly TableRows[];
+  /** The variables that the administrator's rules give the job. */
+  environment: Readonly<Record<string, string>>;
+}
+
+export const ISOLATION_OFF: IsolationProblem = {
+  cause: 'the option jobs.isolation is "off"',
+  remedy: 'Set it to "auto", and restart the node.',
+};
+
+const SEARCH_INTERVAL_MS = 5000;
+/** A share that hangs beside the data folder must not hold up jobs. */
+const SEARCH_WAIT_MS = 5000;
+
+/** The sentence of the start message, `doctor` and the node's page. */
+export function notIsolatedText({ cause }: IsolationProblem): string {
+  return `Jobs are not isolated from the node's data and keys, because ${cause}.`;
+}
+
+export class JobIsolation implements Part {
+  /** A folder stays hidden once it was found, so a coordinator's folder is hidden while that restarts. */
+  private readonly foundFolders = new Set<string>();
+  private devices: string[] = [];
+  private search: { at: number; coordinator: string | undefined; done: Promise<void> } | undefined;
+  private isSearching = false;
+
+  constructor(
+    private readonly deps: JobIsolationDeps,
+    private readonly options: JobIsolationOptions,
+  ) {}
+
+  get isWanted(): boolean {
+    return this.options.mode !== 'off';
+  }
+
+  /** Undefined when jobs are isolated, and for an executor that starts no processes on this machine. */
+  get problem(): IsolationProblem | undefined {
+    if (!this.isWanted) return ISOLATION_OFF;
+    const support = this.deps.executor.isolationSupport?.();
+    return support && 'cause' in support ? support : undefined;
+  }
+
+  async start(): Promise<void> {
+    if (this.problem) this.deps.log.warn({ ...this.problem }, 'jobs are not isolated');
+  }
+
+  /** Returns undefined when the job runs without isolation, and throws when it must not. */
+  async of(job: JobNeeds): Promise<Isolation | undefined> {
+    const { mode, dataFolder, managedFolder, defaults, added } = this.options;
+    const bubblewrap = this.deps.executor.isolationSupport?.();
+    if (mode === 'off' || bubblewrap === undefined) return undefined;
+    if ('cause' in bubblewrap) {
+      if (mode === 'auto') return undefined;
+      throw new Error(`This node runs only isolated jobs, but ${bubblewrap.cause}. Tell its administrator.`);
+    }
+    await this.searchIfDue();
+    const references = await referenceFiles(job.tables, job.command);
+    const scratch = ['TMPDIR', 'TMP', 'TEMP'].flatMap((name) => job.environment[name] ?? []).filter(isAbsolute);
+    const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
+    // For one path, a later line overrides an earlier one.
+    const rules = [
+      rulesFor('read', defaults.read, toolFolder, references, job.linkedFiles),
+      rulesFor('write', defaults.write, this.devices, scratch, job.tool.dataManager ? [managedFolder] : []),
+      rulesFor('hidden', defaults.hidden, [...this.foundFolders], backupTargets(dataFolder)),
+      rulesFor('read', added.read),
+      rulesFor('write', added.write),
+      rulesFor('hidden', added.hidden, [dataFolder]),
+    ].flat();
+    return { bubblewrap, rules, blobs: job.blobs };
+  }
+
+  private searchIfDue(): Promise<void> {
+    const { clock } = this.deps;
+    const at = clock.monotonic();
+    const coordinator = this.deps.coordinator();
+    const last = this.search;
+    if (last && (this.isSearching || (at - last.at < SEARCH_INTERVAL_MS && coordinator === last.coordinator))) {
+      return last.done;
+    }
+    this.search = { at, coordinator, done: waitAtMost(clock, SEARCH_WAIT_MS, this.searchMachine(coordinator)) };
+    return this.search.done;
+  }
+
+  private async searchMachine(coordinator: string | undefined): Promise<void> {
+    const { dataFolder } = this.options;
+    const hide = (folders: string[]) => {
+      for (const folder of folders) this.foundFolders.add(folder);
+    };
+    this.isSearching = true;
+    try {
+      hide(await linkedParts(dataFolder));
+      this.devices = await acceleratorDevices();
+      if (coordinator !== undefined) hide(await runningFoldersOf(coordinator));
+      hide(await siblingFolders(dataFolder));
+    } finally {
+      this.isSearching = false;
+    }
+  }
+}
+
+function rulesFor(access: PathRule['access'], ...paths: (readonly string[])[]): PathRule[] {
+  return [...new Set(paths.flat())].map((path) => ({ path: resolve(path), access }));
+}

@@ -1,0 +1,104 @@
+/** The paths of this machine that matter for isolation and that no option names. */
+import { readdir, readFile, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { CONTROL_SOCKET } from '../../../protocol/runtime/data-folder.js';
+import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Through the sockets among these, a job could start a program outside its sandbox. A read-only mount does not close a socket. */
+const PRIVATE_IN_RUN = [
+  'credentials',
+  'secrets',
+  'docker.sock',
+  'docker',
+  'podman',
+  'containerd',
+  'crio',
+  'libvirt',
+  'munge',
+  'dbus',
+  'systemd/private',
+  'user',
+];
+const PRIVATE_IN_HOME = ['.ssh', '.aws', '.docker', '.config/containers'];
+const PRIVATE_FOLDERS = [
+  '/etc/distributed-galaxy',
+  '/var/lib/galaxy-node',
+  '/var/lib/galaxy-coordinator',
+  '/var/lib/incus',
+  '/var/lib/lxd',
+  '/var/snap/lxd',
+];
+/** Variables that hold a path or a `unix://` address. */
+const PRIVATE_VARIABLES = [
+  'CREDENTIALS_DIRECTORY',
+  'GALAXY_COORDINATOR_DATA_FOLDER',
+  'DOCKER_HOST',
+  'DOCKER_CONFIG',
+  'DOCKER_CERT_PATH',
+  'CONTAINER_HOST',
+  'REGISTRY_AUTH_FILE',
+  'SSH_AUTH_SOCK',
+];
+const ACCELERATOR = /^(nvidia.*|dri|kfd|dxg|accel.*|infiniband)$/;
+const STICKY_BIT = 0o1000;
+const SIBLINGS_MAX = 1000;
+
+/** Secrets, container sockets, and the usual folders of our services. Pure. */
+export function privateSystemPaths(environment: Environment): string[] {
+  const below = (folder: string | undefined, names: string[]) =>
+    folder ? names.map((name) => join(folder, name)) : [];
+  const named = PRIVATE_VARIABLES.flatMap((name) => environment[name]?.replace(/^unix:\/\//, '') || []);
+  return [
+    ...PRIVATE_FOLDERS,
+    ...below('/run', PRIVATE_IN_RUN),
+    ...below(environment.HOME, PRIVATE_IN_HOME),
+    ...below(environment.XDG_RUNTIME_DIR, ['docker.sock', 'podman', 'containers', 'bus', 'systemd']),
+    ...named.filter((path) => !path.includes('://')),
+  ];
+}
+
+/** The device files of GPUs and similar hardware. */
+export async function acceleratorDevices(): Promise<string[]> {
+  const names = await readdir('/dev').catch(() => []);
+  return names.filter((name) => ACCELERATOR.test(name)).map((name) => join('/dev', name));
+}
+
+/** Parts of the data folder that are symbolic links, for example to another disk. */
+export async function linkedParts(dataFolder: string): Promise<string[]> {
+  const forJobs: string[] = Object.values(TOOL_FOLDERS);
+  return (await readdir(dataFolder, { withFileTypes: true }))
+    .filter((entry) => entry.isSymbolicLink() && !forJobs.includes(entry.name))
+    .map(({ name }) => join(dataFolder, name));
+}
+
+/** Data folders and backups beside the data folder. A public folder such as /tmp is not searched: anybody can write there. */
+export async function siblingFolders(dataFolder: string): Promise<string[]> {
+  const parent = dirname(dataFolder);
+  if ((await stat(parent)).mode & STICKY_BIT) return [];
+  const found: string[] = [];
+  for (const name of (await readdir(parent).catch(() => [])).slice(0, SIBLINGS_MAX)) {
+    const folder = join(parent, name);
+    const identity = (await smallText(join(folder, 'folder.json'))) || (await smallText(join(folder, 'backup.json')));
+    if (identity.includes('"peerId"')) found.push(folder);
+  }
+  return found;
+}
+
+/** The data folder of the process with this peer id, if it runs on this machine. The kernel lists its control socket. */
+export async function runningFoldersOf(peerId: string): Promise<string[]> {
+  const sockets = await readFile('/proc/net/unix', 'utf8').catch(() => '');
+  const found: string[] = [];
+  for (const socket of new Set(sockets.match(/\/.*$/gm))) {
+    if (!socket.endsWith(`/${CONTROL_SOCKET}`)) continue;
+    if ((await smallText(join(dirname(socket), 'folder.json'))).includes(peerId)) found.push(dirname(socket));
+  }
+  return found;
+}
+
+/** Other users control these files, and reading a pipe would block for ever. */
+async function smallText(file: string): Promise<string> {
+  const found = await stat(file).catch(() => undefined);
+  return found?.isFile() && found.size < 65_536 ? readFile(file, 'utf8').catch(() => '') : '';
+}

@@ -1,0 +1,84 @@
+/**
+ * Turns rules about paths into the mount arguments of bubblewrap. Pure: the caller resolves the paths.
+ *
+ * The whole machine starts read-only. The rule for the deepest path wins, and among rules for one path the last.
+ */
+import { dirname } from 'node:path';
+import type { PathRule } from '../run-spec.js';
+
+export interface ResolvedPath {
+  /** The path without symbolic links. */
+  real: string;
+  isFolder: boolean;
+  /** The symbolic links on the way, each with its own location and its resolved target. */
+  links: readonly { at: string; target: string }[];
+}
+
+export interface ResolvedRule extends ResolvedPath {
+  access: PathRule['access'];
+  /** A folder that is mounted in place of the real one. */
+  source?: string;
+}
+
+type Rules = ReadonlyMap<string, ResolvedRule>;
+
+/** bubblewrap fills this folder with harmless devices, so a job of root cannot read a disk's raw device. */
+const DEVICES: ResolvedRule = { real: '/dev', isFolder: true, links: [], access: 'hidden' };
+
+export function mountPlan(given: readonly ResolvedRule[]): string[] {
+  const all = byPath(given);
+  const accepted = given.filter((rule) => !isRedirected(rule, all));
+  const rules = byPath(accepted);
+  const mounts = new Map<string, string[]>();
+  const emptyFolders: string[] = [];
+  for (const rule of rules.values()) {
+    const { real, access, source } = rule;
+    if (real === '/' || (source === undefined && access === accessTo(dirname(real), rules))) continue;
+    mounts.set(real, mountOf(rule));
+    if (access === 'hidden' && rule.isFolder) emptyFolders.push(real);
+  }
+  // A job that renamed a parent folder would move a path away from its rule for the next job. Mount points cannot be renamed.
+  for (const parent of [...mounts.keys()].flatMap(parentsOf)) {
+    if (!mounts.has(parent) && accessTo(parent, rules) === 'write') mounts.set(parent, ['--dev-bind', parent, parent]);
+  }
+  // Commands name paths as they were configured, so links inside hidden folders are recreated.
+  for (const { at, target } of accepted.flatMap(({ access, links }) => (access === 'hidden' ? [] : links))) {
+    if (accessTo(at, rules) === 'hidden') mounts.set(at, ['--symlink', target, at]);
+  }
+  const parentsFirst = [...mounts].sort(([a], [b]) => (a < b ? -1 : 1));
+  return [
+    [accessTo('/', rules) === 'write' ? '--bind' : '--ro-bind', '/', '/'],
+    ['--proc', '/proc'],
+    ...parentsFirst.map(([, mount]) => mount),
+    // A write into a hidden folder must fail. Otherwise it would use memory and be lost without an error.
+    ...emptyFolders.map((folder) => ['--remount-ro', folder]),
+  ].flat();
+}
+
+function mountOf(rule: ResolvedRule): string[] {
+  const { real, access, isFolder, source = real } = rule;
+  if (rule === DEVICES) return ['--dev', real];
+  if (access === 'hidden') return isFolder ? ['--tmpfs', real] : ['--ro-bind', '/dev/null', real];
+  return [access === 'write' ? '--dev-bind' : '--ro-bind', source, real];
+}
+
+/** Whether the rule would reveal hidden files through a link that an earlier job could have made. */
+function isRedirected({ access, links }: ResolvedRule, rules: Rules): boolean {
+  const isSuspect = ({ at, target }: ResolvedPath['links'][number]) =>
+    accessTo(at, rules) === 'write' && accessTo(dirname(target), rules) === 'hidden';
+  return access !== 'hidden' && links.some(isSuspect);
+}
+
+function byPath(rules: readonly ResolvedRule[]): Rules {
+  return new Map([DEVICES, ...rules].map((rule) => [rule.real, rule]));
+}
+
+function accessTo(path: string, rules: Rules): PathRule['access'] {
+  return rules.get(path)?.access ?? (path === '/' ? 'read' : accessTo(dirname(path), rules));
+}
+
+/** The root is left out. */
+function parentsOf(path: string): string[] {
+  const parent = dirname(path);
+  return parent === '/' ? [] : [parent, ...parentsOf(parent)];
+}

@@ -1,0 +1,42 @@
+/** Resolves paths as `realpath` does, and also reports the symbolic links on the way, which a mount plan needs. */
+import { lstatSync, readlinkSync } from 'node:fs';
+import { basename, dirname, isAbsolute, join } from 'node:path';
+import type { ResolvedPath } from './mount-plan.js';
+
+/** A job has the node's user, so it cannot reach these paths either. A share that is down must not fail every job. */
+const UNREACHABLE = ['ENOTDIR', 'EACCES', 'ENAMETOOLONG', 'ESTALE', 'ENOTCONN', 'EHOSTDOWN', 'ENODEV'];
+
+/** The function takes absolute paths, and returns undefined for missing ones. It caches, so each job needs a new one. */
+export function pathResolver(): (path: string) => ResolvedPath | undefined {
+  const known = new Map<string, ResolvedPath | undefined>([['/', { real: '/', isFolder: true, links: [] }]]);
+
+  function resolve(path: string): ResolvedPath | undefined {
+    if (!known.has(path)) {
+      // A cycle of links ends at this placeholder.
+      known.set(path, undefined);
+      const parent = resolve(dirname(path));
+      known.set(path, parent && resolveIn(parent, basename(path)));
+    }
+    return known.get(path);
+  }
+
+  function resolveIn(parent: ResolvedPath, name: string): ResolvedPath | undefined {
+    const at = join(parent.real, name);
+    const stat = statOf(at);
+    if (!stat?.isSymbolicLink()) return stat && { real: at, isFolder: stat.isDirectory(), links: parent.links };
+    const text = readlinkSync(at);
+    const target = resolve((isAbsolute(text) ? text : `${parent.real}/${text}`).replace(/^\/+/, '/'));
+    return target && { ...target, links: [...parent.links, { at, target: target.real }, ...target.links] };
+  }
+
+  return (path) => resolve(path.replace(/^\/+/, '/'));
+}
+
+function statOf(path: string) {
+  try {
+    return lstatSync(path, { throwIfNoEntry: false });
+  } catch (error) {
+    if (UNREACHABLE.includes((error as NodeJS.ErrnoException).code ?? '')) return undefined;
+    throw error;
+  }
+}

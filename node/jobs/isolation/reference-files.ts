@@ -1,0 +1,41 @@
+/**
+ * Finds the files of the data table rows that a job uses. They may lie in a hidden folder, such as a file source, or in a
+ * writable one, and the job must get them read-only in both cases.
+ */
+import { readdir } from 'node:fs/promises';
+import { basename, dirname, isAbsolute, join } from 'node:path';
+import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
+import type { PreparedCommand } from '../../toolbox/tool.js';
+
+const PATH_WORD = /\/[^\s'",;:]+/g;
+
+export type TableRows = DataTable['rows'];
+
+/** Returns the paths in `tables` that the command, its files or its variables mention. */
+export async function referenceFiles(tables: readonly TableRows[], command: PreparedCommand): Promise<string[]> {
+  const paths = [...new Set(tables.flat(2).filter(isAbsolute))];
+  if (paths.length === 0) return [];
+  const texts = [command.script, ...command.configFiles.map(({ text }) => text), ...Object.values(command.environment)];
+  return (await Promise.all(mentionedIn(texts.join('\n'), paths).map(withIndexFiles))).flat();
+}
+
+/**
+ * Wrappers append to a table's path, so `/a/b.fa.bwt` mentions `/a/b.fa`. Both the table and the text can be long, so the text is
+ * read once, and not searched for each path.
+ */
+function mentionedIn(text: string, paths: readonly string[]): string[] {
+  const firstWord = (path: string) => path.match(PATH_WORD)?.[0] ?? path;
+  const lengths = new Set(paths.map((path) => firstWord(path).length));
+  const beginnings = new Set<string>();
+  for (const word of new Set(text.match(PATH_WORD))) {
+    for (const length of lengths) if (length <= word.length) beginnings.add(word.slice(0, length));
+  }
+  return paths.filter((path) => beginnings.has(firstWord(path)) && text.includes(path));
+}
+
+/** A table often names only the common prefix of the files of an index. */
+async function withIndexFiles(path: string): Promise<string[]> {
+  const folder = dirname(path);
+  const names = await readdir(folder).catch(() => []);
+  return [path, ...names.filter((name) => name.startsWith(`${basename(path)}.`)).map((name) => join(folder, name))];
+}
