@@ -8,7 +8,7 @@ const DATA_FOLDER = '[data]';
 const INSIDE =
   /\/jobs\/[0-9a-f]{16}-\d+|(?:\/blobs)?\/[a-z2-7]{2}\/bafkr4i[a-z2-7]{52}|\/tool-data\/|\/tools\/\w*shed/g;
 /** The last absolute path in a text. It may contain spaces, and may follow a flag directly. */
-const LAST_PATH = /^(?:.*(?:[\s'"=<>,:;(|@]|\s-\w))?(\/[^'"]*)$/s;
+const LAST_PATH = /^(?:.*(?:[\s'"=<>,:;(|@]|\s-\w))?(\/[^'"[]*)$/s;
 const PATH_CHARS_MAX = 512;
 /** A real command names a few folders. An imported one may be made to name thousands. */
 const FOLDERS_MAX = 8;

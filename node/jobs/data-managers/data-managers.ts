@@ -5,7 +5,7 @@
  */
 import { existsSync } from 'node:fs';
 import { readFile, realpath, stat } from 'node:fs/promises';
-import { resolve } from 'node:path';
+import { dirname, resolve } from 'node:path';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Turns } from '../../../protocol/runtime/waiting/turns.js';
@@ -15,6 +15,7 @@ import { removeDataTableRow } from '../../toolbox/data-tables/table-fields.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { outside } from '../../toolbox/wrapper/sources.js';
 import { filesFolder } from '../outputs/collect.js';
+import { leadsOutside } from '../outputs/work-files.js';
 import type { RunResult, RunSpec } from '../run-spec.js';
 import { dataManagerErrors } from './errors.js';
 import { moveFiles } from './move-files.js';
@@ -75,7 +76,10 @@ export class DataManagers {
     const extraFiles = new Map(work.outputs.map(({ name, file }) => [name, filesFolder(file)]));
     const places = { job, run, extraFiles, data: resolve(this.options.folder) };
     const changes = planChanges(work.command.dataManager, await Promise.all(files.map(readJson)), places, tables);
-    const isPassing = await this.passing();
+    for (const { source } of changes.moves) {
+      if (await leadsOutside(run, dirname(source))) throw notOfJob(source);
+    }
+    const isPassing = await this.passing(work.isolation && [run, ...work.isolation.blobs]);
     // Two jobs may move files of the same names.
     await this.turns.take('tables', async () => {
       for (const move of changes.moves) await moveFiles(move, isPassing);
@@ -88,13 +92,25 @@ export class DataManagers {
     log.info({ job, tables: filled, ignored: changes.ignored }, 'a data manager changed data tables');
   }
 
-  /** In the data folder only reference data lasts: runs are removed, and datasets can be purged. */
-  private async passing(): Promise<(file: string) => boolean> {
+  /**
+   * In the data folder only reference data lasts: runs are removed, and datasets can be purged. The node copies such a file when a
+   * link points to it, so for an isolated job the returned function throws unless the file is among the `visible` paths.
+   */
+  private async passing(visible: readonly string[] | undefined): Promise<(file: string) => boolean> {
     const both = async (path: string) => [resolve(path), await realpath(path).catch(() => resolve(path))];
     const { dataFolder, toolData, folder } = this.options;
     const [all, lasting] = [await both(dataFolder), [...(await both(toolData)), ...(await both(folder))]];
-    return (file) => all.some((one) => !outside(one, file)) && lasting.every((one) => outside(one, file));
+    const allowed = visible && (await Promise.all(visible.map(both))).flat();
+    return (file) => {
+      const isPassing = all.some((one) => !outside(one, file)) && lasting.every((one) => outside(one, file));
+      if (isPassing && allowed?.every((one) => outside(one, file))) throw notOfJob(file);
+      return isPassing;
+    };
   }
+}
+
+function notOfJob(file: string) {
+  return dataManagerErrors('bad-output', { reason: `${file} is not a file of the job` });
 }
 
 async function readJson(file: string): Promise<unknown> {

@@ -5,6 +5,9 @@ import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
 import { jobPath } from '../../toolbox/requirements/job-path.js';
 import { Handler } from './handler.js';
 import { processChannel } from './handler-channel.js';
+import { closeInheritedFiles } from './inherited-files.js';
+
+closeInheritedFiles();
 
 const log = createLogger({ name: 'job-handler', level: (process.env.GALAXY_HANDLER_LOG_LEVEL as LogLevel) ?? 'info' });
 const heartbeatMs = Number(process.env.GALAXY_HANDLER_HEARTBEAT_MS);

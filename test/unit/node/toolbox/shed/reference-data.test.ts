@@ -48,13 +48,13 @@ describe('a data manager', () => {
       { tables: tables(), isAdmin: (account) => admins.includes(account), log: silentLogger },
       { peerId, dataFolder: at('node'), toolData: at('node/tool-data'), folder: at('node/tool-data/managed') },
     );
-  const ended = (lines: unknown, dataManager: DataManager = declared, state = 'ok') => {
+  const ended = (lines: unknown, dataManager: DataManager = declared, state = 'ok', isolation?: object) => {
     write('node/jobs/j-1/outputs/out.dat', typeof lines === 'string' ? lines : JSON.stringify({ data_tables: lines }));
     const outputs = [{ name: 'out_file', file: at('node/jobs/j-1/outputs/out.dat'), extension: 'data_manager_json' }];
     const spec = {
       job: 'j',
       folder: at('node/jobs/j-1'),
-      work: { kind: 'command', command: { dataManager }, outputs },
+      work: { kind: 'command', command: { dataManager }, outputs, isolation },
     };
     return managers().fillTables(spec as RunSpec, { state, outputs: [] } as unknown as RunResult);
   };
@@ -103,6 +103,19 @@ describe('a data manager', () => {
     write(`${EXTRA}/g.fa`, 'ACGT');
     await expect(ended(lines)).rejects.toThrow(reason);
     expect([rows(), existsSync(at(`${EXTRA}/g.fa`))]).toEqual([[], true]);
+  });
+
+  it('that ran isolated gets a copy of its input for a link, but of no other file of the node', async () => {
+    const isolated = () => ended({ toy_genomes: [line] }, declared, 'ok', { blobs: [at('node/blobs/input')] });
+    for (const path of [`${EXTRA}/g.fa`, 'node/blobs/input', 'node/key']) write(path, 'text');
+    symlinkSync(at('node/blobs/input'), at(`${EXTRA}/input`));
+    await isolated();
+    symlinkSync(at('node/key'), at(`${EXTRA}/key`));
+    await expect(isolated()).rejects.toThrow('is not a file of the job');
+    expect(['input', 'key'].map((name) => existsSync(at(`node/tool-data/managed/g/seq/${name}`)))).toEqual([
+      true,
+      false,
+    ]);
   });
 
   it('runs only for an administrator, at the node that accepted it, and is never lent', async () => {

@@ -1,0 +1,279 @@
+/** What the job of an installed wrapper that runs a user's script can reach, on a real node with default isolation. */
+import { once } from 'node:events';
+import { existsSync, mkdirSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { dirname, join } from 'node:path';
+import { afterAll, beforeAll, describe, expect } from 'vitest';
+import type { Visitor } from '../../bin/demo/visitor.js';
+import { processesOf } from '../../node/jobs/handler/process-sweep.js';
+import { runningFoldersOf } from '../../node/jobs/isolation/machine-paths.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { packageRoot } from '../../protocol/runtime/package.js';
+import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import { itWith } from '../support/programs.js';
+import { eventually, newVisitor, type StandAlone, startArguments, startStandAlone } from '../support/stand-alone.js';
+import { tar } from '../support/tar.js';
+
+const HOST = '127.0.0.161';
+const SECRET = 'private-marker';
+const MASTER_KEY = `${SECRET}-master-key`;
+const AS_ADMIN = { headers: { 'x-api-key': MASTER_KEY } };
+const WRAPPER = `<tool id="script" name="script" version="1" profile="23.0">
+  <version_command>echo process $$</version_command>
+  <command use_shared_home="true"><![CDATA[out='$out' genome='$genome.fields.path'; set --
+    #for $one in $files
+      '$one'
+    #end for
+    ; . '$file']]></command>
+  <configfiles><configfile name="file">$text</configfile></configfiles>
+  <inputs>
+    <param name="text" type="text" area="true"><sanitizer sanitize="false"/></param>
+    <param name="files" type="data" format="data" multiple="true" optional="true"/>
+    <param name="genome" type="select"><options from_data_table="genomes"/></param>
+  </inputs>
+  <outputs><data name="out" format="txt"><discover_datasets pattern="__name__" directory="found"/></data></outputs>
+</tool>`;
+
+const scratch = scratchFolder();
+const at = (path: string) => join(scratch.path, path);
+const test = itWith('bwrap');
+let node: StandAlone;
+let visitor: Visitor;
+let history: string;
+
+function put(path: string, text: string | Buffer = SECRET): string {
+  mkdirSync(dirname(at(path)), { recursive: true });
+  writeFileSync(at(path), text, { mode: 0o700 });
+  return at(path);
+}
+
+function flags(options: object = {}): string[] {
+  const all = { 'tools.folders': [at('tools')], 'tools.dataTables': [at('tables/conf.xml')], ...options };
+  return Object.entries(all).flatMap(([name, value]) => [
+    '--set',
+    `${name}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
+  ]);
+}
+
+async function submit(text: string, files: string[] = []): Promise<string> {
+  const inputs = files.length > 0 ? { text, files: { values: files.map((id) => ({ src: 'hda', id })) } } : { text };
+  return (await visitor.runTool(history, 'script', inputs)).jobs[0]?.id ?? '';
+}
+
+function ended(id: string) {
+  type Job = Record<'id' | 'state' | 'stdout' | 'stderr' | 'command_line' | 'command_version', string>;
+  return eventually('the job ends', async () => {
+    const job = await visitor.api<Job>(`/api/jobs/${id}?full=true`);
+    return ['ok', 'error'].includes(job.state) && job;
+  });
+}
+
+const run = async (text: string, files?: string[]) => ended(await submit(text, files));
+
+async function upload(elements: object[]): Promise<string[]> {
+  const json = { history_id: history, targets: [{ destination: { type: 'hdas' }, elements }] };
+  const request = { method: 'POST', json, headers: { origin: node.url } };
+  const { outputs } = await visitor.api<{ outputs: { id: string }[] }>('/api/tools/fetch', request);
+  return outputs.map(({ id }) => id);
+}
+
+async function doctorFinding(folder: string): Promise<string | undefined> {
+  const { stdout } = await runToEnd('galaxy-node', ['doctor', '--data', folder]);
+  return stdout.split('\n').find((line) => line.includes('job isolation'));
+}
+
+beforeAll(() => {
+  put('tools/script.xml', WRAPPER);
+  const rows = put('tables/genomes.loc', `g\tg\t${at('source/genome')}\n`);
+  const table = `<table name="genomes"><columns>value, name, path</columns><file path="${rows}"/></table>`;
+  put('tables/conf.xml', `<tables>${table}</tables>`);
+});
+
+afterAll(async () => {
+  await endAllPrograms();
+  scratch.remove();
+});
+
+describe('an isolated job', () => {
+  // The data folder is reached by a link, whose path is too long for the control socket to lie inside.
+  const data = at(`site/${'link'.repeat(20)}`);
+  const start = (listen: string) =>
+    startStandAlone({
+      folder: data,
+      listen,
+      environment: {
+        GALAXY_NODE_MASTER_API_KEY: MASTER_KEY,
+        DOCKER_HOST: `unix://${at('engine.sock')}`,
+        TMPDIR: scratch.path,
+      },
+      more: flags({
+        'storage.sharedFolder': at('share'),
+        'uploads.fileSources': [{ id: 'runs', label: 'Runs', folder: at('source'), linked: true }],
+        'mail.passwordFile': at('secrets/mail'),
+        'jobs.hidden': [at('snapshots')],
+        'jobs.readable': [at('source/public')],
+        'jobs.writable': [at('source/drop')],
+      }),
+    });
+
+  beforeAll(async () => {
+    for (const path of ['source/other', 'secrets/mail', 'snapshots/old', 'share/sibling/blob', `disk/${SECRET}`])
+      put(path);
+    for (const name of ['genome.bwt', 'linked', 'public/a', 'drop/a']) put(`source/${name}`, `${name}\n`);
+    put('site/coordinator/folder.json', `{"peerId": "${SECRET}"}`);
+    mkdirSync(at('data'));
+    symlinkSync(at('data'), data);
+    node = await start(HOST);
+    put('data/marker');
+    symlinkSync(at('disk'), at('data/moved'));
+    ({ visitor, history } = await newVisitor(node.url, 'ada'));
+    await visitor.waitForDataset((await visitor.paste(history, SECRET)).id);
+  });
+
+  test('finds no private file of the node, and none in its backup', async () => {
+    expect(await runToEnd('galaxy-node', ['backup', at('backup'), '--data', data])).toMatchObject({ code: 0 });
+    const visible = put('elsewhere/visible');
+    const job = await run(
+      `set +e; grep -rls 'private-[m]arker' ${scratch.path}; env | grep -c 'private-[m]arker'; ls ${data}/`,
+    );
+    expect(job).toMatchObject({ state: 'ok', stdout: `${visible}\n0\njobs\n` });
+    expect(await doctorFinding(data)).toContain('Local jobs are isolated');
+  });
+
+  test('finds neither the control socket nor that of a container engine', async () => {
+    const engine = createServer().listen(at('engine.sock'));
+    await once(engine, 'listening');
+    const control = DataFolder.running(data)?.control;
+    expect(control).toContain(at('galaxy-'));
+    const job = await run(`test ! -S ${control}; test ! -S ${at('engine.sock')}`).finally(() => engine.close());
+    expect(job.state).toBe('ok');
+  });
+
+  test('reads its inputs, its reference data and added paths, and can change none of them', async () => {
+    const files = await upload([
+      { src: 'pasted', paste_content: 'mine\n' },
+      { src: 'url', url: 'gxfiles://runs/linked' },
+    ]);
+    const readable = `"$@" $genome.bwt ${at('source/public/a')}`;
+    const folders = `${packageRoot()} ${at('tools')} ${data} ${at('source/drop')}`;
+    const job = await run(
+      `cat ${readable}; for f in ${readable} ${folders}; do test ! -w $f || echo $f; done; ! chmod u+w $1`,
+      files,
+    );
+    expect(job).toMatchObject({ state: 'ok', stdout: `mine\nlinked\ngenome.bwt\npublic/a\n${at('source/drop')}\n` });
+  });
+
+  test('has no capabilities, inherited files or shared home, and cannot move a hidden path away', async () => {
+    const job = await run(`grep -E 'SigIgn|CapEff' /proc/self/status; ls /proc/self/fd | xargs
+      test $HOME = $_GALAXY_JOB_HOME_DIR; touch a; ln a $out; ! mv ${at('secrets')} ${at('renamed')}`);
+    expect(job.stdout).toMatch(/^SigIgn:\s0+\nCapEff:\s0+\n0 1 2 3\n$/);
+    expect(job).toMatchObject({ state: 'ok', command_version: 'process 2' });
+  });
+
+  test('cannot make the node read, list or write a hidden file by leaving links', async () => {
+    const names = '$out galaxy.json ../stdout ../stderr ../version.sh ../version.txt ../entry.sh';
+    // A new handler has not cached the tool's version, so it runs the version command in this job's folder.
+    await node.program.stop();
+    node = await start(new URL(node.url).host);
+    const job = await run(`ln -s ${at('disk')} found; for f in ${names}; do ln -sf ${data}/marker $f || :; done`);
+    expect(job).toMatchObject({ state: 'error', command_version: 'process 2' });
+    expect(JSON.stringify(job)).not.toContain(SECRET);
+    expect(readFileSync(at('data/marker'), 'utf8')).toBe(SECRET);
+    const listed = await run(`ln -s ${at('disk')} found`);
+    expect(listed.stderr).toBe("found is a link out of the job's folder; it was not followed.");
+  });
+
+  test('with many inputs sees only those, is hidden from other jobs, and outlives the node', async () => {
+    const files = await upload(Array.from({ length: 40 }, (_, n) => ({ src: 'pasted', paste_content: `${n}\n` })));
+    const wait = `echo >> ${at('starts')}; until test -e ${at('go')}; do sleep 0.05; done`;
+    const id = await submit(`${wait}; cat "$@" | wc -l; find ${at('share')} -type f | wc -l; ! chmod u+w $1`, files);
+    await eventually('the job starts', () => existsSync(at('starts')));
+    const other = await run(`echo /proc/[0-9]*; ls ${data}/jobs`);
+    expect(other.stdout).toBe(`/proc/1 /proc/2\n${other.id}-1\n`);
+    const isStaged = () => readdirSync(at('share'), { recursive: true }).some((name) => name.includes(id));
+    expect(isStaged()).toBe(true);
+    await node.program.killGroup();
+    node = await start(new URL(node.url).host);
+    put('go', '');
+    expect(await ended(id)).toMatchObject({ state: 'ok', stdout: '40\n40\n' });
+    expect(readFileSync(at('starts'), 'utf8')).toBe('\n');
+    await eventually('the staged inputs are removed', () => !isStaged());
+  });
+
+  test('reports an exit code and a signal as what they are', async () => {
+    expect(await run('echo a > /dev/stderr; exit 139')).toMatchObject({ exit_code: 139, tool_stderr: 'a\n' });
+    expect(await run('kill -TERM $$')).toMatchObject({
+      exit_code: null,
+      stderr: 'The tool was ended by signal SIGTERM.',
+    });
+  });
+
+  test('has time to clean up when it is cancelled, and leaves no process', async () => {
+    const id = await submit(
+      `trap 'sleep 0.3; touch ${at('cleaned')}' TERM; setsid sleep 100 & touch ${at('waits')}; wait`,
+    );
+    await eventually('the job starts', () => existsSync(at('waits')));
+    await visitor.api(`/api/jobs/${id}`, { method: 'DELETE', json: {}, headers: { origin: node.url } });
+    await eventually('its processes end', () => processesOf(data).length === 0);
+    expect(existsSync(at('cleaned'))).toBe(true);
+  });
+
+  test('shows the paths of the node in its command line to administrators only', async () => {
+    const job = await run(':', [(await visitor.paste(history, 'a')).id]);
+    expect(job.command_line).toContain("out='[data]/jobs/");
+    for (const folder of [data, at('share')]) expect(job.command_line).not.toContain(folder);
+    expect(await (await fetch(`${node.url}/api/jobs/${job.id}`, AS_ADMIN)).text()).toContain(`out='${data}/jobs/`);
+  });
+});
+
+describe('a node on which bubblewrap does not work', () => {
+  const WARNING = /Jobs are not isolated .* bubblewrap does not work here \(no namespaces\)/;
+  const environment = { PATH: `${at('broken')}:${process.env.PATH}`, GALAXY_NODE_MASTER_API_KEY: MASTER_KEY };
+  const folder = at('plain');
+  let output: string[];
+
+  beforeAll(async () => {
+    put('broken/bwrap', '#!/bin/sh\necho no namespaces >&2; exit 1\n');
+    const args = startArguments({ folder, listen: HOST, more: flags() }).filter((word) => word !== '--json');
+    ({ output } = runProgram('galaxy-node', args, { environment }));
+    const url = await eventually('the node starts', () => /Galaxy is at (\S+)/.exec(output.join('\n'))?.[1]);
+    ({ visitor, history } = await newVisitor(url, 'ada'));
+  });
+
+  itWith()('runs jobs, and warns in its start message, in doctor and on its page', async () => {
+    expect(await run('echo ran')).toMatchObject({ state: 'ok', stdout: 'ran\n' });
+    expect(output.join('\n')).toMatch(WARNING);
+    expect(await doctorFinding(folder)).toMatch(WARNING);
+    expect(JSON.stringify(await visitor.api('/api/node/admin', AS_ADMIN))).toMatch(WARNING);
+  });
+
+  itWith('bwa', 'samtools')('follows no link in an index for bwa_mem', async () => {
+    const target = put('index.ann');
+    const members = ['amb', 'bwt', 'pac', 'sa'].map((part) => ({ path: `reference.fa.${part}`, text: 'x' }));
+    const archive = put('index.tar', tar([...members, { path: 'reference.fa.ann', type: '2', link: target }]));
+    const index = await visitor.uploadFile(history, archive, 'index.tar', { ext: 'tar' });
+    const reads = await visitor.paste(history, '@r\nACGT\n+\nIIII\n', { ext: 'fastqsanger' });
+    const { jobs } = await visitor.runTool(history, 'bwa_mem', {
+      'reference_source|reference_source_selector': 'index',
+      'reference_source|index_file': { src: 'hda', id: index.id },
+      'fastq_input|fastq_input_selector': 'single',
+      'fastq_input|fastq_input1': { src: 'hda', id: reads.id },
+    });
+    expect((await ended(jobs[0]?.id ?? '')).stderr).toContain('The chosen dataset is no index');
+  });
+
+  itWith()('fails jobs if isolation is required', async () => {
+    const more = flags({ 'jobs.isolation': 'required' });
+    const { url } = await startStandAlone({ folder: at('strict'), listen: HOST, more, environment });
+    ({ visitor, history } = await newVisitor(url, 'ada'));
+    const stderr = expect.stringContaining('This node runs only isolated jobs');
+    expect(await run('echo ran')).toMatchObject({ state: 'error', stdout: '', stderr });
+  });
+});
+
+test('the folder of a running coordinator is found by its peer id', async () => {
+  const args = ['start', '--init', '--json', '--network', 'test', '--data', at('hub'), '--listen', `${HOST}:0`];
+  const ports = ['network.listen', 'lobby.listen'].flatMap((name) => ['--set', `${name}=["/ip4/${HOST}/tcp/0"]`]);
+  const { peerId } = await runProgram('galaxy-coordinator', [...args, ...ports]).ready;
+  expect(await runningFoldersOf(peerId)).toEqual([at('hub')]);
+});

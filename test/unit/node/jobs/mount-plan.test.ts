@@ -1,0 +1,44 @@
+/** The mounts that follow from rules about paths. test/e2e/isolation.test.ts runs them in bubblewrap. */
+import { expect, it } from 'vitest';
+import { mountPlan, type ResolvedRule } from '../../../../node/jobs/isolation/mount-plan.js';
+
+function rule(access: ResolvedRule['access'], real: string, more: Partial<ResolvedRule> = {}): ResolvedRule {
+  return { access, real, isFolder: true, links: [], ...more };
+}
+
+const lines = (rules: ResolvedRule[]) =>
+  mountPlan(rules)
+    .join(' ')
+    .split(/ (?=--)/);
+const added = (...rules: ResolvedRule[]) => lines(rules).filter((line) => !lines([]).includes(line));
+
+it('starts with a read-only machine, its own processes and no disks', () => {
+  expect(lines([])).toEqual(['--ro-bind / /', '--proc /proc', '--dev /dev', '--remount-ro /dev']);
+});
+
+it('mounts parents first, and leaves out rules that change nothing', () => {
+  const rules = [rule('write', '/d/job'), rule('hidden', '/d/key'), rule('hidden', '/d'), rule('read', '/d2')];
+  expect(added(...rules)).toEqual(['--tmpfs /d', '--dev-bind /d/job /d/job', '--remount-ro /d']);
+});
+
+it('takes the last rule for a path', () => {
+  const hidden = rule('hidden', '/key', { isFolder: false });
+  expect(added(rule('read', '/key'), hidden)).toEqual(['--ro-bind /dev/null /key']);
+  expect(added(hidden, rule('read', '/key'))).toEqual([]);
+});
+
+it('makes writable parents of a protected path mount points, which cannot be renamed', () => {
+  expect(added(rule('write', '/t'), rule('read', '/t/a/b'))).toContain('--dev-bind /t/a /t/a');
+});
+
+it('recreates a link inside a hidden folder', () => {
+  const input = rule('read', '/disk/x', { links: [{ at: '/d/blobs', target: '/disk' }] });
+  expect(added(rule('hidden', '/d'), input)).toContain('--symlink /disk /d/blobs');
+});
+
+it('reveals nothing through a link that a job could have made', () => {
+  const around = [rule('write', '/t'), rule('hidden', '/d')];
+  const through = (at: string) => rule('read', '/d/store', { links: [{ at, target: '/d/store' }] });
+  expect(added(...around, through('/t/bin'))).toEqual(added(...around));
+  expect(added(...around, through('/opt/bin'))).toContain('--ro-bind /d/store /d/store');
+});
