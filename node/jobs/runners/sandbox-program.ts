@@ -2,7 +2,7 @@
  * What the installed bubblewrap can do, looked up in the program itself: nothing is started for it, and a version number
  * says little where distributions patch. Older ones than 0.8 refuse to start with an option that they do not know.
  */
-import { readFileSync, statSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { hasOption } from './program-option.js';
 
@@ -18,7 +18,8 @@ const known = new Map<string, boolean>();
 export function canSealUsers(path: string): boolean {
   for (const folder of path.split(':').filter((one) => one.startsWith('/'))) {
     const file = join(folder, 'bwrap');
-    const stat = statSync(file, { throwIfNoEntry: false });
+    // PATH may name a folder that this user cannot enter, for which `statSync` throws.
+    const stat = existsSync(file) ? statSync(file) : undefined;
     if (!stat?.isFile()) continue;
     const key = `${file} ${stat.mtimeMs}`;
     const can =
