@@ -1,12 +1,12 @@
 /** One real network at the level debug: reloads, a request's id from the gateway to the handler, and no secret in any log. */
-
-import { appendFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { parse } from 'yaml';
 import { Visitor } from '../../bin/demo/visitor.js';
+import { processesOf } from '../../node/jobs/handler/process-sweep.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { activationLink } from '../support/activation-link.js';
 import { CLIENT, type OpenIdProviderServer, openIdProvider } from '../support/openid-provider.js';
@@ -115,27 +115,29 @@ it('a request has one id at the gateway, at the node, in its answer, and in the 
 });
 
 it('SIGHUP loads a new tool and gives a waiting job its slot, while a job runs on', async () => {
-  const [started, tool] = [join(scratch.path, 'started'), join(scratch.path, 'waits.xml')];
-  const script = `echo \\$\\$ >> ${started}; while [ -e ${started} ]; do sleep 0.1; done`;
+  const [started, tool] = [join(scratch.path, 'started'), join(scratch.path, 'tools/waits.xml')];
+  // A job cannot write into its tool's folder.
+  mkdirSync(join(scratch.path, 'tools'));
+  const script = `echo \\$GALAXY_JOB_FOLDER >> ${started}; while [ -e ${started} ]; do sleep 0.1; done`;
   const outputs = '<outputs><data name="out" format="txt"/></outputs>';
   writeFileSync(
     tool,
     `<tool id="waits" name="Waits" version="1"><command><![CDATA[${script}]]></command><inputs/>${outputs}</tool>`,
   );
   const hangUp = () => process.kill(-(node.child.pid as number), 'SIGHUP');
-  const pids = () => (existsSync(started) ? readFileSync(started, 'utf8').trim().split('\n').map(Number) : []);
+  const runs = () => (existsSync(started) ? readFileSync(started, 'utf8').trim().split('\n') : []);
   appendFileSync(nodeFile, `tools.folders: ["${tool}"]\n`);
   hangUp();
   await eventually('the tool is there', () => ada.runTool(history, 'waits', {}));
   await ada.runTool(history, 'waits', {});
-  await eventually('one job runs', () => pids().length === 1);
+  await eventually('one job runs', () => runs().length === 1);
   writeFileSync(
     nodeFile,
     readFileSync(nodeFile, 'utf8').replace('\njobs.slots: 1', '\njobs.slots: 3\njobs.handlers: 2'),
   );
   hangUp();
-  await eventually('both jobs run', () => pids().length === 2);
-  expect(pids().map(isAlive)).toEqual([true, true]);
+  await eventually('both jobs run', () => runs().length === 2);
+  expect(runs().map((folder) => processesOf(folder).length > 0)).toEqual([true, true]);
   expect(await logged(node, { msg: 'changed options wait for a restart' })).toMatchObject({
     options: ['jobs.handlers'],
   });
