@@ -1,10 +1,12 @@
 /** The calls of the operator's page, below `/operator/api`. All but the sign-in need a session. */
+
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
 import { faultSchema } from '../../protocol/calls/fault.js';
 import type { Reports } from '../../protocol/ops/usage/report.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { refuseDeepText } from '../../protocol/runtime/json-bounds.js';
+import { checkJsonText } from '../../protocol/runtime/input/json.js';
+import { Budget } from '../../protocol/runtime/input/limits.js';
 import type { Invitations } from '../directory/invitations.js';
 import type { Registry } from '../members/registry.js';
 import type { DrainWatch } from '../watch/drain-watch.js';
@@ -69,7 +71,7 @@ export function addApi(app: FastifyInstance, deps: ApiDeps): void {
   const parsing = { parseAs: 'string', bodyLimit: BODY_BYTES_MAX } as const;
   const parseJson = app.getDefaultJsonParser('error', 'error');
   app.addContentTypeParser<string>('application/json', parsing, (request, body, done) => {
-    refuseDeepText(body, 'The JSON of the request');
+    checkJsonText(body.trimStart(), new Budget('request', 'The JSON of the request'));
     parseJson(request, body, done);
   });
   app.addHook('onRequest', async (request) => assertOwnPage(request));

@@ -30,6 +30,7 @@ import { installHandOff } from './http/hand-off.js';
 import { installLongAnswers } from './http/long-answers.js';
 import { answerMoved, meansMoved } from './http/moved.js';
 import { obeyNamedMethod } from './http/named-method.js';
+import { installShares } from './http/request-share.js';
 import type { ApiContext, ApiServerOptions } from './http/route-file.js';
 import { BODY_SILENCE_MS, endWhenSilent } from './http/silent-bodies.js';
 import { ROUTE_FILES } from './routes.js';
@@ -163,6 +164,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installAuth(app, deps, options);
   installAdmission(app, deps);
   if (deps.audit) installAudit(app, deps.audit);
+  installShares(app, clock);
   await deps.web?.register(app, boot);
   for (const register of [...ROUTE_FILES, ...(options.routes ?? [])]) register(app, context);
   app.setNotFoundHandler(async (request, reply) => {

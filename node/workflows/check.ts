@@ -1,9 +1,10 @@
 /** What must hold of a workflow before it is kept, whichever format it came in. Who breaks it is told the step's name. */
+import { INPUT_LIMITS } from '../../protocol/runtime/input/limits.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { workflowErrors } from './errors.js';
 
 /** In one workflow with all that are nested in it. */
-export const STEPS_MAX = 3000;
+export const STEPS_MAX = INPUT_LIMITS.workflow.max.steps;
 
 type Named = Pick<Partial<WorkflowStep>, 'label' | 'tool'>;
 
@@ -49,6 +50,7 @@ export function isInput(type: WorkflowStep['type']): boolean {
  * where it is installed. Errors: `workflows/bad-step`.
  */
 export function checkSteps(steps: readonly WorkflowStep[]): void {
+  const outputs = steps.map(outputsOf);
   const labels = new Set<string>();
   const outputLabels = new Set<string>();
   for (const [index, step] of steps.entries()) {
@@ -66,7 +68,7 @@ export function checkSteps(steps: readonly WorkflowStep[]): void {
     }
     for (const { input, from } of step.connections) {
       const source = steps[from.step];
-      const given = source && outputsOf(source);
+      const given = outputs[from.step];
       if (given === undefined || given.has(from.output)) continue;
       const name = nameOfStep(from.step, source);
       throw badStep(

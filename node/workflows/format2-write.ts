@@ -1,6 +1,7 @@
 /** A definition as format 2: what format2.ts reads, with names in the place of numbers. */
-import { stringify } from 'yaml';
+
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import { stringifyUserYaml } from '../formats/yaml.js';
 import { isInput } from './check.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { OUTPUT_ACTIONS } from './format2-actions.js';
@@ -10,7 +11,7 @@ import { writeActions } from './ga.js';
 const NUMBERED = new Set(['name', 'inputs', 'outputs', 'errors', 'workflow_id', 'in']);
 
 export function format2Text(definition: WorkflowDefinition): string {
-  return stringify(toFormat2(definition), { lineWidth: 0 });
+  return stringifyUserYaml(toFormat2(definition));
 }
 
 export function toFormat2({

@@ -2,7 +2,11 @@
  * Workflows as people write them: "format 2", YAML with `class: GalaxyWorkflow`. It says the same as Galaxy's own file with
  * names in the place of numbers, so it is turned into one and read as that.
  */
+
 import { z } from 'zod';
+import { checkJsonValue } from '../../protocol/runtime/input/json.js';
+import { Budget } from '../../protocol/runtime/input/limits.js';
+import { check } from '../../protocol/runtime/text/schema-words.js';
 import { badStep } from './check.js';
 import { workflowErrors } from './errors.js';
 import { OUTPUT_ACTIONS } from './format2-actions.js';
@@ -15,6 +19,14 @@ const DEPTH_MAX = 30;
 
 /** An input or step by its name here. */
 type Places = ReadonlyMap<string, { index: number; isInput: boolean }>;
+
+/** The workflows that a step may run by name, and the budget that each such use is charged to. */
+interface Graph {
+  named: ReadonlyMap<string, Fields>;
+  budget: Budget;
+}
+
+const sourceNames = z.union([z.string(), z.number().transform(String), z.array(z.string())]);
 
 const INPUT_TYPES: { [type: string]: string } = {
   data: 'data_input',
@@ -35,19 +47,21 @@ export function isFormat2(given: unknown): given is Fields {
   return isObject(given) && (given.class === 'GalaxyWorkflow' || Array.isArray(given.$graph));
 }
 
-/** As Galaxy's own file. Errors: `workflows/not-a-workflow`, `workflows/bad-step`. */
-export function fromFormat2(given: Fields): object {
-  if (!Array.isArray(given.$graph)) return workflow(given, new Map(), 0);
-  const named = new Map(given.$graph.filter(isObject).map((one) => [String(one.id ?? ''), one]));
+/** As Galaxy's own file. Errors: `workflows/not-a-workflow`, `workflows/bad-step`, `input/over-limit`. */
+export function fromFormat2(given: Fields, budget = new Budget('workflow', 'The workflow')): object {
+  checkJsonValue(given, budget);
+  if (!Array.isArray(given.$graph)) return workflow(given, { named: new Map(), budget }, 0);
+  const named = new Map(given.$graph.filter(isObject).map((one) => [scalarText(one.id ?? ''), one]));
   const main = named.get('main') ?? [...named.values()].at(-1);
   if (main === undefined) throw workflowErrors('not-a-workflow', { reason: 'its "$graph" is empty' });
-  return workflow(main, named, 0);
+  return workflow(main, { named, budget }, 0);
 }
 
-function workflow(given: Fields, graph: ReadonlyMap<string, Fields>, depth: number): object {
+function workflow(given: Fields, graph: Graph, depth: number): object {
   const { class: _class, id: _id, label, name, doc, inputs, outputs, steps, ...rest } = given;
   const asked = listed(inputs, 'type');
   const done = listed(steps, 'tool_id');
+  graph.budget.spend('steps', asked.length + done.length);
   const places = new Map<string, { index: number; isInput: boolean }>();
   for (const [index, { key }] of [...asked, ...done].entries()) {
     places.set(key ?? String(index), { index, isInput: index < asked.length });
@@ -58,9 +72,14 @@ function workflow(given: Fields, graph: ReadonlyMap<string, Fields>, depth: numb
   ];
   for (const { key, fields } of listed(outputs, 'outputSource')) {
     const { outputSource, source = outputSource, label: shown } = fields;
-    const [{ id, output_name }] = sources(source, places, `the output "${key}"`) as [Source];
+    const who = `the output "${key}"`;
+    const [first] = sources(source, places, who);
+    if (first === undefined) throw workflowErrors('bad-step', { step: who, reason: 'has no source' });
+    const { id, output_name } = first;
     const marked = written[id] as { workflow_outputs?: object[] };
     marked.workflow_outputs ??= [];
+    if (!Array.isArray(marked.workflow_outputs))
+      throw badStep(id, undefined, 'has "workflow_outputs" that are not a list');
     const isNamed = key !== undefined && !key.startsWith('_anonymous_output_');
     marked.workflow_outputs.push({ output_name, label: shown ?? (isNamed ? key : undefined) });
   }
@@ -74,7 +93,7 @@ function listed(given: unknown, short: string): { key: string | undefined; field
     return given.map((one) => {
       const fields = fieldsOf(one);
       const key = fields.id ?? fields.label;
-      return { key: key == null ? undefined : localName(String(key)), fields };
+      return { key: key == null ? undefined : localName(scalarText(key)), fields };
     });
   }
   return Object.entries(isObject(given) ? given : {}).map(([key, value]) => ({ key, fields: fieldsOf(value) }));
@@ -93,7 +112,7 @@ function inputStep(fields: Fields, key: string | undefined, id: number): Fields 
     default: value,
     ...others
   } = fields;
-  const types = (Array.isArray(said) ? said : [said ?? 'data']).map(String);
+  const types = (Array.isArray(said) ? said : [said ?? 'data']).map(scalarText);
   const [named = 'data'] = types.filter((type) => type !== 'null');
   const type = named.replace(/\?$/, '');
   const isOptional = optional === true || types.includes('null') || named.endsWith('?');
@@ -111,21 +130,19 @@ function inputStep(fields: Fields, key: string | undefined, id: number): Fields 
   return { ...common, tool_state: { ...state, format, ...(collection_type ? { collection_type } : {}) } };
 }
 
-function step(
-  given: Fields,
-  key: string | undefined,
-  id: number,
-  places: Places,
-  graph: ReadonlyMap<string, Fields>,
-  depth: number,
-): Fields {
+function step(given: Fields, key: string | undefined, id: number, places: Places, graph: Graph, depth: number): Fields {
   const { id: _id, in: taken, out, state, tool_state, run, doc, connect, runtime_inputs, label, ...rest } = given;
   const name = label ?? labelFrom(key);
-  const say = `step ${id + 1}${name ? ` ("${String(name)}")` : ''}`;
-  const connections: { [input: string]: Source[] } = {};
+  const say = `step ${id + 1}${name ? ` ("${scalarText(name)}")` : ''}`;
+  const connections = new Map<string, Source[]>();
   const defaults: Fields = {};
   const link = (input: string, source: unknown) => {
-    connections[input] = [...(connections[input] ?? []), ...sources(source, places, say)];
+    // The name of a nested parameter repeats the names of all sections around it.
+    graph.budget.check('nameLength', input.length);
+    graph.budget.spend('characters', input.length);
+    const known = connections.get(input) ?? [];
+    for (const one of sources(source, places, say)) known.push(one);
+    connections.set(input, known);
   };
   for (const { key: input = '', fields } of listed(taken, 'source')) {
     if (fields.source != null) link(input, fields.source);
@@ -133,31 +150,36 @@ function step(
   }
   for (const [input, source] of Object.entries(isObject(connect) ? connect : {})) link(input, source);
   const given_ = state ?? (typeof tool_state === 'string' ? undefined : tool_state);
-  const linked = withLinks(given_ ?? {}, '', link) as Fields;
+  const linked = withLinks(given_ ?? {}, '', link);
+  if (!isObject(linked)) throw workflowErrors('bad-step', { step: say, reason: 'has a state that is not a mapping' });
   for (const input of Array.isArray(runtime_inputs) ? runtime_inputs : []) {
-    linked[String(input)] = { __class__: 'RuntimeValue' };
+    linked[scalarText(input)] = { __class__: 'RuntimeValue' };
   }
-  for (const input of Object.keys(connections))
-    if (!input.includes('|')) linked[input] ??= { __class__: 'ConnectedValue' };
+  for (const input of connections.keys()) if (!input.includes('|')) linked[input] ??= { __class__: 'ConnectedValue' };
   const common = {
     ...rest,
     id,
     label: name,
     annotation: textOf(doc),
-    input_connections: connections,
+    input_connections: Object.fromEntries(connections),
     tool_state: typeof tool_state === 'string' && state === undefined ? tool_state : linked,
     ...(Object.keys(defaults).length > 0 ? { in: defaults } : {}),
     post_job_actions: { ...(isObject(rest.post_job_actions) ? rest.post_job_actions : {}), ...actions(out) },
   };
   if (run == null) return { ...common, type: rest.type ?? 'tool' };
   if (depth >= DEPTH_MAX)
-    throw badStep(id, { label: name === undefined ? undefined : String(name) }, 'is nested too deeply');
-  const inner = typeof run === 'string' ? graph.get(localName(run)) : run;
+    throw badStep(id, { label: name === undefined ? undefined : scalarText(name) }, 'is nested too deeply');
+  const inner = typeof run === 'string' ? graph.named.get(localName(run)) : run;
+  if (typeof run === 'string') checkJsonValue(inner, graph.budget);
+  if (isObject(inner) && ('@import' in inner || '$import' in inner)) {
+    const reason = 'imports another file ("@import"), which a server cannot read: put its content under "run"';
+    throw workflowErrors('bad-step', { step: say, reason });
+  }
   if (isObject(inner) && inner.class === 'GalaxyUserTool')
     return { ...common, type: 'tool', tool_representation: inner };
   if (!isObject(inner)) {
-    const reason = `runs "${String(run).slice(0, 200)}", which is not in this file`;
-    throw badStep(id, { label: name === undefined ? undefined : String(name) }, reason);
+    const reason = `runs "${scalarText(run).slice(0, 200)}", which is not in this file`;
+    throw badStep(id, { label: name === undefined ? undefined : scalarText(name) }, reason);
   }
   return { ...common, type: 'subworkflow', subworkflow: workflow(inner, graph, depth + 1) };
 }
@@ -169,8 +191,8 @@ interface Source {
 
 /** `step/output`, or `step#output` as it was once; an input alone. */
 function sources(given: unknown, places: Places, who: string): Source[] {
-  const named = z.union([z.string(), z.number().transform(String), z.array(z.string())]).safeParse(given);
-  if (!named.success)
+  const named = check(sourceNames, given);
+  if (named.problem !== undefined)
     throw workflowErrors('bad-step', { step: who, reason: 'does not say from where it takes its input' });
   return [named.data].flat().map((text) => {
     const whole = text.replace(/^#(main\/)?/, '');
@@ -237,7 +259,12 @@ function labelFrom(key: string | undefined): string | undefined {
 }
 
 function textOf(doc: unknown): string {
-  return Array.isArray(doc) ? doc.join('\n') : String(doc ?? '');
+  return Array.isArray(doc) ? doc.map((line) => scalarText(line ?? '')).join('\n') : scalarText(doc ?? '');
+}
+
+/** `String` would throw for a mapping that has the key `toString`. */
+function scalarText(value: unknown): string {
+  return typeof value === 'object' ? JSON.stringify(value) : String(value);
 }
 
 function isObject(value: unknown): value is Fields {

@@ -3,8 +3,10 @@
  * of a step as JSON within JSON within JSON, a connection alone or in a list, outputs by name only, no UUIDs. They are
  * written the way Galaxy writes them today.
  */
+
 import { z } from 'zod';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import { parseToFirstIssue } from '../../protocol/runtime/text/schema-words.js';
 import { uuidFrom } from '../formats/uuid.js';
 import { isObject, parseJson } from '../toolbox/parameters/data-reference.js';
 import { badStep, checkSteps, innerInputs, isInput, nameOfStep, STEPS_MAX } from './check.js';
@@ -21,6 +23,8 @@ import { inputState } from './input-state.js';
 import { inOrder } from './order.js';
 
 const DEPTH_MAX = 20;
+/** A given UUID is hashed once for each UUID that is derived from it, and it can be any text. */
+const SEED_CHARS_MAX = 100;
 const STEP_TYPES: readonly StepType[] = [
   'data_input',
   'data_collection_input',
@@ -87,7 +91,15 @@ type StepFields = z.output<typeof stepFields>;
 const fields = z.looseObject({
   name: words,
   annotation: words,
-  tags: z.union([z.array(text), z.string().transform((all) => all.split(',').filter((tag) => tag !== ''))]).nullish(),
+  tags: z
+    .union([
+      z.array(text),
+      z
+        .string()
+        .max(65_535)
+        .transform((all) => all.split(',').filter((tag) => tag !== '')),
+    ])
+    .nullish(),
   uuid,
   steps: z.union([z.record(z.string(), z.unknown()), z.array(z.unknown())]),
   comments: z.array(z.unknown()).nullish(),
@@ -113,8 +125,8 @@ interface Reading {
 }
 
 function readLevel(given: unknown, reading: Reading, depth: number): WorkflowDefinition {
-  const parsed = fields.safeParse(given);
-  if (!parsed.success) throw workflowErrors('not-a-workflow', { reason: firstIssue(parsed.error, 'it') });
+  const parsed = parseToFirstIssue(fields, given);
+  if (parsed.issue !== undefined) throw workflowErrors('not-a-workflow', { reason: issueText(parsed.issue) });
   const { name, annotation, tags, comments, report, steps: given_, ...others } = parsed.data;
   const id = others.uuid ?? uuidFrom(`workflow:${JSON.stringify(given)}`);
   const entries = Object.entries(given_).sort(([a], [b]) => Number(a) - Number(b));
@@ -123,14 +135,16 @@ function readLevel(given: unknown, reading: Reading, depth: number): WorkflowDef
   const read = entries.map(([place, one], index) => {
     reading.steps += 1;
     if (reading.steps > STEPS_MAX) throw badStep(index, called(one), `is one too many: ${STEPS_MAX} are possible`);
-    const parsed = stepFields.safeParse(one);
-    if (!parsed.success) throw badStep(index, called(one), `is not as steps are: ${firstIssue(parsed.error, 'it')}`);
+    const parsed = parseToFirstIssue(stepFields, one);
+    if (parsed.issue !== undefined)
+      throw badStep(index, called(one), `is not as steps are: ${issueText(parsed.issue)}`);
     const step = readStep(parsed.data, index, reading, depth);
     const key = parsed.data.id ?? Number(place);
     if (keys.has(key)) throw badStep(index, step, `has the same number as another, ${key}`);
     keys.add(key);
     if (uuids.has(step.uuid)) throw badStep(index, step, `has the same UUID as another, ${step.uuid}`);
-    for (let n = 0; step.uuid === '' || uuids.has(step.uuid); n += 1) step.uuid = uuidFrom(`step:${id}:${index}:${n}`);
+    for (let n = 0; step.uuid === '' || uuids.has(step.uuid); n += 1)
+      step.uuid = uuidFrom(`step:${id.slice(0, SEED_CHARS_MAX)}:${index}:${n}`);
     uuids.add(step.uuid);
     return { key, step };
   });
@@ -168,7 +182,7 @@ function readStep(given: StepFields, index: number, reading: Reading, depth: num
       ({ output_name, label, uuid }, n): WorkflowOutput => ({
         output: output_name,
         label: label || undefined,
-        uuid: uuid ?? uuidFrom(`output:${given.uuid ?? index}:${output_name}:${n}`),
+        uuid: uuid ?? uuidFrom(`output:${given.uuid?.slice(0, SEED_CHARS_MAX) ?? index}:${output_name}:${n}`),
       }),
     ),
     actions: (given.post_job_actions ?? []).map(
@@ -196,8 +210,11 @@ function readStep(given: StepFields, index: number, reading: Reading, depth: num
     if (depth >= DEPTH_MAX) throw badStep(index, step, `is nested deeper than ${DEPTH_MAX} workflows`);
     const id = given.content_id ?? given.tool_id;
     if (given.subworkflow != null) step.subworkflow = readLevel(given.subworkflow, reading, depth + 1);
-    else if (id && reading.find) step.subworkflow = reading.find(id, nameOfStep(index, step));
-    else throw badStep(index, step, 'holds no workflow');
+    else if (id && reading.find) {
+      step.subworkflow = reading.find(id, nameOfStep(index, step));
+      // It is stored as a copy, so it must pass the limits on steps and depth that apply when the copy is read.
+      readLevel(writeGa(step.subworkflow), reading, depth + 1);
+    } else throw badStep(index, step, 'holds no workflow');
     connectInside(step, step.subworkflow, index);
   }
   return step;
@@ -300,7 +317,7 @@ function writeStep(step: WorkflowStep, id: number): JsonObject {
 
 /** One alone stands without a list, which every Galaxy reads. */
 function writeConnections(connections: readonly Connection[]): JsonObject {
-  const named: { [input: string]: JsonObject[] } = {};
+  const named: { [input: string]: JsonObject[] } = Object.create(null);
   for (const { input, from, inner } of connections) {
     const written = { id: from.step, output_name: from.output };
     named[input] ??= [];
@@ -326,9 +343,8 @@ function called(given: unknown): { label: string | undefined } {
   return { label: [label, name].find((one): one is string => typeof one === 'string' && one !== '') };
 }
 
-function firstIssue(error: z.ZodError, whole: string): string {
-  const [issue] = error.issues;
-  return `${issue?.path.length ? `"${issue.path.join('.')}"` : whole}: ${issue?.message ?? ''}`;
+function issueText({ path, message }: z.core.$ZodIssue): string {
+  return `${path.length > 0 ? `"${path.join('.')}"` : 'it'}: ${message}`;
 }
 
 function without(given: object, known: ReadonlySet<string>): JsonObject {

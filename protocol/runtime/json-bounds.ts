@@ -58,7 +58,7 @@ export function refuseDeepText(text: string, what: string, depthMax = DOCUMENT_D
 }
 
 /** Where the quote is that closes the one at `start`: the next with an even number of backslashes before it. */
-function endOfString(text: string, start: number): number {
+export function endOfString(text: string, start: number): number {
   for (let end = text.indexOf('"', start + 1); end >= 0; end = text.indexOf('"', end + 1)) {
     let before = end - 1;
     while (text[before] === '\\') before--;

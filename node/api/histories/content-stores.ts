@@ -1,4 +1,5 @@
 /** Single datasets and collections as archives: taken away, and brought into a history that is there. */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -8,6 +9,7 @@ import { closedSignal } from '../datasets/display.js';
 import { requireAccount, requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { shape } from '../http/queries.js';
+import { shareOf } from '../http/request-share.js';
 import { entityIdParam, parse, whole } from '../http/validation.js';
 import { answerItem } from './contents.js';
 import { type ImportUses, storeBody, storeNamed } from './history-import.js';
@@ -31,7 +33,7 @@ export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
     const history = await histories.target(caller.view, entityIdParam(request.params, 'history'));
     const said = parse(storeBody, request.body);
     const wanted = parse(z.object(shape), request.query);
-    const store = await storeNamed(deps, caller, said, closedSignal(reply));
+    const store = await storeNamed(deps, caller, said, closedSignal(reply), shareOf(request));
     const made = await histories.imports.into(caller.account, history.id, store, {
       node: deps.identity.peerId,
       discarded: said.discarded_data ?? undefined,

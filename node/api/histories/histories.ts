@@ -1,4 +1,5 @@
 /** /api/histories */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
@@ -11,6 +12,7 @@ import { requireAccount, requireAdmin, requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { readForm } from '../http/form-body.js';
 import { filters, paging, purgeFlag, shape } from '../http/queries.js';
+import { shareOf } from '../http/request-share.js';
 import { tagTexts } from '../http/tag-texts.js';
 import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
 import { historyDetailed, historySummary, historyWithoutIds } from '../serializers/history.js';
@@ -148,7 +150,13 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const fields = form?.fields ?? ((request.body ?? {}) as Record<string, unknown>);
     if (form?.files.size || fields.archive_source || fields.archive_file) {
       requireAccount(request);
-      return importArchive(deps, caller, { fields, files: form?.files ?? new Map() }, closedSignal(reply));
+      return importArchive(
+        deps,
+        caller,
+        { fields, files: form?.files ?? new Map() },
+        closedSignal(reply),
+        shareOf(request),
+      );
     }
     const body = parse(creation, fields);
     if (!body.history_id) requireAccount(request);
@@ -166,7 +174,7 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     const caller = requireAccount(request);
     const fields = parse(storeBody, request.body);
     requireSource(fields);
-    return importArchive(deps, caller, { fields, files: new Map() }, closedSignal(reply));
+    return importArchive(deps, caller, { fields, files: new Map() }, closedSignal(reply), shareOf(request));
   };
   app.post('/api/histories/from_store', async (request, reply) => {
     const { history_id: id } = await fromStore(request, reply);

@@ -1,10 +1,11 @@
 /** Archives of Galaxy that a user sends, or has sent before, or names by a URL, and what one of a history becomes. */
 
 import { z } from 'zod';
+import { UNSHARED } from '../../../protocol/runtime/input/shares.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
 import { isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.js';
 import { readSource } from '../../data/file-sources/sources.js';
-import { type ReadStore, readStore, storeFrom } from '../../data/model-store/read.js';
+import { type ReadStore, type ReadStoreOptions, readStore, storeFrom } from '../../data/model-store/read.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { refusePrivate } from '../../jobs/upload/plan.js';
 import type { PlannedSource } from '../../jobs/upload/planned-item.js';
@@ -48,9 +49,10 @@ export function storeNamed(
   caller: { account: string },
   body: StoreBody,
   signal: AbortSignal,
+  share = UNSHARED,
 ): Promise<ReadStore> {
   requireSource(body);
-  return storeGiven(deps, caller, { fields: body, files: new Map() }, signal);
+  return storeGiven(deps, caller, { fields: body, files: new Map() }, signal, { share });
 }
 
 export function requireSource({ store_content_uri: uri, store_dict: content }: StoreBody): void {
@@ -65,9 +67,10 @@ export async function importArchive(
   caller: ReturnType<typeof requireAccount>,
   given: FormBody,
   signal: AbortSignal,
+  share = UNSHARED,
 ) {
   const { account, view } = caller;
-  const store = await storeGiven(deps, caller, given, signal);
+  const store = await storeGiven(deps, caller, given, signal, { share, isNewHistory: true });
   const job = randomHex(deps.random, 8);
   const { discarded_data: discarded } = parse(storeBody.pick({ discarded_data: true }), given.fields);
   const history = await deps.histories.imports.asHistory(account, store, {
@@ -88,6 +91,7 @@ export async function storeGiven(
   { account }: { account: string },
   { fields, files }: FormBody,
   signal: AbortSignal,
+  options: Omit<ReadStoreOptions, 'bytesMax'> = {},
 ): Promise<ReadStore> {
   try {
     await deps.accounts.usage.requireRoom(account);
@@ -95,7 +99,11 @@ export async function storeGiven(
     if (said && !fields.store_content_uri) return storeFrom(said);
     const file = files.get('archive_file') ?? (await other(deps, account, fields, signal));
     files.set('archive_file', file);
-    const store = await readStore(file.path, deps.blobs, { bytesMax: deps.options['uploads.sizeMaxBytes'] });
+    await options.share?.reserve('document');
+    const store = await readStore(file.path, deps.blobs, {
+      ...options,
+      bytesMax: deps.options['uploads.sizeMaxBytes'],
+    });
     await deps.accounts.usage.requireRoom(account, sizeOf(store));
     return store;
   } finally {

@@ -1,45 +1,86 @@
-/** How the door reads JSON and forms. Each is held to its bounds before it is taken apart, which is what costs. */
+/** Reads JSON and form bodies. Each is counted against its caller's limits before it is parsed, which is the costly part. */
 import { parse } from 'node:querystring';
-import formbody from '@fastify/formbody';
+import type { Readable } from 'node:stream';
 import multipart from '@fastify/multipart';
-import type { FastifyInstance } from 'fastify';
-import { refuseDeepText } from '../../../protocol/runtime/json-bounds.js';
-import { API_BODY_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { checkJsonText, checkJsonValue } from '../../../protocol/runtime/input/json.js';
+import type { Budget } from '../../../protocol/runtime/input/limits.js';
 import { apiErrors, FORM_FIELDS_MAX, FORM_PARTS_MAX, fieldsLimit } from './errors.js';
+import { bodyBudget, shareOf } from './request-share.js';
 import { JSON_DEPTH_MAX } from './validation.js';
 
+/** A body needs a slot of its caller's share once it is larger than this. */
+const SMALL_BODY_BYTES = 64 * 1024;
+
 export async function installBodies(app: FastifyInstance, fileBytesMax: number): Promise<void> {
-  await app.register(formbody, { bodyLimit: API_BODY_BYTES_MAX, parser: formFields });
-  await app.register(multipart, {
-    limits: {
-      fieldSize: API_BODY_BYTES_MAX,
-      fields: FORM_PARTS_MAX,
-      files: FORM_PARTS_MAX,
-      parts: 4 * FORM_PARTS_MAX,
-      // `readForm` puts the value in force in its place.
-      fileSize: fileBytesMax,
-    },
-  });
-  readJsonBodies(app);
-}
-
-/**
- * JSON as Galaxy's clients send it: often with the JSON type and no body at all (DELETE, POST api_key), and from
- * BioBlend with no type named.
- */
-function readJsonBodies(app: FastifyInstance): void {
-  const parseJson = app.getDefaultJsonParser('error', 'error');
+  // `readForm` takes every part as a stream and applies the limits in force.
+  await app.register(multipart, { limits: { parts: 4 * FORM_PARTS_MAX, fileSize: fileBytesMax } });
   app.removeContentTypeParser(['application/json', 'text/plain']);
-  app.addContentTypeParser<string>('application/json', { parseAs: 'string' }, (request, body, done) => {
-    if (body.trim() === '') return done(null, undefined);
-    refuseDeepText(body, 'The JSON of the request', JSON_DEPTH_MAX);
-    parseJson(request, body, done);
-  });
+  const addParser = (type: string, decode: (text: string, reader: BodyReader) => unknown) =>
+    app.addContentTypeParser(type, async (request: FastifyRequest, payload: Readable) => {
+      const reader = new BodyReader(request);
+      reader.budget.check('bytes', Number(request.headers['content-length'] ?? 0));
+      return decode(await reader.text(payload), reader);
+    });
+  // Galaxy's clients often send the JSON type without a body.
+  addParser('application/json', (text, reader) => (text.trim() === '' ? undefined : reader.json(text)));
+  addParser('application/x-www-form-urlencoded', (text, { budget }) => formFields(text, budget));
 }
 
-function formFields(text: string): Record<string, unknown> {
+/** Reads the texts of one request: its whole body, or the fields of its multipart form. */
+export class BodyReader {
+  readonly budget: Budget;
+  private bytes = 0;
+
+  constructor(private readonly request: FastifyRequest) {
+    this.budget = bodyBudget(request);
+  }
+
+  /** Resolves in the caller's turn. */
+  async text(stream: Readable): Promise<string> {
+    const share = shareOf(this.request);
+    const chunks: Buffer[] = [];
+    try {
+      // Destroying the stream would close the connection before the refusal is sent.
+      for await (const data of stream.iterator({ destroyOnReturn: false })) {
+        const chunk: Buffer = typeof data === 'string' ? Buffer.from(data) : data;
+        this.bytes += chunk.length;
+        this.budget.check('bytes', this.bytes);
+        if (this.bytes > SMALL_BODY_BYTES) await share.reserve('body');
+        chunks.push(chunk);
+      }
+    } catch (cause) {
+      throw isDomainError(cause) ? cause : apiErrors('malformed-body', { reason: 'it ends too early' }, { cause });
+    }
+    await share.turn();
+    return Buffer.concat(chunks).toString('utf8');
+  }
+
+  json(text: string): Promise<unknown> {
+    const { request } = this;
+    // Fastify's parser skips a byte order mark, and refuses keys that would change a prototype.
+    checkJsonText(text.trimStart(), this.budget, JSON_DEPTH_MAX);
+    const parseJson = request.server.getDefaultJsonParser('error', 'error');
+    return new Promise((resolve, reject) => {
+      parseJson(request, text, (error, value) => (error ? reject(error) : resolve(value)));
+    });
+  }
+}
+
+function formFields(text: string, budget: Budget): Record<string, unknown> {
   if (text.split('&', FORM_FIELDS_MAX + 1).length > FORM_FIELDS_MAX) {
     throw apiErrors('too-large', { limit: fieldsLimit(FORM_FIELDS_MAX) });
   }
-  return parse(text, '&', '=', { maxKeys: FORM_FIELDS_MAX });
+  const fields = parse(withSpaces(text), '&', '=', { maxKeys: FORM_FIELDS_MAX });
+  checkJsonValue(fields, budget);
+  return fields;
+}
+
+/** Node's parser builds a new string for each plus sign, which takes seconds for a field that has millions. */
+function withSpaces(text: string): string {
+  const [plus, space] = [0x2b, 0x20];
+  const bytes = Buffer.from(text);
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] === plus) bytes[at] = space;
+  return bytes.toString();
 }

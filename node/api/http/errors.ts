@@ -15,6 +15,7 @@ export const FILE_LIMIT = 'the option uploads.sizeMaxBytes says how large a file
 export const FORM_FIELDS_MAX = 5000;
 /** Fields of a multipart form, and its files. */
 export const FORM_PARTS_MAX = 1000;
+export const FILES_LIMIT = `a form has too many files (at most ${FORM_PARTS_MAX}); send them in several requests`;
 
 export function fieldsLimit(max: number): string {
   return `a form has too many fields (at most ${max}); send fewer, or send JSON`;
@@ -150,11 +151,6 @@ const FASTIFY: Record<string, () => DomainError> = {
   FST_ERR_CTP_BODY_TOO_LARGE: () => apiErrors('too-large', { limit: BODY_LIMIT }),
   FST_REQ_FILE_TOO_LARGE: () => apiErrors('too-large', { limit: FILE_LIMIT }),
   FST_PARTS_LIMIT: () => apiErrors('too-large', { limit: 'a form has too many parts' }),
-  FST_FILES_LIMIT: () =>
-    apiErrors('too-large', {
-      limit: `a form has too many files (at most ${FORM_PARTS_MAX}); send them in several requests`,
-    }),
-  FST_FIELDS_LIMIT: () => apiErrors('too-large', { limit: fieldsLimit(FORM_PARTS_MAX) }),
 };
 
 export function answerOf(error: unknown): ErrorAnswer {

@@ -2,17 +2,23 @@
  * A request body that is JSON, a form, or a form with files. Files are streamed to the upload folder while the form is
  * read; whoever asked for them hands them on or gives them back.
  */
+
 import type { FastifyRequest } from 'fastify';
-import { refuseDeepText } from '../../../protocol/runtime/json-bounds.js';
+import { checkJsonValue, parseUserJson } from '../../../protocol/runtime/input/json.js';
 import type { UploadedFile, Uploads } from '../../data/uploads/uploads.js';
-import { apiErrors, FILE_LIMIT } from './errors.js';
-import { JSON_DEPTH_MAX, shallow } from './validation.js';
+import { BodyReader } from './bodies.js';
+import { apiErrors, FILES_LIMIT, FORM_PARTS_MAX, fieldsLimit } from './errors.js';
+import { shareOf } from './request-share.js';
+import { JSON_DEPTH_MAX } from './validation.js';
 
 export interface FormBody {
   fields: Record<string, unknown>;
   /** By field name. */
   files: Map<string, UploadedFile>;
 }
+
+/** The plugin would buffer and parse fields before they are counted. `Uploads.receive` limits the size of a file. */
+const ALL_PARTS_AS_STREAMS = { isPartAFile: () => true, limits: { fileSize: Number.MAX_SAFE_INTEGER } };
 
 export async function readForm(
   request: FastifyRequest,
@@ -27,18 +33,25 @@ export async function readForm(
     return { fields: body as Record<string, unknown>, files };
   }
   const fields: Record<string, unknown> = Object.create(null) as Record<string, unknown>;
-  const limits = uploads.sizeMaxBytes === undefined ? {} : { fileSize: uploads.sizeMaxBytes };
+  const reader = new BodyReader(request);
+  const count = { fields: 0, files: 0 };
   try {
-    for await (const part of request.parts({ limits })) {
-      // A field that says it is JSON comes parsed.
-      if (part.type === 'field') fields[part.fieldname] = shallow(part.value, 'A field of the form');
-      else {
-        const file = await uploads.receive(part.filename ?? '', part.file);
-        await files.get(part.fieldname)?.release();
-        files.set(part.fieldname, file);
-        if (part.file.truncated) throw apiErrors('too-large', { limit: FILE_LIMIT });
+    for await (const part of request.files(ALL_PARTS_AS_STREAMS)) {
+      const { fieldname: name, filename, mimetype } = part;
+      if (filename !== undefined || mimetype === 'application/octet-stream') {
+        if (++count.files > FORM_PARTS_MAX) throw apiErrors('too-large', { limit: FILES_LIMIT });
+        const file = await uploads.receive(filename ?? '', part.file);
+        await files.get(name)?.release();
+        files.set(name, file);
+        continue;
       }
+      if (++count.fields > FORM_PARTS_MAX) throw apiErrors('too-large', { limit: fieldsLimit(FORM_PARTS_MAX) });
+      const text = await reader.text(part.file);
+      const isJson = mimetype.startsWith('application/json');
+      if (!isJson) checkJsonValue({ [name]: text }, reader.budget);
+      fields[name] = isJson ? await reader.json(text) : text;
     }
+    await shareOf(request).turn();
   } catch (error) {
     await releaseAll(files.values());
     throw isBrokenForm(error) ? apiErrors('malformed-body', { reason: error.message }) : error;
@@ -58,10 +71,7 @@ export async function releaseAll(files: Iterable<UploadedFile>): Promise<void> {
 /** A field that holds JSON, as forms send it; other values are passed as they are. */
 export function jsonField(value: unknown, name: string): unknown {
   if (typeof value !== 'string' || !/^\s*[[{]/.test(value)) return value;
-  refuseDeepText(value, name.slice(0, 100), JSON_DEPTH_MAX);
-  try {
-    return JSON.parse(value);
-  } catch {
-    throw apiErrors('bad-parameter', { parameter: name, reason: 'is not valid JSON' });
-  }
+  const parsed = parseUserJson(value, name.slice(0, 100), JSON_DEPTH_MAX);
+  if (parsed === undefined) throw apiErrors('bad-parameter', { parameter: name, reason: 'is not valid JSON' });
+  return parsed;
 }

@@ -1,4 +1,5 @@
 /** /api/libraries: the libraries themselves, and who may do what in them. */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Libraries, OwnedLibrary, Restricted } from '../../data/libraries/libraries.js';
@@ -7,6 +8,7 @@ import { closedSignal } from '../datasets/display.js';
 import { type ImportUses, storeBody, storeNamed } from '../histories/history-import.js';
 import { requireAccount, requireAdmin, requireCaller } from '../http/auth.js';
 import type { Caller, Routes } from '../http/context.js';
+import { shareOf } from '../http/request-share.js';
 import { entityIdParam, flag, parse } from '../http/validation.js';
 import { type Can, libraryLegacy, librarySummary } from '../serializers/library.js';
 import { availableRoles, givenRoles, namedRoles } from './library-roles.js';
@@ -42,7 +44,7 @@ export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
     requireAdmin(request);
     const caller = requireAccount(request);
     const said = parse(storeBody, request.body);
-    const store = await storeNamed(deps, caller, said, closedSignal(reply));
+    const store = await storeNamed(deps, caller, said, closedSignal(reply), shareOf(request));
     const made = await libraries.importStore(caller.account, store, said.discarded_data ?? undefined);
     return made.map((owned) => summary(caller, owned));
   });

@@ -92,7 +92,7 @@ function shownAction({ type, output, arguments: given }: PostJobAction): JsonObj
 export function replacementsIn({ actions, subworkflow }: WorkflowStep): string[] {
   const own = actions.flatMap(({ arguments: given }) =>
     Object.values(given).flatMap((value) =>
-      typeof value === 'string' ? [...value.matchAll(/\$\{([^}]+)\}/g)].map(([, name]) => name as string) : [],
+      typeof value === 'string' ? [...value.matchAll(/\$\{([^{}]+)\}/g)].map(([, name]) => name as string) : [],
     ),
   );
   const inner = subworkflow?.steps ?? [];

@@ -3,9 +3,10 @@
  * elements go: to the history (`hdas`) or into a collection of it (`hdca`); elements may be nested, and archives opened.
  * Pure; which file an item means is a number, the door resolves it.
  */
+
 import { z } from 'zod';
 import { sampleSheet } from '../../../protocol/account/entries.js';
-import { refuseDeepText } from '../../../protocol/runtime/json-bounds.js';
+import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 import { ranksOf } from '../../data/collections/new-collection.js';
 import { checkedSheet } from '../../data/collections/sample-sheet.js';
 import { columnDefinitions } from '../../data/collections/sample-sheet-columns.js';
@@ -40,12 +41,8 @@ const INFO_CHARS_MAX = 2048;
 function jsonText<S extends z.ZodType>(schema: S) {
   return z.preprocess((value) => {
     if (typeof value !== 'string') return value;
-    refuseDeepText(value, 'A text of JSON in the request');
-    try {
-      return JSON.parse(value) as unknown;
-    } catch {
-      return value;
-    }
+    const parsed = parseNestedJson(value, 'A text of JSON in the request');
+    return parsed === undefined ? value : parsed;
   }, schema);
 }
 

@@ -1,6 +1,7 @@
 /** Uploads and sample sheets by spreadsheet: templates to fill in, and what filled ones say. Nothing of them is kept. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
-import type { FastifyReply } from 'fastify';
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { columnDefinitions } from '../../data/collections/sample-sheet-columns.js';
 import {
@@ -22,6 +23,7 @@ import { readableCollection } from '../datasets/collections.js';
 import { attachment } from '../datasets/display.js';
 import { requireSomebody } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
+import { shareOf } from '../http/request-share.js';
 import { parse } from '../http/validation.js';
 
 type ParsedForCollection = components['schemas']['ParsedWorkbookForCollection'];
@@ -75,7 +77,7 @@ export const workbookRoutes: Routes<'histories' | 'collections'> = (app, deps) =
   app.post('/api/tools/fetch/workbook/parse', async (request) => {
     requireSomebody(request);
     const body = parse(fetchBody, request.body);
-    return parsedFetchWorkbook(await readSpreadsheet(body.content), body.fill_identifiers ?? undefined);
+    return parsedFetchWorkbook(await readSheet(request, body.content), body.fill_identifiers ?? undefined);
   });
 
   app.post('/api/sample_sheet_workbook', async (request, reply) => {
@@ -89,7 +91,7 @@ export const workbookRoutes: Routes<'histories' | 'collections'> = (app, deps) =
     requireSomebody(request);
     const { collection_type: type, column_definitions: columns, ...body } = parse(sheetContent, request.body);
     const isNamed = body.prefix_columns_type === 'ModelObjects';
-    return parsedSampleSheet(await readSpreadsheet(body.content), type, columns, isNamed);
+    return parsedSampleSheet(await readSheet(request, body.content), type, columns, isNamed);
   });
 
   app.post('/api/dataset_collections/:id/sample_sheet_workbook', async (request, reply) => {
@@ -106,7 +108,11 @@ export const workbookRoutes: Routes<'histories' | 'collections'> = (app, deps) =
       const { record } = (await readableCollection(deps, request)).facts;
       const { column_definitions: columns, content: file } = parse(elementsContent, request.body);
       const places = new Map(record.elements.map((element, index) => [element.identifier, { ...element, index }]));
-      const { identifiers, ...parsed } = parsedElements(await readSpreadsheet(file), new Set(places.keys()), columns);
+      const { identifiers, ...parsed } = parsedElements(
+        await readSheet(request, file),
+        new Set(places.keys()),
+        columns,
+      );
       const elements = identifiers.flatMap((identifier): ParsedForCollection['elements'] => {
         const place = places.get(identifier);
         if (place === undefined) return [];
@@ -128,7 +134,19 @@ export const workbookRoutes: Routes<'histories' | 'collections'> = (app, deps) =
   );
 };
 
+async function readSheet(request: FastifyRequest, content: string) {
+  const share = shareOf(request);
+  await share.reserve('document');
+  await share.turn();
+  const sheet = await readSpreadsheet(content);
+  await share.turn();
+  return sheet;
+}
+
 async function download(reply: FastifyReply, template: Template, name: string | null | undefined): Promise<unknown> {
+  const share = shareOf(reply.request);
+  await share.reserve('document');
+  await share.turn();
   const bytes = await writeTemplate(template);
   const file = name || 'sample_sheet_workbook.xlsx';
   return reply

@@ -1,8 +1,10 @@
 /** /api/visualizations: what users saved of their visualisations, the page that shows one, and the form of its attributes. */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 import { page } from '../../data/histories/query.js';
 import type { SavedVisualization } from '../../data/visualizations/saved.js';
 import { originalText } from '../../formats/markup/inert-text.js';
@@ -11,7 +13,7 @@ import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { selected, shownTo } from '../http/shown-lists.js';
-import { entityId, entityIdParam, flag, parse, shallow, whole } from '../http/validation.js';
+import { entityId, entityIdParam, flag, JSON_DEPTH_MAX, parse, whole } from '../http/validation.js';
 import { pluginAnswer } from '../serializers/plugin.js';
 import { savedDetails, savedSummary } from '../serializers/visualization.js';
 import { inFrame, sendVisualization } from './visualization-page.js';
@@ -186,12 +188,8 @@ function editForm({ record }: SavedVisualization, view: AccountView): object {
 }
 
 function readObject(text: string, context: z.RefinementCtx): Record<string, JsonValue> {
-  try {
-    const value = shallow(JSON.parse(text)) as JsonValue;
-    if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
-  } catch {
-    // Said below.
-  }
+  const value = parseNestedJson(text, 'The JSON of the request', JSON_DEPTH_MAX) as JsonValue | undefined;
+  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value;
   context.addIssue({ code: 'custom', message: 'must be a JSON object' });
   return z.NEVER;
 }

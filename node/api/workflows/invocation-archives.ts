@@ -1,4 +1,5 @@
 /** Invocations as files: an archive with what they read and made, a Research Object Crate, a BioCompute Object. */
+
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -21,6 +22,7 @@ import {
 } from '../histories/store-download.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
+import { shareOf } from '../http/request-share.js';
 import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
 import { biocomputeObject } from '../serializers/biocompute.js';
 import { invocationDetails, invocationSummary } from '../serializers/invocation.js';
@@ -48,7 +50,7 @@ export const invocationArchiveRoutes: Routes<InvocationArchiveUses | ImportUses 
     const caller = requireAccount(request);
     const said = parse(fromStoreBody, request.body);
     const history = await histories.target(caller.view, said.history_id);
-    const store = await storeNamed(deps, caller, said, closedSignal(reply));
+    const store = await storeNamed(deps, caller, said, closedSignal(reply), shareOf(request));
     const made = await invocations.importStore(caller.account, history.id, store, {
       ...{ node: deps.identity.peerId, discarded: said.discarded_data ?? undefined },
       keep: (view, definition) => workflows.kept(view, definition),

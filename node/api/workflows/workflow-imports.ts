@@ -9,7 +9,7 @@ import { fetchText } from '../../remote/text.js';
 import { installHint } from '../../toolbox/shed/names.js';
 import { findIn } from '../../workflows/from-editor.js';
 import { replacedVersions } from '../../workflows/missing.js';
-import { readWorkflow } from '../../workflows/read.js';
+import { readWorkflow, workflowBudget } from '../../workflows/read.js';
 import { descriptor, descriptorUrl, registryOf, toolUrl } from '../../workflows/registries.js';
 import { missingTools } from '../../workflows/step-model.js';
 import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
@@ -19,6 +19,7 @@ import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, jsonField, readForm, releaseAll } from '../http/form-body.js';
+import { shareOf } from '../http/request-share.js';
 import { entityId, flag, parse } from '../http/validation.js';
 import { workflowSummary } from '../serializers/workflow.js';
 import { byNumbers, extractByNumbers } from './workflow-extraction.js';
@@ -114,6 +115,8 @@ async function make(
     return summary(request, await add(deps, request, jsonField(fields.workflow, 'workflow'), fields));
   }
   const file = files.get('archive_file');
+  workflowBudget().check('bytes', file?.size ?? 0);
+  await shareOf(request).reserve('document');
   if (file) return imported(deps, request, await add(deps, request, await readFile(file.path, 'utf8'), fields));
   const url = parse(z.string().max(4096), fields.archive_source);
   if (url === 'trs_tool') {
@@ -156,6 +159,7 @@ export async function importedFrom(
   const { view } = requireAccount(request);
   const known = [...view.list('workflow')].find(({ source, deleted }) => source === address && !deleted);
   if (known) return newestId(deps.workflows.get(view, known.id));
+  await shareOf(request).reserve('document');
   const { text, source } =
     by === 'trs_url'
       ? await registeredText(deps, { trs_url: address }, signal)
@@ -198,6 +202,7 @@ async function add(
   if (publish && importable === false) {
     throw apiErrors('bad-parameter', { parameter: 'importable', reason: 'must be true for a published workflow' });
   }
+  await shareOf(request).turn();
   const definition = readWorkflow(given, findIn(view));
   const steps = definition.steps.map((step) => withVersion(deps, step));
   return deps.workflows.create(

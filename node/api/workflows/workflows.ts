@@ -1,7 +1,9 @@
 /** /api/workflows: what there is, one of them in each form, changes and versions. Making one is in workflow-imports.ts. */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { checkJsonValue } from '../../../protocol/runtime/input/json.js';
 import { page } from '../../data/histories/query.js';
 import { originalText } from '../../formats/markup/inert-text.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
@@ -12,7 +14,7 @@ import { findIn, newestOf } from '../../workflows/from-editor.js';
 import { writeGa } from '../../workflows/ga.js';
 import { missingRepositories } from '../../workflows/missing.js';
 import { pictureOf } from '../../workflows/picture.js';
-import { readWorkflow } from '../../workflows/read.js';
+import { readWorkflow, workflowBudget } from '../../workflows/read.js';
 import { refactorAction, refactored } from '../../workflows/refactor.js';
 import { missingTools, type StepModelDeps, titleOf } from '../../workflows/step-model.js';
 import type { Workflow, WorkflowChange } from '../../workflows/workflows.js';
@@ -233,9 +235,15 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
     const { account, view, id } = await ownWorkflow(deps, request);
     const { actions, dry_run: isTrial, style } = parse(refactorBody, request.body);
     const { version, definition: before } = workflows.definition(view, id);
+    // A single action may upgrade every step, so what the upgrades bring in is counted as they do.
+    const budget = workflowBudget();
+    const counted = <T>(found: T): T => {
+      checkJsonValue(found, budget);
+      return found;
+    };
     const file = refactored(writeGa(before), before, actions, {
-      newestVersion: (tool) => deps.toolbox.tool(lineageOf(tool))?.version,
-      newestWorkflow: (one) => newestOf(view, one),
+      newestVersion: (tool) => counted(deps.toolbox.tool(lineageOf(counted(tool)))?.version),
+      newestWorkflow: (one) => counted(newestOf(view, one)),
     });
     const definition = readWorkflow(file, findIn(view, before));
     if (!isTrial) {

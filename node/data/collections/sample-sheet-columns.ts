@@ -5,7 +5,7 @@
  */
 import { z } from 'zod';
 import { type SampleSheet, sampleSheet } from '../../../protocol/account/entries.js';
-import { BoundedPattern, Effort, PatternRefused } from '../../toolbox/cheetah/pattern.js';
+import { BoundedPattern, checkPatterns, Effort, PatternRefused } from '../../toolbox/cheetah/pattern.js';
 import { parseValidator } from '../../toolbox/parameters/validator.js';
 import type { XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
 
@@ -14,7 +14,7 @@ export type SheetCell = SampleSheet['rows'][string][number];
 
 const PATTERN_CHARS_MAX = 2000;
 /** For all values of a sheet. */
-const STEPS_MAX = 5_000_000;
+const STEPS_MAX = 500_000;
 
 const common = {
   message: z.string().max(4096).nullish(),
@@ -53,7 +53,10 @@ const column = sampleSheet.shape.columns.element
   });
 
 /** What a request says; what the log holds is read more generously. */
-export const columnDefinitions = z.array(column).max(100);
+export const columnDefinitions = z.preprocess((columns) => {
+  checkPatterns(columns, 'The list of columns');
+  return columns;
+}, z.array(column).max(100));
 
 /** What is wrong with a value of that column, to stand after its name; undefined: nothing is. */
 export type CheckCell = (value: SheetCell) => string | undefined;

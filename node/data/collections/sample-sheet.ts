@@ -19,6 +19,11 @@ export function checkedSheet(
   if (!columns?.length) return undefined;
   if (!isSheetType(type)) throw refuse(`a ${type} has no columns; a sample_sheet has`);
   const names = new Set(identifiers ?? Object.keys(rows ?? {}));
+  // The size is checked first, because it bounds the work of the validators.
+  const sheet = { columns, rows: Object.fromEntries(Object.entries(rows ?? {}).filter(([name]) => names.has(name))) };
+  const bytes = Buffer.byteLength(JSON.stringify(sheet));
+  if (bytes > BYTES_MAX)
+    throw refuse(`its rows are ${bytes} bytes long, and at most ${BYTES_MAX} are kept with a collection`);
   const effort = sheetEffort();
   const checks = columns.map((column) => columnCheck(column, names, effort));
   for (const name of names) {
@@ -32,10 +37,6 @@ export function checkedSheet(
       if (problem) throw refuse(`"${columns[index]?.name}" of "${name}" ${problem}`);
     }
   }
-  const sheet = { columns, rows: Object.fromEntries(Object.entries(rows ?? {}).filter(([name]) => names.has(name))) };
-  const bytes = Buffer.byteLength(JSON.stringify(sheet));
-  if (bytes > BYTES_MAX)
-    throw refuse(`its rows are ${bytes} bytes long, and at most ${BYTES_MAX} are kept with a collection`);
   return sheet;
 }
 

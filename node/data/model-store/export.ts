@@ -1,4 +1,5 @@
 /** A history as the files of an archive that any Galaxy opens. Pure: whoever sends it opens the datasets. */
+
 import { HASH_NAMES, mainFile } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import {
@@ -8,6 +9,7 @@ import {
   type JobRecord,
   lastChange,
 } from '../../../protocol/account/records.js';
+import { safeMemberPath } from '../../formats/archives/member-path.js';
 import { datasetsIn, NESTING_MAX, placesIn } from '../collections/places.js';
 import { fileName } from '../datasets/archive-paths.js';
 import { checksumsOf } from '../datasets/checksums.js';
@@ -110,7 +112,12 @@ function filesOf({ id, record, content, extension, purged, state, staysAt }: Dat
   const extra = content.files.filter(({ role }) => role === 'extra');
   return [
     { path: `${stem}.${fileName(extension)}`, size: main.size, dataset: id },
-    ...extra.map(({ path, size }) => ({ path: `${stem}_files/${path}`, size, dataset: id, file: path })),
+    ...extra.map(({ path, size }) => ({
+      path: safeMemberPath(`${stem}_files/${path}`),
+      size,
+      dataset: id,
+      file: path,
+    })),
   ];
 }
 

@@ -115,7 +115,7 @@ function numbering(
   { firstHid }: Pick<Into, 'firstHid'>,
   items: readonly { hid?: number | null | undefined }[],
 ): (hid: number | null | undefined) => number {
-  let last = firstHid === undefined ? Math.max(0, ...items.flatMap(({ hid }) => hid ?? [])) : firstHid - 1;
+  let last = firstHid === undefined ? items.reduce((max, { hid }) => Math.max(max, hid ?? 0), 0) : firstHid - 1;
   const numbered = new Set<number>();
   return (hid) => {
     const free = firstHid === undefined && hid && !numbered.has(hid) ? hid : ++last;
@@ -231,7 +231,7 @@ function heldFiles(
   const primary = one.file_name ? files.get(one.file_name) : undefined;
   const said = one.state && KEPT_STATES.has(one.state) ? (one.state as Content['state']) : 'ok';
   if (primary === undefined) return { files: [], size: 0, state: said === 'error' ? 'error' : 'discarded' };
-  const folder = (one.extra_files_path ?? '').replace(/\/+$/, '');
+  const folder = (one.extra_files_path ?? '').replace(/(?<!\/)\/+$/, '');
   const extra = folders.get(folder) ?? [];
   // It is one dataset's: an archive cannot have each of its datasets name all files.
   folders.delete(folder);

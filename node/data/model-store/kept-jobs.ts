@@ -2,8 +2,10 @@
  * The jobs of an archive: which tool made a dataset, with which parameters. They have all ended, whatever the archive says of
  * them, and nobody runs them again by themselves.
  */
+
 import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { clip, fitOutcome, jsonBytes } from '../datasets/outcome-size.js';
 import type { JobAttributes } from './attributes.js';
@@ -123,11 +125,8 @@ function renamed(
 function paramsOf({ params }: JobAttributes, ids: Importing['ids']): JsonObject {
   const read = Object.entries(params ?? {}).map(([name, value]): [string, JsonValue] => {
     if (typeof value !== 'string') return [name, withNewIds(value as JsonValue, ids, 0)];
-    try {
-      return [name, withNewIds(JSON.parse(value) as JsonValue, ids, 0)];
-    } catch {
-      return [name, value];
-    }
+    const parsed = parseNestedJson(value, 'A parameter of a job in the archive') as JsonValue | undefined;
+    return [name, parsed === undefined ? value : withNewIds(parsed, ids, 0)];
   });
   return Object.fromEntries(read);
 }

@@ -4,10 +4,15 @@
  * the archive says.
  */
 
+import { text as textOf } from 'node:stream/consumers';
 import { z } from 'zod';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { refuseDeepText } from '../../../protocol/runtime/json-bounds.js';
+import { parseUserJson } from '../../../protocol/runtime/input/json.js';
+import { jsonListItems } from '../../../protocol/runtime/input/json-list.js';
+import { Budget } from '../../../protocol/runtime/input/limits.js';
+import { type Share, UNSHARED } from '../../../protocol/runtime/input/shares.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
 import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
 import { filesInArchive } from '../../formats/archives/archive.js';
 import { PackedDataError } from '../../formats/archives/packed-data-error.js';
@@ -47,39 +52,67 @@ export interface ReadStore {
   workflows: ReadonlyMap<string, string>;
 }
 
-const LIST_BYTES_MAX = 64 * 1024 ** 2;
-const FILES_MAX = 50_000;
-const WORKFLOW_FILE = /^(?:.*\/)?workflows\/([^/]+\.(?:ga|gxwf\.yml))$/;
+export interface ReadStoreOptions {
+  /** The limit for all datasets together, unpacked. */
+  bytesMax: number;
+  /** A new history is written in slices, so it may have more items than other imports, which are written at once. */
+  isNewHistory?: boolean;
+  share?: Share;
+}
 
-/** `bytesMax`: of all files in it, unpacked. Errors: `histories/bad-archive`, `uploads/too-large`, those of the blob store. */
+const FILES_MAX = 200_000;
+const WORKFLOW_FILE = /(?:^|\/)workflows\/([^/]+\.(?:ga|gxwf\.yml))$/;
+const DATASET_FILE = /(?:^|\/)(datasets\/.*)/s;
+/** This much text takes as long to parse and check as one step of `Slices`. */
+const CHARS_PER_STEP = 1024;
+
+const LISTS = {
+  datasets: datasetAttributes,
+  collections: collectionAttributes,
+  jobs: jobAttributes,
+  implicit: implicitAttributes,
+  libraries: libraryAttributes,
+  invocations: invocationAttributes,
+};
+type ListName = keyof typeof LISTS;
+const LIST_BY_FILE = new Map<string, ListName>((Object.keys(LISTS) as ListName[]).map((list) => [FILES[list], list]));
+
+/** Errors: `histories/bad-archive`, `uploads/too-large`, `input/over-limit`, those of the blob store and of the share. */
 export async function readStore(
   file: string,
   blobs: Pick<BlobStore, 'put'>,
-  { bytesMax }: { bytesMax: number },
+  options: ReadStoreOptions,
 ): Promise<ReadStore> {
-  const texts = new Map<string, string>();
+  const { bytesMax } = options;
   const workflows = new Map<string, string>();
   const files = new Map<string, { blob: string; size: number }>();
-  const wanted: ReadonlySet<string> = new Set(Object.values(FILES));
+  const found: Partial<ReadStore> = {};
+  const budget = new Budget('import', 'The archive, apart from its datasets,');
+  const workflowBudget = new Budget('workflow', 'The text of the workflows in the archive', budget);
   let bytesLeft = bytesMax;
-  let workflowBytesLeft = LIST_BYTES_MAX;
   try {
-    for await (const { path: written, content } of await filesInArchive(file)) {
-      const path = written.replace(/^(?:\.\/)+/, '');
+    for await (const { path, content } of await filesInArchive(file)) {
+      budget.spend('bytes', path.length);
       const name = path.split('/').at(-1) ?? '';
+      const list = LIST_BY_FILE.get(name);
+      const dataset = DATASET_FILE.exec(path)?.[1];
       const workflow = WORKFLOW_FILE.exec(path)?.[1];
-      if (wanted.has(name)) {
-        texts.set(name, await textOf(content, name, LIST_BYTES_MAX));
-      } else if (/(?:^|\/)datasets\//.test(path)) {
+      if (list !== undefined) {
+        Object.assign(found, { [list]: await readList(list, counted(content, budget), budget, options) });
+      } else if (name === FILES.history) {
+        const own = new Budget('importItem', name, budget);
+        const history = parsed(name, await textOf(counted(content, own)), own);
+        found.history = history === null ? undefined : read(name, historyAttributes, history);
+      } else if (dataset !== undefined) {
         if (files.size >= FILES_MAX) throw badArchive(`it has more than ${FILES_MAX} files`);
         const held = await blobs.put(content, { sizeMax: bytesLeft });
         bytesLeft -= held.size;
-        files.set(path.slice(path.search(/(?:^|\/)datasets\//)).replace(/^\//, ''), held);
+        files.set(dataset, held);
       } else if (workflow !== undefined) {
-        if (workflows.size >= FILES_MAX) throw badArchive(`it has more than ${FILES_MAX} workflows`);
-        const text = await textOf(content, name, workflowBytesLeft);
-        workflowBytesLeft -= text.length;
-        workflows.set(workflow, text);
+        workflows.set(workflow, await textOf(counted(content, workflowBudget)));
+      } else {
+        // A tar member has to be unpacked in order to be skipped, so unused members count too.
+        for await (const _ of counted(content, budget));
       }
     }
   } catch (error) {
@@ -88,74 +121,73 @@ export async function readStore(
       ? uploadErrors('too-large', { max: bytesMax }, { cause: error })
       : error;
   }
-  const said = (name: string): unknown => {
-    const text = texts.get(name);
-    return text === undefined ? undefined : parsed(name, text);
-  };
-  if (!texts.has(FILES.datasets)) throw badArchive(`it has no ${FILES.datasets}`);
-  return { ...lists(FILES, said), files, workflows };
+  if (found.datasets === undefined) throw badArchive(`it has no ${FILES.datasets}`);
+  return { ...storeFrom({}), ...found, files, workflows };
 }
 
-/** The names that the lists have in an object. */
-const KEYS = {
-  history: 'history',
-  datasets: 'datasets',
-  collections: 'collections',
-  jobs: 'jobs',
-  implicit: 'implicit_collection_jobs',
-  libraries: 'libraries',
-  invocations: 'invocations',
-} as const;
+/** Parses and checks one item at a time, and lets other requests run in between. */
+async function readList(
+  list: ListName,
+  content: AsyncIterable<Buffer>,
+  budget: Budget,
+  { isNewHistory, share = UNSHARED }: ReadStoreOptions,
+): Promise<unknown[]> {
+  const name = FILES[list];
+  const listBudget = new Budget('import', name);
+  const itemBudget = () => new Budget('importItem', `An item of ${name}`, budget);
+  const slices = new Slices('reading an archive');
+  const items: unknown[] = [];
+  try {
+    for await (const text of jsonListItems(content, itemBudget())) {
+      listBudget.spend(isNewHistory ? 'items' : 'addedItems');
+      if (slices.isDue(0.1 + text.length / CHARS_PER_STEP)) {
+        await slices.pause();
+        await share.turn();
+      }
+      items.push(read(name, LISTS[list], parsed(name, text, itemBudget()), [items.length]));
+    }
+  } catch (error) {
+    throw error instanceof SyntaxError ? badArchive(`${name} is not JSON, or not a list`, error) : error;
+  }
+  return items;
+}
 
 /** One that is sent as an object: it has no files. Errors: `histories/bad-archive`. */
 export function storeFrom(given: Record<string, unknown>): ReadStore {
-  return { ...lists(KEYS, (name) => given[name]), files: new Map(), workflows: new Map() };
+  const list = <S extends z.ZodType>(name: string, schema: S): z.output<S>[] =>
+    read(name, z.array(schema).max(ITEMS_MAX), given[name] ?? []);
+  return {
+    history: given.history == null ? undefined : read('history', historyAttributes, given.history),
+    datasets: list('datasets', LISTS.datasets),
+    collections: list('collections', LISTS.collections),
+    jobs: list('jobs', LISTS.jobs),
+    implicit: list('implicit_collection_jobs', LISTS.implicit),
+    libraries: list('libraries', LISTS.libraries),
+    invocations: list('invocations', LISTS.invocations),
+    files: new Map(),
+    workflows: new Map(),
+  };
 }
 
 export function badArchive(reason: string, cause?: unknown) {
   return historyErrors('bad-archive', { reason }, { cause });
 }
 
-function lists(
-  names: Readonly<Record<keyof typeof KEYS, string>>,
-  said: (name: string) => unknown,
-): Omit<ReadStore, 'files' | 'workflows'> {
-  const list = <S extends z.ZodType>(name: string, schema: S): z.output<S>[] =>
-    read(name, z.array(schema).max(ITEMS_MAX), said(name) ?? []);
-  const history = said(names.history);
-  return {
-    history: history == null ? undefined : read(names.history, historyAttributes, history),
-    datasets: list(names.datasets, datasetAttributes),
-    collections: list(names.collections, collectionAttributes),
-    jobs: list(names.jobs, jobAttributes),
-    implicit: list(names.implicit, implicitAttributes),
-    libraries: list(names.libraries, libraryAttributes),
-    invocations: list(names.invocations, invocationAttributes),
-  };
-}
-
-async function textOf(bytes: AsyncIterable<Uint8Array>, name: string, bytesMax: number): Promise<string> {
-  const chunks: Uint8Array[] = [];
-  let length = 0;
-  for await (const chunk of bytes) {
-    length += chunk.length;
-    if (length > bytesMax) throw badArchive(`${name} is too long`);
-    chunks.push(chunk);
-  }
-  return Buffer.concat(chunks).toString('utf8');
-}
-
-function parsed(name: string, text: string): unknown {
-  refuseDeepText(text, name);
-  try {
-    return JSON.parse(text);
-  } catch (cause) {
-    throw badArchive(`${name} is not JSON`, cause);
+async function* counted(content: AsyncIterable<Buffer>, budget: Budget): AsyncGenerator<Buffer> {
+  for await (const chunk of content) {
+    budget.spend('bytes', chunk.length);
+    yield chunk;
   }
 }
 
-function read<S extends z.ZodType>(name: string, schema: S, value: unknown): z.output<S> {
+function parsed(name: string, text: string, budget: Budget): unknown {
+  const value = parseUserJson(text, budget);
+  if (value === undefined) throw badArchive(`${name} is not JSON`);
+  return value;
+}
+
+function read<S extends z.ZodType>(name: string, schema: S, value: unknown, place: number[] = []): z.output<S> {
   const { data, problem } = check(schema, value);
-  if (problem !== undefined) throw badArchive(`in ${name} ${sentenceOf(problem)}`);
-  return data;
+  if (problem === undefined) return data;
+  throw badArchive(`in ${name} ${sentenceOf({ ...problem, path: [...place, ...problem.keys].join('.') })}`);
 }

@@ -3,6 +3,7 @@
 declare module 'sax' {
   export interface Parser {
     onerror: (error: Error) => void;
+    onattribute: () => void;
     onopentag: (tag: { name: string; attributes: Record<string, string> }) => void;
     ontext: (text: string) => void;
     oncdata: (text: string) => void;

@@ -2,7 +2,9 @@
  * A sheet that somebody filled in elsewhere: an Excel workbook, or text with tabs, commas or semicolons. Which it is, its
  * first bytes say.
  */
+
 import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { Budget } from '../../../protocol/runtime/input/limits.js';
 import { csvDelimiter, readRows } from '../../formats/datatypes/sniffing/csv.js';
 import { decodeText, isText } from '../../formats/datatypes/text-encoding.js';
 import { workbookErrors } from './errors.js';
@@ -21,7 +23,7 @@ const COLUMNS_MAX = 256;
 const ZIP = Buffer.from('PK\x03\x04', 'latin1');
 export const XLSX_TYPE = 'application/vnd.openxmlformats-officedocument.spreadsheetml.sheet';
 
-/** `content`: the file in Base64, as clients send it. Errors: `workbooks/unreadable`. */
+/** `content`: the file in Base64, as clients send it. Errors: `workbooks/unreadable`, `input/over-limit`. */
 export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
   const bytes = Buffer.from(content, 'base64');
   if (bytes.length === 0) throw workbookErrors('unreadable', { reason: 'it is empty, or not sent in Base64' });
@@ -30,7 +32,21 @@ export async function readSpreadsheet(content: string): Promise<Spreadsheet> {
   if (sheet.rows.length > ROWS_MAX) {
     throw workbookErrors('unfit', { reason: `it has more than ${ROWS_MAX - 1} rows below its titles` });
   }
+  checkSize(sheet.rows);
   return sheet;
+}
+
+/** Counts the table as it is returned: every row has a cell for each title, and shared strings are written out. */
+function checkSize(rows: Spreadsheet['rows']): void {
+  const budget = new Budget('workbook', 'The sheet');
+  budget.check('cells', rows.length * (rows[0]?.filter((title) => title !== null && title !== '').length ?? 0));
+  for (const row of rows) {
+    for (const cell of row) {
+      if (typeof cell !== 'string') continue;
+      budget.check('cellLength', cell.length);
+      budget.spend('characters', cell.length);
+    }
+  }
 }
 
 async function workbook(bytes: Buffer): Promise<Spreadsheet> {

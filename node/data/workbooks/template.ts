@@ -56,6 +56,8 @@ export async function writeTemplate({
   const utility = await import('write-excel-file/utility');
   const beside = explained(columns, instructions);
   const lines = Array.from({ length: Math.max(rows.length, beside.length) }, (_, index) => {
+    // Only the first lines have explanations on their right, and need the empty cells before them.
+    if (index >= beside.length) return (rows[index] ?? []).slice(0, columns.length).map(written);
     const cells = columns.map((_, column) => written(rows[index]?.[column] ?? null));
     return [...cells, null, ...(beside[index] ?? [])];
   });

@@ -2,12 +2,15 @@
  * The parts of an .xlsx file: XML in a zip archive. Anybody may have made it, so all that is unpacked is counted, and
  * nothing is held but what the reader keeps.
  */
+
 import { posix } from 'node:path';
 import type { Entry, ZipFile } from 'yauzl';
+import { Budget } from '../../../protocol/runtime/input/limits.js';
+import { Slices, STEPS_PER_TURN } from '../../../protocol/runtime/slices.js';
 import { workbookErrors } from './errors.js';
 
-/** A sheet of 10,000 lines and 20 columns takes ten. */
-const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;
+/** The XML parser takes a few milliseconds for this much. */
+const BYTES_PER_TURN = 16 * 1024;
 const PARTS_MAX = 2000;
 
 export interface XmlEvents {
@@ -26,7 +29,7 @@ export interface Relation {
 }
 
 export class XlsxParts {
-  private unpacked = 0;
+  private readonly budget = new Budget('workbook', 'The unpacked workbook');
 
   private constructor(
     private readonly zip: ZipFile,
@@ -47,26 +50,32 @@ export class XlsxParts {
     const entry = this.entries.get(path);
     if (entry === undefined) return;
     if (!entry.canDecodeFileData()) throw workbookErrors('unreadable', { reason: 'it is protected by a password' });
+    // yauzl fails a part that turns out to be larger than it declares.
+    this.budget.spend('bytes', entry.uncompressedSize);
     const { parser } = (await import('sax')).default;
     const xml = parser(true);
     xml.onerror = (error) => {
       throw error;
     };
+    let depth = 0;
+    let attributeCount = 0;
+    xml.onattribute = () => this.budget.check('attributes', ++attributeCount);
     xml.onopentag = ({ name, attributes }) => {
+      this.budget.check('depth', ++depth);
+      attributeCount = 0;
       const plain = Object.entries(attributes).map(([key, value]) => [localName(key), String(value)]);
       events.open?.(localName(name), Object.fromEntries(plain));
     };
     xml.ontext = (text) => events.text?.(text);
     xml.oncdata = (text) => events.text?.(text);
-    xml.onclosetag = (name) => events.close?.(localName(name));
+    xml.onclosetag = (name) => {
+      depth -= 1;
+      events.close?.(localName(name));
+    };
+    const slices = new Slices('reading a workbook');
     const decoder = new TextDecoder();
     for await (const chunk of await this.zip.openReadStreamPromise(entry)) {
-      this.unpacked += (chunk as Buffer).length;
-      if (this.unpacked > UNPACKED_BYTES_MAX) {
-        throw workbookErrors('unreadable', {
-          reason: `it is larger than ${UNPACKED_BYTES_MAX / 2 ** 20} MiB, unpacked`,
-        });
-      }
+      if (slices.isDue(((chunk as Buffer).length / BYTES_PER_TURN) * STEPS_PER_TURN)) await slices.pause();
       xml.write(decoder.decode(chunk as Buffer, { stream: true }));
       if (events.isDone?.()) return;
     }

@@ -6,6 +6,9 @@
 import { isDateFormat, timeText } from './xlsx-dates.js';
 import { XlsxParts } from './xlsx-parts.js';
 
+/** Excel's own limit for a number format. */
+const FORMAT_CHARS_MAX = 255;
+
 interface Bounds {
   rowsMax: number;
   columnsMax: number;
@@ -64,14 +67,14 @@ async function sharedStrings(parts: XlsxParts, path: string): Promise<string[]> 
 }
 
 async function dateStyles(parts: XlsxParts, path: string): Promise<boolean[]> {
-  const own = new Map<string, string>();
+  const own = new Map<string, boolean>();
   const dates: boolean[] = [];
   let isInCells = false;
   await parts.read(path, {
     open(name, { numFmtId = '', formatCode = '' }) {
-      if (name === 'numFmt') own.set(numFmtId, formatCode);
+      if (name === 'numFmt') own.set(numFmtId, isDateFormat(Number(numFmtId), formatCode.slice(0, FORMAT_CHARS_MAX)));
       if (name === 'cellXfs') isInCells = true;
-      if (name === 'xf' && isInCells) dates.push(isDateFormat(Number(numFmtId), own.get(numFmtId)));
+      if (name === 'xf' && isInCells) dates.push(own.get(numFmtId) ?? isDateFormat(Number(numFmtId), undefined));
     },
     close(name) {
       if (name === 'cellXfs') isInCells = false;

@@ -39,7 +39,6 @@ export async function unpackArchive(
   for await (const { path, content } of await filesInArchive(file)) {
     const parts = path.split('/').filter((part) => part !== '' && part !== '.');
     if (parts.length === 0 || NO_DATA.test(parts.join('/'))) continue;
-    if (parts.includes('..')) throw new Error(`The archive names a file outside of itself (${path}).`);
     if (files.length >= filesMax) throw new Error(`The archive has more than ${filesMax} files.`);
     const target = join(folder, String(files.length));
     await write(content, target);

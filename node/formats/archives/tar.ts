@@ -4,8 +4,11 @@
  * the end-of-archive marker. See docs/decisions/057-archive-libraries.md.
  * https://pubs.opengroup.org/onlinepubs/9799919799/utilities/pax.html
  */
+
 import { isAscii } from 'node:buffer';
 import codec from 'tar-stream/headers.js';
+import { Budget } from '../../../protocol/runtime/input/limits.js';
+import { refuseEscapingPath, safeMemberPath } from './member-path.js';
 import { PackedDataError } from './packed-data-error.js';
 
 export interface TarFile {
@@ -49,15 +52,19 @@ const USTAR_SIZE_MAX = 8 ** 11 - 1;
 /** Fixed, so that the same files give the same archive. */
 const ATTRIBUTES = { mode: 0o644, uid: 0, gid: 0, mtime: new Date(0) };
 
-/** Errors: `PackedDataError`. */
+/** Errors: `PackedDataError`, `input/over-limit`. */
 export async function* filesInTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarFile> {
-  for await (const { kind, path, content } of entriesInTar(source)) if (kind === 'file') yield { path, content };
+  for await (const { kind, path, content } of entriesInTar(source)) {
+    refuseEscapingPath(path);
+    if (kind === 'file') yield { path, content };
+  }
 }
 
-/** Errors: `PackedDataError`. */
+/** Errors: `PackedDataError`, `input/over-limit`. */
 export async function* entriesInTar(source: AsyncIterable<Buffer>): AsyncGenerator<TarEntry> {
   const reader = new ByteReader(source);
   const cursor = new TarCursor();
+  const budget = new Budget('archive', 'The archive');
   try {
     while (!cursor.isDone) {
       await reader.skipTo(cursor.offset);
@@ -65,8 +72,13 @@ export async function* entriesInTar(source: AsyncIterable<Buffer>): AsyncGenerat
       // GNU tar, too, accepts an archive without an end marker.
       if (bytes.length === 0 && cursor.length === BLOCK_BYTES) return;
       if (bytes.length < cursor.length) throw PackedDataError.cutOff('tar');
+      const bodyStart = cursor.offset + BLOCK_BYTES;
       const header = cursor.advance(bytes);
+      budget.spend('entries');
+      // The caller limits the content of files. Everything else is unpacked here without the caller seeing it.
+      budget.spend('headerBytes', (header?.kind === 'file' ? header.start : cursor.offset) - bodyStart);
       if (header === undefined) continue;
+      budget.check('nameLength', header.path.length);
       const { kind, path, link, mode, start, size } = header;
       yield { kind, path, link, mode, content: reader.streamTo(start + size) };
     }
@@ -78,7 +90,7 @@ export async function* entriesInTar(source: AsyncIterable<Buffer>): AsyncGenerat
 /** Streams an archive. A member is opened only when the consumer reaches it. */
 export async function* tarOf(members: Iterable<TarMember>): AsyncGenerator<Uint8Array, void, undefined> {
   for (const { path, size, open } of members) {
-    yield encodeHeader(path, size);
+    yield encodeHeader(safeMemberPath(path), size);
     let sent = 0;
     for await (const chunk of await open()) {
       sent += chunk.length;
@@ -196,8 +208,8 @@ function decodeExtension(header: TarHeader, bytes: Buffer): Overrides {
 
 /** A name or size that does not fit a ustar header goes into a pax header before it. */
 function encodeHeader(path: string, size: number): Buffer {
-  // A shortened name must not end in a slash, which readers take for a folder.
-  const name = path.slice(0, USTAR_NAME_BYTES_MAX).replace(/[^ -~]|\/$/g, '_');
+  // A shortened name must not end in a slash, which readers take for a folder, or in `/..`.
+  const name = path.slice(0, USTAR_NAME_BYTES_MAX).replace(/[^ -~]|\/$|(?<=\/\.)\.$/g, '_');
   const header = codec.encode({ ...ATTRIBUTES, name, size, type: 'file' });
   if (name === path && size <= USTAR_SIZE_MAX) return header;
   const records = codec.encodePax({ name: path, pax: { size: String(size) } });

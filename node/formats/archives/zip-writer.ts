@@ -4,7 +4,9 @@
  * Rejected: `yazl`, which needs about five times the CPU time and omits ZIP64 fields from local headers. See
  * docs/decisions/057-archive-libraries.md.
  */
+
 import { crc32 } from 'node:zlib';
+import { safeMemberPath } from './member-path.js';
 
 export interface ZipMember {
   /** With slashes between folders. */
@@ -41,7 +43,7 @@ export async function* zipOf(
   const written: Written[] = [];
   let offset = 0;
   for await (const { path, size: expected, open } of members) {
-    const name = Buffer.from(path, 'utf8');
+    const name = Buffer.from(safeMemberPath(path), 'utf8');
     // Whether sizes take eight bytes is said before the file.
     const isLong = expected >= FULL;
     const header = localHeader(name, isLong);

@@ -1,6 +1,10 @@
 /** The files in a zip archive, and the content of one of them. Folders and what macOS adds for itself are none. */
+
 import type { Readable } from 'node:stream';
 import type { Entry, ZipFile } from 'yauzl';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { Budget } from '../../../protocol/runtime/input/limits.js';
+import { refuseEscapingPath } from './member-path.js';
 import { PackedDataError } from './packed-data-error.js';
 
 export interface ZipContent {
@@ -59,7 +63,11 @@ export async function* unzipFirst(file: string): AsyncGenerator<Buffer> {
 export async function* filesInZip(file: string): AsyncGenerator<{ path: string; content: AsyncIterable<Buffer> }> {
   const zip = await opened(file);
   try {
+    const budget = new Budget('archive', 'The archive');
+    budget.check('entries', zip.entryCount);
     for await (const entry of zip.eachEntry()) {
+      budget.check('nameLength', entry.fileName.length);
+      refuseEscapingPath(entry.fileName);
       if (NO_FILE.test(entry.fileName)) continue;
       yield { path: entry.fileName, content: contentOf(zip, entry) };
     }
@@ -112,7 +120,7 @@ async function opened(file: string): Promise<ZipFile> {
 }
 
 function inWords(error: unknown): unknown {
-  return error instanceof PackedDataError || isOfSystem(error)
+  return error instanceof PackedDataError || isDomainError(error) || isOfSystem(error)
     ? error
     : PackedDataError.damaged('zip', { cause: error });
 }

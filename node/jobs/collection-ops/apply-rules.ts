@@ -2,7 +2,8 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../../protocol/account/records.js';
-import { refuseDeepText } from '../../../protocol/runtime/json-bounds.js';
+import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
+import { Budget } from '../../../protocol/runtime/input/limits.js';
 import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
 import { type Element, type Inputs, impossible, type Made } from './elements.js';
 import { applyRules, type Row, type RuleSet, ruleSet, type Source } from './rule-set.js';
@@ -24,12 +25,9 @@ export function readRules(value: JsonValue): RuleSet {
 }
 
 function parsed(text: string): unknown {
-  refuseDeepText(text, 'The JSON of the rules');
-  try {
-    return JSON.parse(text);
-  } catch {
-    throw impossible('the rules are not JSON');
-  }
+  const value = parseNestedJson(text, 'The JSON of the rules');
+  if (value === undefined) throw impossible('the rules are not JSON');
+  return value;
 }
 
 /** What the columns that name places make: `list:paired`. */
@@ -50,18 +48,22 @@ export function reorganize(inputs: Inputs): Made {
   ];
   typeFromRules(rules);
   const root: Group = new Map();
+  const budget = new Budget('rules', 'The result of the rules');
   for (const row of applyRules(rules, sourcesOf(inputs.elements('input'), []))) {
     const names = places.map((at) => cellOf(row, at));
     const last = isPaired ? sideOf(names.pop() ?? '') : (names.pop() ?? '');
     let group = root;
     for (const name of names) {
       const known = group.get(name);
+      if (known === undefined) budget.spend('collections');
       const inner: Group = known instanceof Map ? known : new Map();
       group.set(name, inner);
       group = inner;
     }
     if (group.has(last)) throw impossible(`two datasets would stand at "${[...names, last].join('", "')}"`);
-    group.set(last, { identifier: last, dataset: row.source.dataset, ...tagsOf(row, mapping) });
+    const tagged = tagsOf(row, mapping);
+    for (const text of [...names, last, ...(tagged.tags ?? [])]) budget.spend('characters', text.length);
+    group.set(last, { identifier: last, dataset: row.source.dataset, ...tagged });
   }
   return { collections: { output: elementsOf(root) } };
 }

@@ -2,8 +2,17 @@
  * The rules of Galaxy's Rule Builder: they make of a table with one row for each dataset another one, and a mapping says
  * which columns then name the places in a collection. Pure; regular expressions run within a number of steps.
  */
+
 import { z } from 'zod';
-import { BoundedPattern, Effort, type Found, PatternExhausted, PatternRefused } from '../../toolbox/cheetah/pattern.js';
+import { Budget } from '../../../protocol/runtime/input/limits.js';
+import {
+  BoundedPattern,
+  checkPatterns,
+  Effort,
+  type Found,
+  PatternExhausted,
+  PatternRefused,
+} from '../../toolbox/cheetah/pattern.js';
 import { Input } from '../../toolbox/cheetah/regex-machine.js';
 import { impossible } from './elements.js';
 
@@ -75,17 +84,30 @@ export interface Source {
   tags: readonly string[];
 }
 
-/** Rows may be doubled by a rule. */
-const ROWS_MAX = 10_000;
-const STEPS_MAX = 5_000_000;
+/** The reads of 10,000 paired samples. A rule may double the rows. */
+const ROWS_MAX = 20_000;
+/** Steps of all regular expressions together. A usual match on a file name takes about ten. */
+const STEPS = { base: 100_000, perRow: 150, max: 2_000_000 };
+/** Copying this many cells costs as much as handling one row. */
+const CELLS_PER_OPERATION = 32;
+/** Rules that cost more than one operation for a row. */
+const RULE_COSTS: Partial<Record<Rule['type'], number>> = {
+  sort: 8,
+  add_column_regex: 8,
+  add_filter_regex: 4,
+  remove_columns: 2,
+};
 
-/** Errors: `operations/impossible`. */
+/** Errors: `operations/impossible`, `input/over-limit`. */
 export function applyRules<T extends Source>({ rules }: Pick<RuleSet, 'rules'>, given: readonly T[]): Row<T>[] {
-  const effort = new Effort(STEPS_MAX);
+  checkPatterns(rules, 'The rule set');
+  const effort = new Effort(Math.min(STEPS.base + STEPS.perRow * given.length, STEPS.max));
+  const budget = new Budget('rules', 'The rule set');
   let rows: Row<T>[] = given.map((source) => ({ cells: [], source }));
   for (const [index, one] of rules.entries()) {
+    chargeRule(one, rows, budget);
     try {
-      rows = applyOne(one, rows, effort);
+      rows = applyOne(one, rows, effort, budget);
     } catch (error) {
       if (!(error instanceof PatternRefused || error instanceof PatternExhausted)) throw error;
       throw impossible(`rule ${index + 1} (${one.type}): ${error.message}`);
@@ -95,9 +117,33 @@ export function applyRules<T extends Source>({ rules }: Pick<RuleSet, 'rules'>, 
   return rows;
 }
 
-function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort): Row<T>[] {
+/** Charges for what a rule will read and copy. */
+function chargeRule(rule: Rule, rows: readonly Row<Source>[], budget: Budget): void {
+  const readsTags =
+    rule.type === 'add_column_group_tag_value' || (rule.type === 'add_column_metadata' && rule.value === 'tags');
+  const cost = RULE_COSTS[rule.type] ?? 1;
+  const target = 'target_column' in rule ? rule.target_column : undefined;
+  let operations = 0;
+  let characters = 0;
+  for (const { cells, source } of rows) {
+    operations += cost + cells.length / CELLS_PER_OPERATION + (readsTags ? source.tags.length : 0);
+    if (target !== undefined) characters += cells[target]?.length ?? 0;
+  }
+  budget.spend('operations', operations);
+  budget.spend('characters', characters);
+}
+
+function withCells<T>({ cells, source }: Row<T>, added: readonly string[], budget: Budget): Row<T> {
+  for (const { length } of added) {
+    budget.check('cellLength', length);
+    budget.spend('characters', length);
+  }
+  return { cells: cells.concat(added), source };
+}
+
+function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort, budget: Budget): Row<T>[] {
   const adding = (cell: (row: Row<T>, index: number) => string) =>
-    rows.map((row, index) => ({ ...row, cells: [...row.cells, cell(row, index)] }));
+    rows.map((row, index) => withCells(row, [cell(row, index)], budget));
   const keeping = (keeps: (row: Row<T>, index: number) => boolean, invert = false) =>
     rows.filter((row, index) => keeps(row, index) !== invert);
   switch (rule.type) {
@@ -115,7 +161,7 @@ function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort):
     case 'add_column_basename':
       return adding((row) => cellOf(row, rule.target_column).replace(/^.*\//s, ''));
     case 'add_column_regex':
-      return byPattern(rule, rows, effort);
+      return byPattern(rule, rows, effort, budget);
     case 'add_column_rownum':
       return adding((_, index) => String(index + rule.start));
     case 'add_column_value':
@@ -175,24 +221,34 @@ function metadataCell(value: string, { identifiers, tags }: Source): string {
   return found;
 }
 
-function byPattern<T>(rule: Rule & { type: 'add_column_regex' }, rows: Row<T>[], effort: Effort): Row<T>[] {
+function byPattern<T>(
+  rule: Rule & { type: 'add_column_regex' },
+  rows: Row<T>[],
+  effort: Effort,
+  budget: Budget,
+): Row<T>[] {
   const { expression, replacement, group_count: groups, target_column: target } = rule;
   const pattern = new BoundedPattern(expression);
+  budget.spend('operations', rows.length * (replacement?.split('\\').length ?? groups ?? 0));
   return rows.map((row) => {
     const cell = cellOf(row, target);
     const found = pattern.search(new Input(cell), effort);
     if (found === undefined) throw impossible(`the expression ${expression} finds nothing in "${cell}"`);
-    if (typeof replacement === 'string') return { ...row, cells: [...row.cells, expanded(replacement, found)] };
+    if (typeof replacement === 'string') return withCells(row, [expanded(replacement, found, budget)], budget);
     const added = groups ? Array.from({ length: groups }, (_, at) => found.group(String(at + 1))) : [found.text];
-    return { ...row, cells: [...row.cells, ...added] };
+    return withCells(row, added, budget);
   });
 }
 
 /** As Python's `expand`: `\1`, `\g<name>`. */
-function expanded(replacement: string, found: Found): string {
-  return replacement.replace(/\\(?:g<(\w+)>|(\d{1,2}))/g, (_, name?: string, number?: string) =>
-    found.group(name ?? number ?? '0'),
-  );
+function expanded(replacement: string, found: Found, budget: Budget): string {
+  let length = 0;
+  return replacement.replace(/\\(?:g<(\w+)>|(\d{1,2}))/g, (_, name?: string, number?: string) => {
+    const group = found.group(name ?? number ?? '0');
+    length += group.length;
+    budget.check('cellLength', length);
+    return group;
+  });
 }
 
 function part(cell: string, length: number, how: (Rule & { type: 'add_column_substr' })['substr_type']): string {

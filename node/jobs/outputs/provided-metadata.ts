@@ -2,9 +2,11 @@
  * `galaxy.json`: what a tool says of its outputs itself. Two forms exist, one object by output name, and lines of one
  * object each; both are read into one. The tool is not trusted: what is not understood is left out.
  */
+
 import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { parseUserJson } from '../../../protocol/runtime/input/json.js';
 import { runPaths } from '../run-spec.js';
 import { notThere, plainFile, staysInside } from './work-files.js';
 
@@ -44,6 +46,7 @@ export const ANY_OUTPUT = '';
 
 const BYTES_MAX = 16 * 2 ** 20;
 const FILES_MAX = 20_000;
+const LINES_MAX = 5 * FILES_MAX;
 const DEPTH_MAX = 4;
 const TEXT_MAX = 1024;
 
@@ -61,9 +64,9 @@ export async function readProvided(
     const text = await readFile(real, 'utf8');
     const whole = parsed(text);
     if (isObject(whole) && whole.type === undefined) readObject(whole, provided);
-    else for (const line of text.split('\n')) readLine(parsed(line), provided, outputOf);
+    else for (const line of text.split('\n', LINES_MAX)) readLine(parsed(line), provided, outputOf);
   } catch {
-    // It is a link out of the folder, or gone: the tool has said nothing then.
+    // It is a link out of the folder, gone, or over a limit: the tool has said nothing then.
   }
   return provided;
 }
@@ -173,11 +176,7 @@ function textOf(value: JsonValue | undefined): string | undefined {
 const BARE_ID = /("(?:base_)?dataset_id"\s*:\s*)([0-9a-f]+)(?=\s*[,}])/g;
 
 function parsed(text: string): JsonValue | undefined {
-  try {
-    return JSON.parse(text.replace(BARE_ID, '$1"$2"')) as JsonValue;
-  } catch {
-    return undefined;
-  }
+  return parseUserJson(text.replace(BARE_ID, '$1"$2"'), 'The metadata of the outputs') as JsonValue | undefined;
 }
 
 function isObject(value: JsonValue | undefined): value is JsonObject {

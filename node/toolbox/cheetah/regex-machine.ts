@@ -62,6 +62,7 @@ export function runRegex(
       runner.count();
       continue;
     }
+    runner.countCopy(program.slots);
     const slots = new Array<number>(program.slots).fill(-1);
     const banned = mode.advance && at === start ? at : -1;
     const end = runner.run(program.steps, at, slots, banned);
@@ -87,6 +88,11 @@ class Runner {
 
   count(): void {
     if (++this.instructions % CHUNK === 0) this.meter.step();
+  }
+
+  /** A pattern may have thousands of groups, so copying their slots is not free. */
+  countCopy(slots: number): void {
+    if (slots >= CHUNK) this.meter.step(Math.floor(slots / CHUNK));
   }
 
   /** The end of the match, or -1. `banned`: where it must not end. `part`: of a look-around, which ends anywhere. */
@@ -149,6 +155,7 @@ class Runner {
           pc++;
           break;
         case 'look': {
+          this.countCopy(slots.length);
           const from = at - step.back;
           const before = [...slots];
           const end = from < 0 ? -1 : this.run(step.program, from, slots, -1, true);
@@ -160,6 +167,7 @@ class Runner {
           break;
         }
         case 'atomic': {
+          this.countCopy(slots.length);
           const before = [...slots];
           const end = this.run(step.program, at, slots, -1, true);
           ok = end >= 0;

@@ -33,6 +33,7 @@ export interface Program {
 }
 
 const STEPS_MAX = 20_000;
+const VISITS_PER_STEP = 10;
 const PATTERN_CHARS_MAX = 20_000;
 const CACHED_MAX = 300;
 /** All that is kept may weigh so much. */
@@ -64,12 +65,13 @@ export function compileRegex(pattern: string, flags: number): Program {
   const writer = new Writer((syntax.groups + 1) * 2);
   const steps = writer.program(syntax.root);
   const { flags: all, groups, names } = syntax;
-  const weight = pattern.length + writer.written;
+  const weight = pattern.length + Math.max(writer.written, Math.floor(writer.visited / VISITS_PER_STEP));
   return { pattern, flags: all, steps, groups, slots: writer.slots, names, start: startOf(steps), weight };
 }
 
 class Writer {
   written = 0;
+  visited = 0;
 
   constructor(public slots: number) {}
 
@@ -86,6 +88,8 @@ class Writer {
   }
 
   private write(node: Node, steps: Step[]): void {
+    // An empty group writes no instruction, however often it is repeated.
+    if (++this.visited > VISITS_PER_STEP * STEPS_MAX) throw limitFault('a regular expression that is too large');
     switch (node.kind) {
       case 'set':
         this.push(steps, { op: 'set', test: node.test });

@@ -1,7 +1,7 @@
 /** The many ways in which Galaxy's clients name datasets, read into one. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { refuseDeepText } from '../../../protocol/runtime/json-bounds.js';
+import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 
 export interface Reference {
   /** `dce`: a place in a collection, or a collection within another. */
@@ -75,12 +75,7 @@ function fromList(list: JsonValue[], depth: number): ReadReferences {
 
 /** Undefined for what is no JSON. Error: `json/too-deep`. */
 export function parseJson(text: string): JsonValue | undefined {
-  refuseDeepText(text, 'The JSON in the value of a parameter');
-  try {
-    return JSON.parse(text) as JsonValue;
-  } catch {
-    return undefined;
-  }
+  return parseNestedJson(text, 'The JSON in the value of a parameter') as JsonValue | undefined;
 }
 
 export function isObject(value: unknown): value is JsonObject {

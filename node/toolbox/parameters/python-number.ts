@@ -1,7 +1,7 @@
 /** Numbers as Python's `float()` reads them: `1e-5`, `1_000` and `inf` are some, `0x10` and nothing are none. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 
-const NUMBER = /^[+-]?(?:\d+(?:_\d+)*\.?(?:\d+(?:_\d+)*)?|\.\d+(?:_\d+)*)(?:[eE][+-]?\d+(?:_\d+)*)?$/;
+const NUMBER = /^[+-]?(?:\d+(?:_\d+)*(?:\.(?:\d+(?:_\d+)*)?)?|\.\d+(?:_\d+)*)(?:[eE][+-]?\d+(?:_\d+)*)?$/;
 const INFINITE = /^([+-]?)inf(?:inity)?$/i;
 
 /** NaN when it is none. */

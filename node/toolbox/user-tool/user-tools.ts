@@ -9,6 +9,7 @@ import type { AccountView, UserToolRecord } from '../../../protocol/account/reco
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { uuidOf } from '../../formats/uuid.js';
+import { checkPatterns } from '../cheetah/pattern.js';
 import { toolErrors } from '../errors.js';
 import type { Tool, Toolbox } from '../tool.js';
 
@@ -79,8 +80,6 @@ export class UserTools {
   ): Promise<UserTool> {
     if (!this.mayUse(caller)) throw toolErrors('user-tools-off');
     const { representation, active, hidden } = given;
-    const bytes = Buffer.byteLength(JSON.stringify(representation));
-    if (bytes > BYTES_MAX) throw toolErrors('user-tool-large', { bytes, max: BYTES_MAX });
     const id = this.deps.ids.next();
     await this.load(uuidOf(id), representation);
     const payload = { id, createdAt: this.deps.clock.now(), representation, active, hidden };
@@ -99,6 +98,9 @@ export class UserTools {
   }
 
   private async load(uuid: string, representation: JsonObject): Promise<Tool> {
+    const bytes = Buffer.byteLength(JSON.stringify(representation));
+    if (bytes > BYTES_MAX) throw toolErrors('user-tool-large', { bytes, max: BYTES_MAX });
+    checkPatterns(representation, 'The tool');
     const { toolbox } = this.deps;
     const tool = toolbox.ofUser?.(uuid, representation);
     if (tool === undefined) throw toolErrors('user-tools-off');

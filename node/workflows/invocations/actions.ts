@@ -115,7 +115,7 @@ function columnsIn(given: JsonObject): JsonObject {
 
 /** `${sample} mapped`, `#{input1 | basename | upper}`. */
 function nameFrom(template: string, { replacements, inputName }: NamesFor): string {
-  const name = template.replace(/#\{([^}]*)\}/g, (_, inner: string) => {
+  const name = template.replace(/#\{([^{}]*)\}/g, (_, inner: string) => {
     const [path = '', ...operations] = inner.split('|').map((part) => part.trim());
     // The line stands for an operation, so a point stands in paths.
     const found = inputName(path) ?? inputName(path.replaceAll('.', '|')) ?? '';
@@ -132,7 +132,7 @@ function changed(name: string, operation: string): string {
 
 /** A name that nobody has given a value stays as it is. */
 function replaced(text: string, replacements: Readonly<Record<string, string>>): string {
-  return text.replace(/\$\{([^}]+)\}/g, (whole, name: string) =>
+  return text.replace(/\$\{([^{}]+)\}/g, (whole, name: string) =>
     Object.hasOwn(replacements, name) ? (replacements[name] as string) : whole,
   );
 }

@@ -9,7 +9,7 @@ import type { RunAttributes } from '../../data/model-store/attributes.js';
 import { type Into, itemDrafts, timeOf } from '../../data/model-store/import.js';
 import { badArchive, type ReadStore } from '../../data/model-store/read.js';
 import type { WorkflowDefinition } from '../definition.js';
-import { readWorkflow } from '../read.js';
+import { readWorkflow, workflowBudget } from '../read.js';
 import { implicitId, innerId, jobId } from './progress.js';
 
 /** A version of a workflow that is there, or is with these drafts. */
@@ -66,6 +66,7 @@ export function runDrafts(
     }
   };
   const before: Draft[] = [];
+  const budget = workflowBudget();
   const workflows = new Map<string, { definition: WorkflowDefinition; kept: KeptWorkflow }>();
   // Several runs of one workflow share it, also where it is only made by these drafts.
   const workflowOf = (name: string) => {
@@ -73,7 +74,7 @@ export function runDrafts(
     if (known) return known;
     const text = store.workflows.get(`${name}.ga`) ?? store.workflows.get(`${name}.gxwf.yml`);
     if (text === undefined) throw badArchive(`it has no workflow "${name.slice(0, 100)}"`);
-    const definition = readWorkflow(text);
+    const definition = readWorkflow(text, undefined, budget);
     const found = { definition, kept: keep(definition) };
     workflows.set(name, found);
     before.push(...found.kept.drafts);

@@ -29,8 +29,10 @@ workflow_display()
 export function reportOf(invocation: Invocation): string {
   const { report } = invocation.definition;
   const markdown = report?.trim() ? report : DEFAULT_REPORT;
+  // The patterns also match without their closing bracket. Otherwise each unclosed one would scan the rest of the text.
   const named = (text: string) =>
-    text.replace(/(\w+)\(([^)]*)\)/g, (_, name: string, given: string) => {
+    text.replace(/\b(\w+)\(([^)]*)(\)?)/g, (whole, name: string, given: string, end: string) => {
+      if (end === '') return whole;
       return `${name}(${argumentsFor(invocation, name, given.trim())})`;
     });
   return markdown
@@ -38,7 +40,9 @@ export function reportOf(invocation: Invocation): string {
       /(```galaxy[ \t]*\n)([\s\S]*?)(```)/g,
       (_, start: string, text: string, end: string) => start + named(text) + end,
     )
-    .replace(/(\$\{galaxy )([^}]*)(\})/g, (_, start: string, text: string, end: string) => start + named(text) + end);
+    .replace(/(\$\{galaxy )([^}]*)(\}?)/g, (whole, start: string, text: string, end: string) =>
+      end === '' ? whole : start + named(text) + end,
+    );
 }
 
 /** How a call names something of the invocation: `output="mapped"`, `step='map'`, `input=reads`. */
@@ -54,7 +58,7 @@ function argumentsFor(invocation: Invocation, name: string, given: string): stri
 }
 
 function withFirst(first: string, others: string): string {
-  const rest = others.replace(/^[\s,]+|[\s,]+$/g, '');
+  const rest = others.replace(/^[\s,]+|(?<![\s,])[\s,]+$/g, '');
   return rest === '' ? first : `${first}, ${rest}`;
 }
 

@@ -5,7 +5,7 @@
  *
  * Rejected: zod's global error map, which would make what is said depend on which module was loaded first.
  */
-import type { z } from 'zod';
+import { z } from 'zod';
 import { printable } from '../errors.js';
 
 export interface Problem {
@@ -20,11 +20,39 @@ export type Checked<T> = { data: T; problem?: undefined } | { data?: undefined; 
 
 /** The value as the schema has it, or the first thing that is wrong with it. */
 export function check<S extends z.ZodType>(schema: S, value: unknown): Checked<z.output<S>> {
-  const parsed = schema.safeParse(value, FIRST_ONLY);
-  if (parsed.success) return { data: parsed.data };
-  const { keys, message } = deepest(parsed.error.issues);
+  const { data, issue } = parseToFirstIssue(schema, value, wordsFor);
+  if (issue === undefined) return { data };
+  const { keys, message } = deepest([issue]);
   const path = keys.map(String).join('.');
   return { problem: { path, keys, reason: printable(message).replace(/\.+$/, '') } };
+}
+
+/**
+ * Like `safeParse`, but it reports only the first issue. A message of 4 MiB can have two million, and zod would spend a
+ * gigabyte on describing them. Its undocumented `abortEarly` stops a list at a wrong type, but not at a failed check.
+ */
+export function parseToFirstIssue<S extends z.ZodType>(
+  schema: S,
+  value: unknown,
+  describe?: z.core.$ZodErrorMap,
+): { data: z.output<S>; issue?: undefined } | { data?: undefined; issue: Issue } {
+  let described = 0;
+  const error: z.core.$ZodErrorMap = (issue) => {
+    if (++described > DESCRIBED_MAX) throw new RangeError('too many issues');
+    return describe?.(issue);
+  };
+  const context = { error, abortEarly: true, async: false };
+  try {
+    const result = schema._zod.run({ value, issues: [] }, context);
+    if (result instanceof Promise) throw new Error('the schema is asynchronous');
+    const [first] = result.issues;
+    if (first === undefined) return { data: result.value as z.output<S> };
+    return { issue: z.core.util.finalizeIssue(first, context, z.config()) };
+  } catch (thrown) {
+    // zod also overflows the stack when it passes some 100,000 issues as arguments.
+    if (!(thrown instanceof RangeError)) throw thrown;
+    return { issue: { code: 'custom', path: [], message: 'has too many invalid values' } };
+  }
 }
 
 /** `name must be text, got a number`; `whole` is what the value as a whole is called. */
@@ -36,6 +64,8 @@ type Issue = z.core.$ZodIssue;
 type RawIssue = Parameters<z.core.$ZodErrorMap>[0];
 
 const NO_FORM_FITS = 'has none of the forms that are possible here';
+/** A union that fails describes every issue of each of its options. */
+const DESCRIBED_MAX = 50_000;
 const SHOWN_CHARS_MAX = 40;
 const VALUES_SHOWN_MAX = 20;
 
@@ -82,13 +112,6 @@ const wordsFor: z.core.$ZodErrorMap = (issue) => {
       return 'is not valid';
   }
 };
-
-/**
- * Nobody reads the second thing that is wrong, and a message of 4 MiB can have two million of them: zod would make a
- * gigabyte of issues before it gives the first. Its option for that is undocumented, so a test holds it. zod copies
- * this object for each value and sets `async` in the copy, which V8 does much faster when the field is there already.
- */
-const FIRST_ONLY = { error: wordsFor, abortEarly: true, async: false };
 
 function wrongType(expected: readonly string[], input: unknown): string {
   if (input === undefined) return 'is missing';

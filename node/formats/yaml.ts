@@ -1,0 +1,125 @@
+/**
+ * Reads and writes users' YAML within the limits of docs/LIMITS.md. The library's own guards are not enough: its alias count
+ * misses empty lists, its search for duplicate keys is quadratic, and it collects every error of a document.
+ */
+import {
+  Composer,
+  type CST,
+  type Document,
+  isAlias,
+  isCollection,
+  isMap,
+  isNode,
+  isPair,
+  isScalar,
+  Lexer,
+  Parser,
+  stringify,
+  type Tags,
+} from 'yaml';
+import { Budget } from '../../protocol/runtime/input/limits.js';
+import { DOCUMENT_DEPTH_MAX, tooDeep } from '../../protocol/runtime/json-bounds.js';
+
+/** The library takes about half a second to write this much. */
+const WRITTEN_LINES_MAX = 40_000;
+const WRITTEN_CHARS_MAX = 2 * 2 ** 20;
+
+/** These types have no JSON form, and an ordered map is checked in quadratic time. */
+const UNSUPPORTED_TAG = /:(?:binary|omap|pairs|set)$/;
+const OPTIONS = {
+  uniqueKeys: false,
+  resolveKnownTags: false,
+  customTags: (tags: Tags) => tags.filter((tag) => typeof tag === 'string' || !UNSUPPORTED_TAG.test(tag.tag)),
+};
+
+type Fail = (message: string, offset: number | undefined) => never;
+
+/**
+ * @param what names the document at the start of an error message.
+ * @throws `input/over-limit`, `json/too-deep`, or an ordinary error if the text is not YAML.
+ */
+export function parseUserYaml(text: string, what: string): unknown {
+  const budget = new Budget('yaml', what);
+  budget.check('characters', text.length);
+  const fail: Fail = (message, offset = 0) => {
+    const lines = text.slice(0, offset).split('\n');
+    throw new SyntaxError(`${message} at line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`);
+  };
+  const document = compose(tokensOf(text, budget), fail);
+  checkNodes(document?.contents, budget, fail);
+  return document?.toJS({ maxAliasCount: -1 }) ?? null;
+}
+
+/** A very large value is written as JSON, which is valid YAML and far cheaper to produce. */
+export function stringifyUserYaml(value: object): string {
+  const json = JSON.stringify(value);
+  const isLarge =
+    json.length > WRITTEN_CHARS_MAX || json.split(/[,[{]|\\n/, WRITTEN_LINES_MAX).length === WRITTEN_LINES_MAX;
+  return isLarge ? `${json}\n` : stringify(value, { lineWidth: 0 });
+}
+
+function* tokensOf(text: string, budget: Budget): Generator<CST.Token> {
+  const parser = new Parser();
+  for (const lexeme of new Lexer().lex(text)) {
+    budget.spend('tokens');
+    yield* parser.next(lexeme);
+    // The parser has its own stack, but the composer recurses. The document and the innermost value are on the stack too.
+    if (parser.stack.length > DOCUMENT_DEPTH_MAX + 2) throw tooDeep(budget.what);
+  }
+  yield* parser.end();
+}
+
+function compose(tokens: Iterable<CST.Token>, fail: Fail): Document | undefined {
+  let first: { message: string; offset: number | undefined } | undefined;
+  // The library has no option to stop at the first error, so its handler is replaced.
+  const onError = (source: number | number[] | CST.Token, _code: string, message: string, isWarning?: boolean) => {
+    const offset = typeof source === 'number' ? source : Array.isArray(source) ? source[0] : source.offset;
+    if (!isWarning) first ??= { message, offset };
+  };
+  const composer = new Composer(OPTIONS);
+  Object.assign(composer, { onError });
+  for (const token of tokens) {
+    if (token.type === 'error') fail(token.message, token.offset);
+    const [earlier] = composer.next(token);
+    if (earlier !== undefined) fail('A second document begins', token.offset);
+    if (first !== undefined) fail(first.message, first.offset);
+  }
+  const [document] = composer.end();
+  const [error] = document?.errors ?? [];
+  return error === undefined ? document : fail(error.message, error.pos[0]);
+}
+
+/** Checks the keys, and counts the document as if every alias were written out. */
+function checkNodes(root: unknown, budget: Budget, fail: Fail): void {
+  /** An anchor has no size until its node ends. */
+  const anchors = new Map<string, { size?: number }>();
+  const sizeOf = (node: unknown): number => {
+    if (isPair(node)) return sizeOf(node.key) + sizeOf(node.value);
+    if (!isNode(node)) return 0;
+    if (isAlias(node) || node.anchor) budget.spend('aliases');
+    if (isAlias(node)) {
+      const { size } = anchors.get(node.source) ?? fail(`The alias *${node.source} has no anchor`, node.range?.[0]);
+      if (size === undefined) throw tooDeep(budget.what);
+      return size;
+    }
+    const anchor: { size?: number } = {};
+    if (node.anchor) anchors.set(node.anchor, anchor);
+    if (isMap(node)) checkKeys(node.items, fail);
+    let size = 1;
+    for (const item of isCollection(node) ? node.items : []) size += sizeOf(item);
+    budget.check('values', size);
+    anchor.size = size;
+    return size;
+  };
+  sizeOf(root);
+}
+
+function checkKeys(pairs: readonly { key: unknown }[], fail: Fail): void {
+  const seen = new Set<unknown>();
+  for (const { key } of pairs) {
+    if (isCollection(key)) fail('A key must not be a list or a mapping', key.range?.[0]);
+    if (!isScalar(key)) continue;
+    if (seen.has(key.value)) fail('Map keys must be unique', key.range?.[0]);
+    seen.add(key.value);
+  }
+}

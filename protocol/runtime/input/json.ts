@@ -1,0 +1,148 @@
+/**
+ * Counts users' JSON before it is parsed or processed. Galaxy's API nests JSON in strings (`targets`, `inputs`, `tool_state`),
+ * so such strings are counted with the document that holds them, and code that parses them later needs no budget of its own.
+ */
+import { DOCUMENT_DEPTH_MAX, endOfString, refuseDeepText, tooDeep } from '../json-bounds.js';
+import { Budget } from './limits.js';
+
+/** The start of a list, an object, or a string that may hold one. */
+const JSON_START = /^\s*[[{"]/;
+const ESCAPED_JSON_START = /^\s*[[{\\]/;
+/** A failed parse throws, which takes as long as this many values. */
+const EXCEPTION_COST = 100;
+/** These fields hold the content of a dataset, which is stored without being parsed. */
+const PASTED = /^(?:paste_content|files_\d+\|url_paste)$/;
+/** Each level of JSON in a string is decoded once more. Old workflows in a form field have four. */
+const ENCODINGS_MAX = 8;
+
+/**
+ * @returns undefined if the text is not JSON.
+ * @throws `input/over-limit`, `json/too-deep`
+ */
+export function parseUserJson(text: string, source: Budget | string, depthMax = DOCUMENT_DEPTH_MAX): unknown {
+  const budget = typeof source === 'string' ? new Budget('request', source) : source;
+  checkJsonText(text, budget, depthMax);
+  return tryParse(text);
+}
+
+/** Leaves syntax errors to the parser. Errors: `input/over-limit`, `json/too-deep`. */
+export function checkJsonText(text: string, budget: Budget, depthMax = DOCUMENT_DEPTH_MAX): void {
+  new JsonCounter(budget).text(text, 0, depthMax);
+}
+
+/**
+ * Counts a value as if it were written out, so a shared reference counts each time it occurs.
+ * Errors: `input/over-limit`, `json/too-deep`.
+ */
+export function checkJsonValue(value: unknown, budget: Budget): void {
+  new JsonCounter(budget).value(value, '', 0);
+}
+
+/**
+ * Parses JSON from a string of a document that was counted on arrival, or that is already stored.
+ * @returns undefined if the text is not JSON.
+ * @throws `json/too-deep`
+ */
+export function parseNestedJson(text: string, what: string, depthMax = DOCUMENT_DEPTH_MAX): unknown {
+  refuseDeepText(text, what, depthMax);
+  return tryParse(text);
+}
+
+function tryParse(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}
+
+class JsonCounter {
+  private readonly names = new Set<string>();
+
+  constructor(private readonly budget: Budget) {}
+
+  value(value: unknown, name: string, depth: number): void {
+    const { budget } = this;
+    budget.spend('values');
+    if (typeof value === 'string') {
+      budget.spend('characters', value.length);
+      if (JSON_START.test(value) && !PASTED.test(name)) this.text(value.trimStart(), 1);
+    }
+    if (typeof value !== 'object' || value === null) return;
+    if (depth >= DOCUMENT_DEPTH_MAX) throw tooDeep(budget.what);
+    budget.spend('containers');
+    if (Array.isArray(value)) {
+      for (const item of value) this.value(item, '', depth + 1);
+      return;
+    }
+    const keys = Object.keys(value);
+    budget.check('fields', keys.length);
+    for (const key of keys) {
+      this.name(key);
+      budget.spend('characters', key.length);
+      this.value((value as Record<string, unknown>)[key], key, depth + 1);
+    }
+  }
+
+  /** A string may only look like JSON, so its depth is left to the code that parses it. */
+  text(text: string, encodings: number, depthMax = Number.POSITIVE_INFINITY): void {
+    const { budget } = this;
+    if (encodings > ENCODINGS_MAX) throw tooDeep(`${budget.what} has JSON in strings that`, ENCODINGS_MAX);
+    const outerFields: number[] = [];
+    let fields = 0;
+    let name = '';
+    let string: string | undefined;
+    for (let at = 0; at < text.length; at++) {
+      switch (text[at]) {
+        case '"': {
+          // A parser stops at two strings in a row, and at an invalid string, so the rest costs nothing.
+          if (string !== undefined) return;
+          const end = endOfString(text, at);
+          string = text.slice(at + 1, end);
+          if (ESCAPED_JSON_START.test(string) && !PASTED.test(name)) {
+            const decoded = tryParse(text.slice(at, end + 1));
+            if (typeof decoded !== 'string') {
+              budget.spend('values', EXCEPTION_COST);
+              return;
+            }
+            if (JSON_START.test(decoded)) this.text(decoded.trimStart(), encodings + 1);
+          }
+          at = end;
+          break;
+        }
+        case ':':
+          if (string === undefined) return;
+          name = string;
+          string = undefined;
+          this.name(name);
+          budget.check('fields', ++fields);
+          break;
+        case '[':
+        case '{':
+          if (outerFields.push(fields) > depthMax) throw tooDeep(budget.what, depthMax);
+          fields = 0;
+          name = '';
+          budget.spend('containers');
+          budget.spend('values');
+          break;
+        case ',':
+          name = '';
+          string = undefined;
+          budget.spend('values');
+          break;
+        case ']':
+        case '}':
+          fields = outerFields.pop() ?? 0;
+      }
+      // The first value has ended. Text such as "[1] Smith, J., …" is not JSON beyond it.
+      if (outerFields.length === 0 && text.charCodeAt(at) > 0x20) return;
+    }
+  }
+
+  private name(name: string): void {
+    this.budget.check('nameLength', name.length);
+    if (this.names.has(name)) return;
+    this.names.add(name);
+    this.budget.spend('names');
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * The limits on what users send (docs/LIMITS.md, decision 060). A reader counts its input against a `Budget` before it does
+ * the work. The limits are counts, not times, so a slow machine accepts the same inputs as a fast one.
+ */
+import { defineErrors } from '../errors.js';
+
+export const inputErrors = defineErrors('input', {
+  'over-limit': {
+    kind: 'too-large',
+    say: '{what} exceeds the limit of {max} {unit} ({limit}).',
+    mend: '{remedy}',
+  },
+  'over-share': {
+    kind: 'too-many',
+    say: 'Your requests exceed your share of this node: {reason}.',
+    mend: 'Wait for your earlier requests to finish, and send fewer at a time.',
+  },
+  'low-memory': {
+    kind: 'too-many',
+    say: 'Large requests are refused while more than {percent}% of the heap of this node is in use.',
+    mend: 'Try again in a minute.',
+  },
+});
+
+export const UNITS = {
+  bytes: 'bytes',
+  characters: 'characters',
+  values: 'values',
+  containers: 'lists and objects',
+  fields: 'fields in one object',
+  names: 'different field names',
+  nameLength: 'characters in one name',
+  tokens: 'YAML tokens',
+  aliases: 'YAML anchors and aliases',
+  steps: 'steps, including those of subworkflows',
+  entries: 'entries',
+  headerBytes: 'bytes of extended headers and special entries',
+  items: 'items in one list of a new history',
+  addedItems: 'items in one list of any other import',
+  cells: 'cells',
+  cellLength: 'characters in one cell',
+  operations: 'row operations',
+  collections: 'nested collections',
+  instructions: 'instructions of compiled regular expressions',
+  depth: 'levels of XML elements',
+  attributes: 'attributes of one XML element',
+} as const;
+export type Unit = keyof typeof UNITS;
+
+const MiB = 2 ** 20;
+/** V8 is slow with very wide objects, with many object layouts, and with long names, which it hashes only by length. */
+const OBJECTS = { fields: 50_000, names: 100_000, nameLength: 4096 };
+
+export const INPUT_LIMITS = {
+  request: {
+    max: { bytes: 16 * MiB, values: 1_000_000, containers: 200_000, ...OBJECTS },
+    remedy: 'Split it into several requests, and upload data as files.',
+  },
+  anonymous: {
+    max: { bytes: MiB, values: 20_000, nameLength: OBJECTS.nameLength },
+    remedy: 'Sign in to send larger requests.',
+  },
+  workflow: {
+    max: { bytes: 16 * MiB, characters: 16 * MiB, values: 300_000, steps: 3000, ...OBJECTS, fields: 10_000 },
+    remedy: 'Split the workflow. An alias or a subworkflow counts each time it is used.',
+  },
+  yaml: {
+    max: { characters: 2 * MiB, tokens: 200_000, aliases: 2000, values: 100_000 },
+    remedy: 'Send it as JSON, which has higher limits. An alias counts as everything that it stands for.',
+  },
+  archive: {
+    max: { entries: 500_000, nameLength: 4096, headerBytes: 256 * MiB },
+    remedy: 'Pack fewer files, with shorter paths, into each archive.',
+  },
+  import: {
+    max: { bytes: 256 * MiB, values: 12_000_000, containers: 2_500_000, items: 100_000, addedItems: 10_000 },
+    remedy: 'Export and import the data in several parts.',
+  },
+  importItem: {
+    max: { bytes: 32 * MiB, values: 1_000_000, containers: 200_000, ...OBJECTS },
+    remedy: 'Leave that dataset, collection or job out of the export.',
+  },
+  workbook: {
+    max: { bytes: 32 * MiB, cells: 600_000, characters: 32 * MiB, cellLength: 32_767, depth: 64, attributes: 256 },
+    remedy: 'Remove the columns that are not needed, or split the sheet.',
+  },
+  rules: {
+    max: { operations: 2_000_000, characters: 64 * MiB, cellLength: 16_000, collections: 60_000 },
+    remedy: 'Use fewer rules or shorter columns, or split the collection.',
+  },
+  patterns: {
+    max: { instructions: 50_000 },
+    remedy: 'Use fewer regular expressions, or smaller counts in their repetitions.',
+  },
+} as const satisfies Record<string, Limits>;
+export type InputKind = keyof typeof INPUT_LIMITS;
+
+interface Limits {
+  max: Partial<Record<Unit, number>>;
+  remedy: string;
+}
+
+/** What one input has used of its limits. Its methods throw `input/over-limit`. */
+export class Budget {
+  private readonly limits: Limits;
+  private readonly spent: Partial<Record<Unit, number>> = {};
+
+  /** `what` names the input at the start of an error message. `parent` is also charged for what this budget spends. */
+  constructor(
+    private readonly kind: InputKind,
+    readonly what: string,
+    private readonly parent?: Budget,
+  ) {
+    this.limits = INPUT_LIMITS[kind];
+  }
+
+  /** Adds to a running total. */
+  spend(unit: Unit, count = 1): void {
+    const total = (this.spent[unit] ?? 0) + count;
+    this.spent[unit] = total;
+    this.check(unit, total);
+    this.parent?.spend(unit, count);
+  }
+
+  /** Checks a single measurement, such as the length of one name. */
+  check(unit: Unit, count: number): void {
+    const max = this.limits.max[unit];
+    if (max === undefined || count <= max) return;
+    throw inputErrors('over-limit', {
+      what: this.what,
+      max: max.toLocaleString('en-US'),
+      unit: UNITS[unit],
+      limit: `${this.kind}.${unit}`,
+      remedy: this.limits.remedy,
+    });
+  }
+}

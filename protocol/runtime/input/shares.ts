@@ -1,0 +1,151 @@
+/**
+ * Divides the main thread and the heap among callers (decision 060). The limits bound one request; a share bounds what a
+ * caller's requests take together.
+ *
+ * Time: a caller's work starts one piece at a time. After a quantum, her next piece waits for the event loop. If other callers
+ * are active, it also waits for as long as her work took, because their requests need many turns of the loop.
+ * Memory: work that holds a large input takes one of the caller's few slots until its request ends.
+ */
+import { getHeapStatistics } from 'node:v8';
+import { type Clock, nextTurn, sleep } from '../clock.js';
+import { startDeadline } from '../waiting/deadline.js';
+import { Limit } from '../waiting/limit.js';
+import { inputErrors } from './limits.js';
+
+/** A request that needs both kinds takes `body` first. */
+const SLOTS = { body: 2, document: 1 } as const;
+export type SlotKind = keyof typeof SLOTS;
+
+const QUANTUM_MS = 50;
+const PAUSE_MAX_MS = 1000;
+/** A caller counts as active for this long after her last request. */
+const ACTIVE_MS = 1000;
+export const WAITING_MAX = 1000;
+/** An earlier import of the same user may have gigabytes to read. */
+export const WAIT_MAX_MS = 600_000;
+const HEAP_PERCENT_MAX = 80;
+
+/** One request's access to its caller's share. Errors: `input/over-share`, `input/low-memory`. */
+export interface Share {
+  /** Waits for the caller's turn. She is charged for the code that follows, up to its next wait for I/O or a timer. */
+  turn(): Promise<void>;
+  /** Waits for a slot, and keeps it until the request ends. */
+  reserve(kind: SlotKind): Promise<void>;
+}
+
+/** For work that does not belong to a request. */
+export const UNSHARED: Share = { turn: async () => {}, reserve: async () => {} };
+
+export interface SharesDeps {
+  clock: Clock;
+  heapPercent?: () => number;
+}
+
+interface CallerState {
+  name: string;
+  /** Open requests and unfinished turns. The state is dropped when none is left. */
+  references: number;
+  /** Time used in the current turn of the event loop. */
+  usedMs: number;
+  queues: Record<SlotKind | 'turn', Limit>;
+}
+
+export class Shares {
+  private readonly callers = new Map<string, CallerState>();
+  /** The last two different callers, which is enough to tell whether anybody else is active. */
+  private latest = { name: '', at: Number.NEGATIVE_INFINITY };
+  private previous = this.latest;
+
+  constructor(private readonly deps: SharesDeps) {}
+
+  /** Begins a request. After `close`, its waits are rejected, so that abandoned work stops. */
+  open(name: string): Share & { close(): void } {
+    const caller = this.callers.get(name) ?? newCaller(name);
+    this.callers.set(name, caller);
+    caller.references += 1;
+    if (this.latest.name !== name) this.previous = this.latest;
+    this.latest = { name, at: this.deps.clock.monotonic() };
+    const held = new Set<SlotKind>();
+    let isClosed = false;
+    const enter = async (kind: SlotKind | 'turn') => {
+      const queue = caller.queues[kind];
+      await (queue.taken === 0 ? queue.enter() : this.waitFor(queue));
+      const needsMemory = kind !== 'turn' || held.size > 0;
+      const isMemoryLow = needsMemory && (this.deps.heapPercent ?? heapPercent)() > HEAP_PERCENT_MAX;
+      if (isClosed || isMemoryLow) queue.leave();
+      if (isClosed) throw inputErrors('over-share', { reason: 'the connection closed while the request waited' });
+      if (isMemoryLow) throw inputErrors('low-memory', { percent: HEAP_PERCENT_MAX });
+      if (kind === 'turn') void this.charge(caller);
+      else held.add(kind);
+    };
+    return {
+      turn: () => enter('turn'),
+      reserve: async (kind) => (held.has(kind) ? undefined : enter(kind)),
+      close: () => {
+        if (isClosed) return;
+        isClosed = true;
+        for (const kind of held) caller.queues[kind].leave();
+        this.release(caller);
+      },
+    };
+  }
+
+  private async waitFor(queue: Limit): Promise<void> {
+    const { signal, cancel } = startDeadline(this.deps.clock, WAIT_MAX_MS);
+    try {
+      await queue.enter(signal);
+    } catch (error) {
+      if (!signal.aborted) throw error;
+      throw inputErrors('over-share', { reason: `a request waited for ${WAIT_MAX_MS / 60_000} minutes` });
+    } finally {
+      cancel();
+    }
+  }
+
+  private async charge(caller: CallerState): Promise<void> {
+    const { clock } = this.deps;
+    const start = clock.monotonic();
+    caller.references += 1;
+    // A tick that a microtask requests runs when no microtask is left, which is when the work has begun to wait.
+    await new Promise((resolve) => process.nextTick(resolve));
+    const usedMs = caller.usedMs + clock.monotonic() - start;
+    caller.usedMs = usedMs;
+    const isOver = usedMs >= QUANTUM_MS;
+    if (!isOver) caller.queues.turn.leave();
+    await nextTurn();
+    caller.usedMs = 0;
+    if (isOver) {
+      // A request that arrived meanwhile needs one turn to be accepted and another to be read.
+      await nextTurn();
+      await nextTurn();
+      const other = this.latest.name === caller.name ? this.previous : this.latest;
+      if (other.at > start - ACTIVE_MS) await sleep(clock, Math.min(usedMs, PAUSE_MAX_MS));
+      caller.queues.turn.leave();
+    }
+    this.release(caller);
+  }
+
+  private release(caller: CallerState): void {
+    caller.references -= 1;
+    if (caller.references === 0) this.callers.delete(caller.name);
+  }
+}
+
+const QUEUE = {
+  max: WAITING_MAX,
+  full: () => inputErrors('over-share', { reason: `${WAITING_MAX} of them are already waiting` }),
+};
+
+function newCaller(name: string): CallerState {
+  const queues = {
+    turn: new Limit(1, QUEUE),
+    body: new Limit(SLOTS.body, QUEUE),
+    document: new Limit(SLOTS.document, QUEUE),
+  };
+  return { name, references: 0, usedMs: 0, queues };
+}
+
+function heapPercent(): number {
+  const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics();
+  return (100 * used) / limit;
+}
