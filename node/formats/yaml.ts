@@ -59,9 +59,11 @@ export function stringifyUserYaml(value: object): string {
 }
 
 function* tokensOf(text: string, budget: Budget): Generator<CST.Token> {
+  // Lexing is the cheapest stage, so the whole text is counted before any of it is parsed.
+  const lexemes: string[] = [];
+  for (const lexeme of new Lexer().lex(text)) budget.check('tokens', lexemes.push(lexeme));
   const parser = new Parser();
-  for (const lexeme of new Lexer().lex(text)) {
-    budget.spend('tokens');
+  for (const lexeme of lexemes) {
     yield* parser.next(lexeme);
     // The parser has its own stack, but the composer recurses. The document and the innermost value are on the stack too.
     if (parser.stack.length > DOCUMENT_DEPTH_MAX + 2) throw tooDeep(budget.what);

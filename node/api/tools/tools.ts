@@ -257,7 +257,7 @@ export function splitToolPath(path: string): { id: string; part: string | undefi
 }
 
 function toolPath(request: FastifyRequest): string {
-  return (request.params as { '*': string })['*'].replace(/\/+$/, '');
+  return (request.params as { '*': string })['*'].replace(/(?<!\/)\/+$/, '');
 }
 
 /** Browsers keep it for a day, and ask then whether it is still the same. */
@@ -304,7 +304,7 @@ function inputsOf(fields: Record<string, unknown>): JsonObject {
   const inner = parse(inputsSchema, jsonField(fields.inputs ?? {}, 'inputs'));
   const beside: Record<string, unknown> = {};
   for (const [name, value] of Object.entries(fields)) {
-    if (/^(files_\d+\|.+|.+\|.+)$/.test(name)) beside[name] = jsonField(value, name);
+    if (name.slice(1, -1).includes('|')) beside[name] = jsonField(value, name);
   }
   return { ...parse(inputsSchema, beside), ...inner } as JsonObject;
 }

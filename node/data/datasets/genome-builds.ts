@@ -115,7 +115,8 @@ export function lengthsPath(view: AccountView, key: string, blobs: Pick<BlobStor
 export function chromosomesIn(text: string): Chromosome[] {
   const found: Chromosome[] = [];
   for (const line of text.split('\n')) {
-    const [, chrom = '', length = ''] = /^\s*(\S.*?)\s+(\d{1,15})\s*$/.exec(line.slice(0, 2 * NAME_CHARS_MAX)) ?? [];
+    const [, chrom = '', length = ''] =
+      /^\s*(\S.*?)(?<=\S)\s+(\d{1,15})\s*$/.exec(line.slice(0, 2 * NAME_CHARS_MAX)) ?? [];
     // Names stand in pages of many programs.
     if (chrom === '' || chrom.length > NAME_CHARS_MAX || /[<>&"']/.test(chrom)) continue;
     if (found.length >= CHROMOSOMES_MAX) throw datasetErrors('too-many-chromosomes', { max: CHROMOSOMES_MAX });

@@ -23,7 +23,7 @@ const COLUMNS_MAX = 250;
 const COLUMN_NAME_CHARS = 100;
 
 const WHOLE = /^\s*[+-]?\d+\s*$/;
-const DECIMAL = /^\s*(?:[+-]?(?:(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)|na)\s*$/i;
+const DECIMAL = /^\s*(?:[+-]?(?:(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)|na)\s*$/i;
 /** From the narrowest: a column has the widest type of its fields. */
 const WIDTHS: readonly ColumnType[] = ['int', 'float', 'list', 'str'];
 

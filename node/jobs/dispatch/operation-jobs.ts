@@ -52,7 +52,7 @@ export class OperationJobs {
         await this.operator.perform(item.account, item.job, item.attempt + 1, [queue.forget(item.job)]);
         keeper.forget(item);
       } catch (error) {
-        if (isDomainError(error, 'operations/impossible')) {
+        if (isDomainError(error, 'operations/impossible') || isDomainError(error, 'input/over-limit')) {
           await dispatcher.endWithout(item, 'error', describeError(error));
           return;
         }

@@ -7,7 +7,7 @@ import { defineErrors } from '../errors.js';
 export const inputErrors = defineErrors('input', {
   'over-limit': {
     kind: 'too-large',
-    say: '{what} exceeds the limit of {max} {unit} ({limit}).',
+    say: '{what} exceeds the limit of {max} ({limit}).',
     mend: '{remedy}',
   },
   'over-share': {
@@ -22,7 +22,7 @@ export const inputErrors = defineErrors('input', {
   },
 });
 
-export const UNITS = {
+const UNITS = {
   bytes: 'bytes',
   characters: 'characters',
   values: 'values',
@@ -100,6 +100,13 @@ interface Limits {
   remedy: string;
 }
 
+export function describeLimit(unit: Unit, max: number): string {
+  const name = UNITS[unit];
+  return name.startsWith('bytes')
+    ? name.replace('bytes', `${max / MiB} MiB`)
+    : `${max.toLocaleString('en-US')} ${name}`;
+}
+
 /** What one input has used of its limits. Its methods throw `input/over-limit`. */
 export class Budget {
   private readonly limits: Limits;
@@ -128,8 +135,7 @@ export class Budget {
     if (max === undefined || count <= max) return;
     throw inputErrors('over-limit', {
       what: this.what,
-      max: max.toLocaleString('en-US'),
-      unit: UNITS[unit],
+      max: describeLimit(unit, max),
       limit: `${this.kind}.${unit}`,
       remedy: this.limits.remedy,
     });

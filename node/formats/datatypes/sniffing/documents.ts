@@ -98,7 +98,7 @@ export function isYaml(sample: Sample): boolean {
   const start = sample.text.slice(0, YAML_CHARS).trim();
   const text = isLarge ? start.slice(0, Math.max(start.lastIndexOf('\n'), 0)) : sample.text;
   // What neither lists nor maps anything needs no parser.
-  if (!/^\s*(?:-(?:\s|$)|[[{?])|:(?:\s|$)/m.test(text)) return false;
+  if (!/^[ \t\ufeff]*(?:-(?:\s|$)|[[{?])|:(?:\s|$)/m.test(text)) return false;
   try {
     const document = parseDocument(text, YAML_OPTIONS);
     const items = (document.contents as { items?: unknown[] } | null)?.items;

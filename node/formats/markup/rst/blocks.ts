@@ -241,7 +241,7 @@ class Parser {
       .map((one) => one.trim())
       .join('\n');
     if (!text.endsWith('::')) return { used, found: [{ kind: 'paragraph', text }] };
-    const shown = text === '::' ? '' : text.replace(/\s*::$/, /\s::$/.test(text) ? '' : ':');
+    const shown = text === '::' ? '' : text.replace(/(?<!\s)\s*::$/, /\s::$/.test(text) ? '' : ':');
     const found: Block[] = shown === '' ? [] : [{ kind: 'paragraph', text: shown }];
     const blanks = countWhile(lines, at + used, (one) => one.trim() === '');
     const from = at + used + blanks;

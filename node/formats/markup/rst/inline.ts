@@ -107,7 +107,7 @@ class Scanner {
       return true;
     }
     this.at += ending.length;
-    const embedded = /^([\s\S]*?)\s*<([^<>]+)>$/.exec(shown);
+    const embedded = /^([\s\S]*?)(?<!\s)\s*<([^<>]+)>$/.exec(shown);
     const label = (embedded?.[1] || embedded?.[2]) ?? shown;
     const target = embedded?.[2] ?? this.references.targets.get(nameOf(shown));
     this.html += anchor(this.resolved(target), escapeHtml(label.replace(/\s+/g, ' ')));
@@ -157,7 +157,7 @@ class Scanner {
   /** An address, an e-mail address, `name_`, or just a word. */
   private word(): boolean {
     URL.lastIndex = this.at;
-    const url = URL.exec(this.text)?.[0].replace(/[.,;:!?'")\]}>*]+$/, '');
+    const url = URL.exec(this.text)?.[0].replace(/(?<![.,;:!?'")\]}>*])[.,;:!?'")\]}>*]+$/, '');
     if (url !== undefined && url.length > 8) {
       this.at += url.length;
       this.html += anchor(url, escapeHtml(url));
