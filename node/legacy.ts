@@ -4,8 +4,12 @@ import { type Content, type ContentFile, mainFile } from '../protocol/account/en
 import type { Draft } from '../protocol/account/entry.js';
 import type { AccountView, HistoryRecord } from '../protocol/account/records.js';
 import type { Clock } from '../protocol/runtime/clock.js';
+import { refuseDeep } from '../protocol/runtime/json-bounds.js';
+import { JSON_DEPTH_MAX } from './api/http/validation.js';
 import { type LevelBase, levelDrafts, levelFrom, type Member } from './data/collections/collection-drafts.js';
 import { historyErrors } from './data/histories/errors.js';
+import { type Into, lazyStoreDrafts } from './data/model-store/import.js';
+import type { ReadStore } from './data/model-store/read.js';
 import { isShared } from './data/sharing/access.js';
 import { type OwnedHistory, Owners, type OwnersDeps } from './data/sharing/owners.js';
 import { freeSlugFor, isSlug, slugsBeside } from './data/sharing/slugs.js';
@@ -70,4 +74,13 @@ export function withIndex<T extends Indexed>(
 
 export function filesOf(output: AdoptedOutput): ContentFile[] {
   return heldIn(output).files;
+}
+
+export function storeDrafts(store: ReadStore, into: Into): Draft[] {
+  return [...lazyStoreDrafts(store, into)];
+}
+
+export function shallow(value: unknown, what = 'The JSON of the request'): unknown {
+  refuseDeep(value, what, JSON_DEPTH_MAX);
+  return value;
 }

@@ -41,6 +41,8 @@ type Fail = (message: string, offset: number | undefined) => never;
 export function parseUserYaml(text: string, what: string): unknown {
   const budget = new Budget('yaml', what);
   budget.check('characters', text.length);
+  // A block of text is a single token, but the library handles each of its lines.
+  for (let at = text.indexOf('\n'); at >= 0; at = text.indexOf('\n', at + 1)) budget.spend('lines');
   const fail: Fail = (message, offset = 0) => {
     const lines = text.slice(0, offset).split('\n');
     throw new SyntaxError(`${message} at line ${lines.length}, column ${(lines.at(-1)?.length ?? 0) + 1}`);

@@ -36,6 +36,14 @@ export class Slices {
     }
   }
 
+  /** Runs a generator that yields after each step, and returns its result. */
+  async run<T>(work: Generator<void, T>): Promise<T> {
+    for (let next = work.next(); ; next = work.next()) {
+      if (next.done) return next.value;
+      if (this.isDue()) await this.pause();
+    }
+  }
+
   /** A stable merge sort. It gives the order that `Array.prototype.sort` gives. */
   async sorted<T>(items: readonly T[], compare: (a: T, b: T) => number): Promise<T[]> {
     let runs: T[][] = [];

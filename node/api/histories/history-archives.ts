@@ -3,11 +3,13 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
 import { historyErrors } from '../../data/histories/errors.js';
-import { historyMembers } from '../../data/model-store/export.js';
+import { historyMemberSteps } from '../../data/model-store/export.js';
 import { exportName, type Wanted, wantedBy } from '../../data/model-store/exports.js';
 import { requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
+import { shareOf } from '../http/request-share.js';
 import { entityIdParam, flag, parse } from '../http/validation.js';
 import { type InvocationArchiveUses, sendInvocation } from '../workflows/invocation-archives.js';
 import { sendCollection } from './archives.js';
@@ -106,6 +108,8 @@ function exportOf(history: string, asked: z.output<typeof exportBody>): object {
   };
 }
 
+const SMALL_HISTORY_ITEMS = 1000;
+
 async function send(
   deps: Pick<ApiDeps, InvocationArchiveUses>,
   request: FastifyRequest,
@@ -118,8 +122,12 @@ async function send(
   if (wanted.of === 'invocation') return sendInvocation(deps, reply, view, wanted);
   if (wanted.of === 'item') return sendItem(deps, reply, view, wanted);
   const history = histories.own(view, wanted.history);
+  // The lists of the archive stay in memory until they are sent.
+  if (view.nextHid(history.id) > SMALL_HISTORY_ITEMS) await shareOf(request).reserve('export');
   const items = (await datasets.allItems(view, history.id)).sort((a, b) => a.hid - b.hid);
-  const members = historyMembers(view, history, items, (id) => datasets.get(view, id), wanted);
+  const members = await new Slices('exporting a history').run(
+    historyMemberSteps(view, history, items, (id) => datasets.get(view, id), wanted),
+  );
   const { name, annotation } = history;
   const description = annotation || `The Galaxy history "${name}" with its datasets`;
   return sendArchive(deps, reply, view, { name, description, format: wanted.format, members });

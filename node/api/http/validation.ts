@@ -1,6 +1,5 @@
 /** What comes in, checked once at the edge. The message names the parameter, as Galaxy's do. */
 import { z } from 'zod';
-import { refuseDeep } from '../../../protocol/runtime/json-bounds.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { check, type Problem } from '../../../protocol/runtime/text/schema-words.js';
 import { apiErrors } from './errors.js';
@@ -66,15 +65,6 @@ export const texts = z
 
 /** Less than an entry of the log may be: there is something around it. */
 export const JSON_DEPTH_MAX = 64;
-
-/**
- * What schemas may be asked about: they follow a value as deep as it goes, and one of nothing but brackets would end the
- * stack. Errors: `json/too-deep`.
- */
-export function shallow(value: unknown, what = 'The JSON of the request'): unknown {
-  refuseDeep(value, what, JSON_DEPTH_MAX);
-  return value;
-}
 
 function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
   let at = value;

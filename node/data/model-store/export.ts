@@ -34,14 +34,20 @@ export interface RunLines {
   invocation(has: (id: string) => boolean): JsonObject;
 }
 
-export function historyMembers(
+export function historyMembers(...given: Parameters<typeof historyMemberSteps>): StoreMember[] {
+  const steps = historyMemberSteps(...given);
+  for (let next = steps.next(); ; next = steps.next()) if (next.done) return next.value;
+}
+
+/** Yields after each item, for `Slices.run`. */
+export function* historyMemberSteps(
   view: AccountView,
   history: HistoryRecord,
   items: readonly ItemFacts[],
   facts: (id: string) => DatasetFacts,
   { includeFiles, includeDeleted, includeHidden }: ExportOptions,
   run?: RunLines,
-): StoreMember[] {
+): Generator<void, StoreMember[]> {
   const shown = (item: ItemFacts) => (includeDeleted || !item.deleted) && (includeHidden || item.visible);
   const collections = items.flatMap((item) => (item.kind === 'collection' && shown(item) ? [item.record] : []));
   // What stands in a collection goes with it, though it is hidden.
@@ -50,7 +56,7 @@ export function historyMembers(
   const known = new Set(own.map(({ id }) => id));
   const datasets = [...own, ...Array.from(inside, (id) => facts(id)).filter(({ id }) => !known.has(id))];
   const files: StoreMember[] = [];
-  const datasetLines = datasets.map((one) => {
+  const datasetList = yield* listMember(FILES.datasets, datasets, (one) => {
     const places = includeFiles ? filesOf(one) : [];
     files.push(...places);
     return datasetLine(one, places);
@@ -66,19 +72,23 @@ export function historyMembers(
   return [
     member(FILES.version, { galaxy_export_version: EXPORT_VERSION }),
     member(FILES.history, historyLine(view, history, { includeDeleted, includeHidden })),
-    member(FILES.datasets, datasetLines),
-    member(
-      FILES.collections,
-      collections.map((record) => collectionLine(view, record)),
-    ),
-    member(
-      FILES.jobs,
-      Array.from(jobs.values(), (job) => jobLine(job, there)),
-    ),
+    datasetList,
+    yield* listMember(FILES.collections, collections, (record) => collectionLine(view, record)),
+    yield* listMember(FILES.jobs, jobs.values(), (job) => jobLine(job, there)),
     member(FILES.implicit, run?.implicit ?? []),
     ...(run ? [member(FILES.invocations, [run.invocation((id) => there.has(id))])] : []),
     ...files,
   ];
+}
+
+function* listMember<T>(path: string, items: Iterable<T>, line: (item: T) => JsonObject): Generator<void, StoreMember> {
+  const lines: Buffer[] = [];
+  for (const item of items) {
+    lines.push(Buffer.from(`${lines.length > 0 ? ',' : ''}${JSON.stringify(line(item))}`));
+    yield;
+  }
+  const text = Buffer.concat([Buffer.from('['), ...lines, Buffer.from(']')]);
+  return { path, size: text.length, text };
 }
 
 function storeTime(milliseconds: number): string {

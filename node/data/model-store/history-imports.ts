@@ -6,7 +6,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { type ChangeWriter, writerOf } from '../bulk/changes.js';
 import { own, requireMutable } from '../histories/mutable.js';
 import { withDefaultAccess } from '../sharing/restrictions.js';
-import { type Discarded, type ItemDrafts, itemDrafts, storeDrafts } from './import.js';
+import { type Discarded, type ItemDrafts, itemDrafts, lazyStoreDrafts } from './import.js';
 import { importJob } from './import-job.js';
 import type { ReadStore } from './read.js';
 
@@ -32,11 +32,13 @@ export class HistoryImports {
     const view = await writerOf(this.deps).write(account, {
       name: 'importing a history',
       makes: { kind: 'history', id },
-      steps: (before) =>
-        [
-          ...storeDrafts(store, { ...said, history: id, now, nextId: () => ids.next() }),
-          ...importJob(job, id, now, said.node),
-        ].map((draft) => withDefaultAccess(draft, before.get('account', account)?.newAccess)),
+      *steps(before) {
+        const access = before.get('account', account)?.newAccess;
+        for (const draft of lazyStoreDrafts(store, { ...said, history: id, now, nextId: () => ids.next() })) {
+          yield withDefaultAccess(draft, access);
+        }
+        yield* importJob(job, id, now, said.node);
+      },
     });
     return own(view, id);
   }

@@ -14,7 +14,7 @@ import { withFileDrafts } from '../datasets/content-files.js';
 import { lastingUri } from '../datasets/origin-uri.js';
 import { parseTime } from '../histories/query.js';
 import { type CollectionTree, type DatasetAttributes, FILES, type HistoryAttributes } from './attributes.js';
-import { keptJobs } from './kept-jobs.js';
+import { type Importing, type KeptJobs, keptJobs } from './kept-jobs.js';
 import { badArchive, type ReadStore } from './read.js';
 
 /** What becomes of a dataset whose bytes are nowhere: it stays, or is deleted. `force`: of all, whatever bytes there are. */
@@ -44,8 +44,8 @@ export interface ItemDrafts {
   ids: { datasets: ReadonlyMap<string, string>; collections: ReadonlyMap<string, string> };
 }
 
-/** The history and all that is in it. Errors: `histories/bad-archive`. */
-export function storeDrafts(store: ReadStore, into: Into): Draft[] {
+/** The history and all that is in it, made on demand so that it can be written in slices. Errors: `histories/bad-archive`. */
+export function* lazyStoreDrafts(store: ReadStore, into: Into): Generator<Draft> {
   const { history } = store;
   if (history === undefined) throw badArchive(`it has no ${FILES.history}`);
   const { name, annotation, genome_build: genomeBuild } = history;
@@ -57,11 +57,21 @@ export function storeDrafts(store: ReadStore, into: Into): Draft[] {
     ...(genomeBuild ? { genomeBuild: genomeBuild.slice(0, 255) } : {}),
     ...tagsOf(history.tags),
   };
-  return [{ type: 'history.created', payload }, ...itemDrafts(store, into).drafts];
+  yield { type: 'history.created', payload };
+  yield* lazyItemDrafts(store, into);
 }
 
 /** What is in it, for a history that is there. */
 export function itemDrafts(store: ReadStore, into: Into): ItemDrafts {
+  const drafts: Draft[] = [];
+  const lazy = lazyItemDrafts(store, into);
+  for (let next = lazy.next(); ; next = lazy.next()) {
+    if (next.done) return { drafts, ...next.value };
+    drafts.push(next.value);
+  }
+}
+
+function* lazyItemDrafts(store: ReadStore, into: Into): Generator<Draft, Omit<ItemDrafts, 'drafts'>> {
   const { now, nextId, decided } = into;
   const { collections: lists, jobs, files } = store;
   const own = store.datasets.filter((one) => !isOfLibrary(one));
@@ -70,13 +80,14 @@ export function itemDrafts(store: ReadStore, into: Into): ItemDrafts {
   const madeLists = lists.map(({ encoded_id: known }) => decided?.collections.get(String(known)) ?? nextId());
   const ids = { datasets: byKey(own, made), collections: byKey(lists, madeLists) };
   // Lists of jobs count on it that none was made later than its account last changed.
-  const kept = keptJobs(jobs, { ...into, ids, timeOf: (text) => Math.min(now, timeOf(text, now)) });
-  const drafts = [...kept.drafts];
+  const importing: Importing = { ...into, ids, timeOf: (text) => Math.min(now, timeOf(text, now)) };
+  const makers: KeptJobs['makers'] = new Map();
+  for (const job of jobs) yield* keptJobs([job], importing, makers).drafts;
   const folders = extraFolders(files);
   for (const [index, one] of own.entries()) {
     const id = made[index] as string;
     const place = { id, hid: hidOf(one.hid) };
-    drafts.push(...datasetDrafts(one, { files, folders }, place, into, kept.makers.get(id)));
+    yield* datasetDrafts(one, { files, folders }, place, into, makers.get(id));
   }
   for (const [index, one] of lists.entries()) {
     if (!one.collection) continue;
@@ -92,10 +103,11 @@ export function itemDrafts(store: ReadStore, into: Into): ItemDrafts {
       ...tagsOf(one.tags),
     };
     const level = levelOf(one.collection, ids.datasets);
-    drafts.push({ type: 'collection.created', payload }, ...levelDrafts(id, level, base));
-    if (one.deleted) drafts.push({ type: 'collection.updated', payload: { id, deleted: true } });
+    yield { type: 'collection.created', payload };
+    yield* levelDrafts(id, level, base);
+    if (one.deleted) yield { type: 'collection.updated', payload: { id, deleted: true } };
   }
-  return { drafts, datasets: made, collections: madeLists.filter((_, index) => lists[index]?.collection), ids };
+  return { datasets: made, collections: madeLists.filter((_, index) => lists[index]?.collection), ids };
 }
 
 export function isOfLibrary({ model_class: model }: Pick<DatasetAttributes, 'model_class'>): boolean {

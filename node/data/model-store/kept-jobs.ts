@@ -36,8 +36,13 @@ export interface Importing {
   timeOf(text: string | null | undefined): number;
 }
 
-export function keptJobs(jobs: readonly JobAttributes[], into: Importing): KeptJobs {
-  const kept: KeptJobs = { drafts: [], makers: new Map() };
+/** Calls for the same archive share `makers`. */
+export function keptJobs(
+  jobs: readonly JobAttributes[],
+  into: Importing,
+  makers: KeptJobs['makers'] = new Map(),
+): KeptJobs {
+  const kept: KeptJobs = { drafts: [], makers };
   for (const one of jobs) {
     if (!one.tool_id) continue;
     const id = into.decided?.jobs.get(String(one.encoded_id)) ?? into.nextId();

@@ -30,6 +30,7 @@ const UNITS = {
   fields: 'fields in one object',
   names: 'different field names',
   nameLength: 'characters in one name',
+  lines: 'lines',
   tokens: 'YAML tokens',
   aliases: 'YAML anchors and aliases',
   steps: 'steps, including those of subworkflows',
@@ -65,7 +66,7 @@ export const INPUT_LIMITS = {
     remedy: 'Split the workflow. An alias or a subworkflow counts each time it is used.',
   },
   yaml: {
-    max: { characters: 2 * MiB, tokens: 200_000, aliases: 2000, values: 100_000 },
+    max: { characters: 2 * MiB, lines: 100_000, tokens: 200_000, aliases: 2000, values: 100_000 },
     remedy: 'Send it as JSON, which has higher limits. An alias counts as everything that it stands for.',
   },
   archive: {

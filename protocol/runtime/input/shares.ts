@@ -12,8 +12,8 @@ import { startDeadline } from '../waiting/deadline.js';
 import { Limit } from '../waiting/limit.js';
 import { inputErrors } from './limits.js';
 
-/** A request that needs both kinds takes `body` first. */
-const SLOTS = { body: 2, document: 1 } as const;
+/** A request that needs several kinds takes them in this order. */
+const SLOTS = { body: 2, document: 1, export: 2 } as const;
 export type SlotKind = keyof typeof SLOTS;
 
 const QUANTUM_MS = 50;
@@ -141,6 +141,7 @@ function newCaller(name: string): CallerState {
     turn: new Limit(1, QUEUE),
     body: new Limit(SLOTS.body, QUEUE),
     document: new Limit(SLOTS.document, QUEUE),
+    export: new Limit(SLOTS.export, QUEUE),
   };
   return { name, references: 0, usedMs: 0, queues };
 }

@@ -115,6 +115,35 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['prom-client', ['protocol/ops/monitor/metrics.ts']],
   ['@duckdb/*', ['protocol/ops/usage/engine-']],
   ['tar-stream', ['node/formats/archives/tar.ts']],
+  // Users' documents go through the readers that enforce docs/LIMITS.md.
+  ['sax', ['node/data/workbooks/xlsx-parts.ts']],
+  ['seek-bzip', ['node/formats/archives/bzip2.ts']],
+  ['markdown-it', ['node/formats/markup/markdown.ts']],
+  [
+    'yauzl',
+    [
+      'node/formats/archives/zip.ts',
+      'node/data/workbooks/xlsx-parts.ts',
+      'node/formats/datatypes/sniffing/zip-members.ts',
+    ],
+  ],
+  [
+    'yaml',
+    [
+      'node/formats/yaml.ts',
+      // These read a small text and expand no aliases.
+      'node/formats/datatypes/sniffing/documents.ts',
+      'node/toolbox/user-tool/adopted.ts',
+      'node/toolbox/user-tool/yaml-source.ts',
+      // These read administrators' files.
+      'bin/',
+      'node/data/tours/tour.ts',
+      'node/jobs/routing/source.ts',
+      'node/toolbox/shed/tool-list-file.ts',
+      'node/toolbox/wrapper/',
+      'protocol/runtime/config/config.ts',
+    ],
+  ],
   ['diff', ['node/commands/tool-test/line-diff.ts']],
   ['ipaddr.js', ['protocol/runtime/addresses.ts', 'node/remote/reach.ts']],
   ['commander', ['bin/']],
@@ -150,6 +179,50 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   [
     'node:worker_threads',
     ['protocol/runtime/thread', 'node/toolbox/user-tool/isolate', 'node/formats/datatypes/look-main'],
+  ],
+];
+
+/**
+ * Calls whose cost depends on their input without a limit, and the files that may make them. The rule covers the folders that
+ * handle requests. A listed file counts its input first, or reads only what the node or its administrator wrote.
+ */
+const REQUEST_FOLDERS =
+  /^(node\/(api|web|data|formats|workflows|jobs\/(collection-ops|submit|upload)|toolbox\/(parameters|user-tool))|coordinator\/http)\//;
+const UNBOUNDED_CALLS: [use: string, call: RegExp, places: string[]][] = [
+  [
+    'parseUserJson',
+    /\bJSON\.parse\(/,
+    [
+      'node/api/users/favorites.ts',
+      'node/data/bulk/changes.ts',
+      'node/formats/datatypes/remarks.ts',
+      'node/formats/datatypes/sniffing/sample.ts',
+      'node/toolbox/parameters/dataset-validator.ts',
+      'node/workflows/invocations/when.ts',
+      'node/workflows/read.ts',
+      'node/workflows/versions.ts',
+    ],
+  ],
+  [
+    'BoundedPattern',
+    /\bRegExp\(/,
+    ['node/formats/datatypes/sniffing/markup.ts', 'node/toolbox/parameters/parameter-schema.ts'],
+  ],
+  ['check', /\.error\??\.issues\b/, []],
+  [
+    'unpack',
+    /\b(?:(?:gunzip|inflate|inflateRaw|unzip)Sync|create(?:Gunzip|Inflate|InflateRaw|Unzip))\(/,
+    ['node/formats/archives/unpack.ts', 'node/workflows/versions.ts'],
+  ],
+  [
+    'readForm or request.body',
+    /\baddContentTypeParser\b|\brequest\.(?:parts|files?|formData)\(/,
+    [
+      'coordinator/http/server.ts',
+      'node/api/http/bodies.ts',
+      'node/api/http/form-body.ts',
+      'node/api/uploads/uploads.ts',
+    ],
   ],
 ];
 
@@ -322,6 +395,11 @@ describe('dependency rules', () => {
       return places !== undefined && !places.some((place) => i.from.startsWith(place));
     });
     expect(show(wrong)).toEqual([]);
+  });
+
+  it.each(UNBOUNDED_CALLS)('code that handles requests uses %s', (use, call, places) => {
+    const found = files.filter((file) => REQUEST_FOLDERS.test(file) && call.test(textOf(file)));
+    expect(found.sort(), `Use ${use} for input from users (docs/LIMITS.md)`).toEqual(places);
   });
 
   it('time, randomness and process.exit are used only in protocol/runtime and the listed files of bin', () => {

@@ -1,0 +1,92 @@
+import { beforeEach, expect, it } from 'vitest';
+import { nextTurn } from '../../../../protocol/runtime/clock.js';
+import { Shares, WAIT_MAX_MS, WAITING_MAX } from '../../../../protocol/runtime/input/shares.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+
+let clock: ManualClock;
+let shares: Shares;
+let heapPercent: number;
+let workedMs: number;
+let done: string[];
+
+beforeEach(() => {
+  clock = new ManualClock();
+  [heapPercent, workedMs, done] = [0, 0, []];
+  const monotonic = clock.monotonic.bind(clock);
+  clock.monotonic = () => monotonic() + workedMs;
+  shares = new Shares({ clock, heapPercent: () => heapPercent });
+});
+
+async function work(caller: string, ms: number): Promise<void> {
+  const share = shares.open(caller);
+  await share.turn();
+  workedMs += ms;
+  done.push(caller);
+  share.close();
+}
+
+async function settle(): Promise<void> {
+  for (let turn = 0; turn < 10; turn++) await nextTurn();
+}
+
+it('does not slow down a caller who is alone', async () => {
+  await Promise.all([work('ada', 500), work('ada', 500), work('ada', 500)]);
+  expect(done).toHaveLength(3);
+});
+
+it('leaves others as much time as a costly request took', async () => {
+  const [first, second] = [work('ada', 500), work('ada', 500)];
+  await first;
+  await nextTurn();
+  await work('ben', 1);
+  await settle();
+  await clock.advance(499);
+  await work('ben', 1);
+  expect(done).toEqual(['ada', 'ben', 'ben']);
+  await clock.advance(1);
+  await second;
+});
+
+it('lets the event loop turn between many cheap requests', async () => {
+  const all = Promise.all(Array.from({ length: 20 }, () => work('ada', 10)));
+  await nextTurn();
+  expect(done).toHaveLength(5);
+  await all;
+});
+
+it('gives each caller her own slots, and skips a request that was abandoned', async () => {
+  const [first, abandoned] = [shares.open('ada'), shares.open('ada')];
+  await first.reserve('document');
+  const skipped = expect(abandoned.reserve('document')).rejects.toThrow('connection closed');
+  const third = shares
+    .open('ada')
+    .reserve('document')
+    .then(() => done.push('ada'));
+  await shares.open('ben').reserve('document');
+  await settle();
+  expect(done).toEqual([]);
+  abandoned.close();
+  first.close();
+  await Promise.all([skipped, third]);
+});
+
+it('limits how many requests wait, and for how long', async () => {
+  const reserve = () =>
+    shares
+      .open('ada')
+      .reserve('document')
+      .catch((error: Error) => error.message);
+  await reserve();
+  const waiting = Array.from({ length: WAITING_MAX }, reserve);
+  expect(await reserve()).toContain('1000 of them are already waiting');
+  await clock.advance(WAIT_MAX_MS);
+  expect(await waiting.at(-1)).toContain('waited for 10 minutes');
+});
+
+it('refuses only large requests while the heap is nearly full', async () => {
+  heapPercent = 90;
+  await work('ada', 1);
+  await expect(shares.open('ada').reserve('document')).rejects.toMatchObject({ code: 'input/low-memory' });
+  heapPercent = 50;
+  await shares.open('ada').reserve('document');
+});
