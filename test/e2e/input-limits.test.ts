@@ -114,6 +114,7 @@ it.each<[string, number, string, () => ReturnType<typeof post>]>([
   ['an anonymous landing of 15 MB', 413, 'anonymous.bytes', () => landing(5e6, '')],
   ['an anonymous landing of 100 kB', 413, 'anonymous.values', () => landing(33_000, '')],
   ['a landing of a user', 413, 'request.containers', () => landing(5e6, sender)],
+  ['a list in a text', 413, 'request.separators', () => post('/api/tools', { inputs: { input1: ','.repeat(1e7) } })],
   ['JSON in a string', 413, 'request.containers', () => post('/api/tools/fetch', { targets: emptyObjects(1e6) })],
   [
     'JSON in a form',
@@ -172,6 +173,12 @@ it.each([
   }
   expect(pending).toBeGreaterThan(3);
   for (const refusal of await Promise.all(flood)) expect(refusal.err_msg).toContain('limit');
+});
+
+it('shows a deeply nested HTML page as its source', async () => {
+  const content = '<b>'.repeat(60_000) + '</i>'.repeat(60_000);
+  const page = await post('/api/pages', { title: 'Deep', slug: 'deep', content_format: 'html', content });
+  expect(page).toMatchObject({ content: expect.stringContaining('deeper than 256 levels.</p><pre>&lt;b') });
 });
 
 it('reads a sheet of 10,000 samples', async () => {

@@ -1,7 +1,10 @@
 /** Pages as Galaxy's clients read them. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import sanitizeHtml from 'sanitize-html';
 import { type AccountView, lastChange, type PageRevisionRecord } from '../../../protocol/account/records.js';
+import { DOCUMENT_DEPTH_MAX } from '../../../protocol/runtime/json-bounds.js';
+import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import type { Page } from '../../data/pages/pages.js';
 import { inertText } from '../../formats/markup/inert-text.js';
 import { emailHash } from './history.js';
@@ -72,7 +75,21 @@ export function revisionDetails(revision: PageRevisionRecord): RevisionDetails {
 /** The client puts a page of HTML into its own: what could run, or look like a form of the site, is taken out on every way there. */
 function shownText({ format, text = [] }: PageRevisionRecord): string {
   const whole = text.join('');
-  return format === 'html' ? sanitizeHtml(whole, ALLOWED) : whole;
+  return format === 'html' ? sanitized(whole) : whole;
+}
+
+/** The parser searches all open elements for each end tag, so a deeply nested page is shown as its source instead. */
+function sanitized(html: string): string {
+  let depth = 0;
+  const onOpenTag = () => {
+    if (++depth > DOCUMENT_DEPTH_MAX) throw new RangeError('nested too deeply');
+  };
+  try {
+    return sanitizeHtml(html, { ...ALLOWED, onOpenTag, onCloseTag: () => depth-- });
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    return `<p>This page is nested deeper than ${DOCUMENT_DEPTH_MAX} levels.</p><pre>${escapeHtml(html)}</pre>`;
+  }
 }
 
 const ALLOWED: sanitizeHtml.IOptions = {

@@ -5,6 +5,7 @@
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { type AccountView, contentOf, type DatasetRecord, type JobRecord } from '../../../protocol/account/records.js';
+import { Budget, INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
 import { NESTING_MAX, placesIn } from '../../data/collections/places.js';
 import { isObject, readReferences } from '../../toolbox/parameters/data-reference.js';
 import { operationErrors } from './errors.js';
@@ -90,7 +91,8 @@ export class Inputs {
 
   /** Lines of a dataset that `reads` named, without the blanks around them. */
   lines(path: string): string[] {
-    const lines = this.bytesOf(this.needed(path)).split(/\r?\n/);
+    const lines = this.bytesOf(this.needed(path)).split(/\r?\n/, INPUT_LIMITS.rules.max.lines + 1);
+    new Budget('rules', 'The file').check('lines', lines.length);
     if (lines.at(-1) === '') lines.pop();
     return lines.map((line) => line.trim());
   }

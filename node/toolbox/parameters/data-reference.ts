@@ -68,7 +68,7 @@ function fromList(list: JsonValue[], depth: number): ReadReferences {
   for (const item of list) {
     const read = readReferences(item, depth + 1);
     if ('wrong' in read) return read;
-    references.push(...read.references);
+    for (const reference of read.references) references.push(reference);
   }
   return { references };
 }

@@ -7,7 +7,7 @@ import { Budget } from './limits.js';
 
 /** The start of a list, an object, or a string that may hold one. */
 const JSON_START = /^\s*[[{"]/;
-const ESCAPED_JSON_START = /^\s*[[{\\]/;
+const SEPARATOR = /[,;|\n\t]/g;
 /** A failed parse throws, which takes as long as this many values. */
 const EXCEPTION_COST = 100;
 /** These fields hold the content of a dataset, which is stored without being parsed. */
@@ -66,7 +66,7 @@ class JsonCounter {
     budget.spend('values');
     if (typeof value === 'string') {
       budget.spend('characters', value.length);
-      if (JSON_START.test(value) && !PASTED.test(name)) this.text(value.trimStart(), 1);
+      if (!PASTED.test(name)) this.string(value, 0);
     }
     if (typeof value !== 'object' || value === null) return;
     if (depth >= DOCUMENT_DEPTH_MAX) throw tooDeep(budget.what);
@@ -84,8 +84,8 @@ class JsonCounter {
     }
   }
 
-  /** A string may only look like JSON, so its depth is left to the code that parses it. */
-  text(text: string, encodings: number, depthMax = Number.POSITIVE_INFINITY): void {
+  /** A string may only look like JSON, so its depth is left to the code that parses it. Returns where the JSON ends. */
+  text(text: string, encodings: number, depthMax = Number.POSITIVE_INFINITY): number {
     const { budget } = this;
     if (encodings > ENCODINGS_MAX) throw tooDeep(`${budget.what} has JSON in strings that`, ENCODINGS_MAX);
     const outerFields: number[] = [];
@@ -96,22 +96,22 @@ class JsonCounter {
       switch (text[at]) {
         case '"': {
           // A parser stops at two strings in a row, and at an invalid string, so the rest costs nothing.
-          if (string !== undefined) return;
+          if (string !== undefined) return at;
           const end = endOfString(text, at);
           string = text.slice(at + 1, end);
-          if (ESCAPED_JSON_START.test(string) && !PASTED.test(name)) {
-            const decoded = tryParse(text.slice(at, end + 1));
+          if (!PASTED.test(name)) {
+            const decoded = string.includes('\\') ? tryParse(text.slice(at, end + 1)) : string;
             if (typeof decoded !== 'string') {
               budget.spend('values', EXCEPTION_COST);
-              return;
+              return at;
             }
-            if (JSON_START.test(decoded)) this.text(decoded.trimStart(), encodings + 1);
+            this.string(decoded, encodings);
           }
           at = end;
           break;
         }
         case ':':
-          if (string === undefined) return;
+          if (string === undefined) return at;
           name = string;
           string = undefined;
           this.name(name);
@@ -135,8 +135,17 @@ class JsonCounter {
           fields = outerFields.pop() ?? 0;
       }
       // The first value has ended. Text such as "[1] Smith, J., …" is not JSON beyond it.
-      if (outerFields.length === 0 && text.charCodeAt(at) > 0x20) return;
+      if (outerFields.length === 0 && text.charCodeAt(at) > 0x20) return at + 1;
     }
+    return text.length;
+  }
+
+  /** Many parameters are lists in a text, such as `id,id,id`, and splitting one makes a value of each part. */
+  private string(value: string, encodings: number): void {
+    const text = value.trimStart();
+    const end = JSON_START.test(text) ? value.length - text.length + this.text(text, encodings + 1) : 0;
+    SEPARATOR.lastIndex = end;
+    while (SEPARATOR.test(value)) this.budget.spend('separators');
   }
 
   private name(name: string): void {

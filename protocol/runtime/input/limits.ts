@@ -30,6 +30,7 @@ const UNITS = {
   fields: 'fields in one object',
   names: 'different field names',
   nameLength: 'characters in one name',
+  separators: 'commas, line breaks and other separators in texts',
   lines: 'lines',
   tokens: 'YAML tokens',
   aliases: 'YAML anchors and aliases',
@@ -54,15 +55,23 @@ const OBJECTS = { fields: 50_000, names: 100_000, nameLength: 4096 };
 
 export const INPUT_LIMITS = {
   request: {
-    max: { bytes: 16 * MiB, values: 1_000_000, containers: 200_000, ...OBJECTS },
+    max: { bytes: 16 * MiB, values: 1_000_000, containers: 200_000, separators: 500_000, ...OBJECTS },
     remedy: 'Split it into several requests, and upload data as files.',
   },
   anonymous: {
-    max: { bytes: MiB, values: 20_000, nameLength: OBJECTS.nameLength },
+    max: { bytes: MiB, values: 20_000, separators: 50_000, nameLength: OBJECTS.nameLength },
     remedy: 'Sign in to send larger requests.',
   },
   workflow: {
-    max: { bytes: 16 * MiB, characters: 16 * MiB, values: 300_000, steps: 3000, ...OBJECTS, fields: 10_000 },
+    max: {
+      bytes: 16 * MiB,
+      characters: 16 * MiB,
+      values: 300_000,
+      separators: 300_000,
+      steps: 3000,
+      ...OBJECTS,
+      fields: 10_000,
+    },
     remedy: 'Split the workflow. An alias or a subworkflow counts each time it is used.',
   },
   yaml: {
@@ -86,8 +95,8 @@ export const INPUT_LIMITS = {
     remedy: 'Remove the columns that are not needed, or split the sheet.',
   },
   rules: {
-    max: { operations: 2_000_000, characters: 64 * MiB, cellLength: 16_000, collections: 60_000 },
-    remedy: 'Use fewer rules or shorter columns, or split the collection.',
+    max: { operations: 2_000_000, characters: 64 * MiB, cellLength: 16_000, collections: 60_000, lines: 1_000_000 },
+    remedy: 'Use fewer rules, shorter columns or a shorter file, or split the collection.',
   },
   patterns: {
     max: { instructions: 50_000 },

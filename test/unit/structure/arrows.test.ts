@@ -117,6 +117,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
   ['tar-stream', ['node/formats/archives/tar.ts']],
   // Users' documents go through the readers that enforce docs/LIMITS.md.
   ['sax', ['node/data/workbooks/xlsx-parts.ts']],
+  ['sanitize-html', ['node/api/serializers/page.ts']],
   ['seek-bzip', ['node/formats/archives/bzip2.ts']],
   ['markdown-it', ['node/formats/markup/markdown.ts']],
   [
