@@ -3,9 +3,11 @@
  * that Galaxy takes from users: a pattern, a range, a length. They run on the machine that checks the parameters of tools,
  * so a pattern has a number of steps and not the node's time.
  */
+
 import { z } from 'zod';
 import { type SampleSheet, sampleSheet } from '../../../protocol/account/entries.js';
-import { BoundedPattern, checkPatterns, Effort, PatternRefused } from '../../toolbox/cheetah/pattern.js';
+import { BoundedPattern, Effort, PatternRefused } from '../../toolbox/cheetah/pattern.js';
+import { checkPatterns } from '../../toolbox/parameters/pattern-limit.js';
 import { parseValidator } from '../../toolbox/parameters/validator.js';
 import type { XmlElement } from '../../toolbox/wrapper/wrapper-xml.js';
 

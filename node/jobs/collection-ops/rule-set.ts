@@ -5,15 +5,9 @@
 
 import { z } from 'zod';
 import { Budget } from '../../../protocol/runtime/input/limits.js';
-import {
-  BoundedPattern,
-  checkPatterns,
-  Effort,
-  type Found,
-  PatternExhausted,
-  PatternRefused,
-} from '../../toolbox/cheetah/pattern.js';
+import { BoundedPattern, Effort, type Found, PatternExhausted, PatternRefused } from '../../toolbox/cheetah/pattern.js';
 import { Input } from '../../toolbox/cheetah/regex-machine.js';
+import { checkPatterns } from '../../toolbox/parameters/pattern-limit.js';
 import { impossible } from './elements.js';
 
 const column = z.number().int().nonnegative().max(1000);

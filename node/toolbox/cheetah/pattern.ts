@@ -3,7 +3,6 @@
  * filter, `<discover_datasets>`, `<stdio>`. It runs on the interpreter's own machine within a number of steps, because
  * JavaScript's engine holds its thread for as long as an evil pattern likes.
  */
-import { Budget } from '../../../protocol/runtime/input/limits.js';
 import { Fault } from './errors.js';
 import { Input, runRegex } from './regex-machine.js';
 import { type Program, programOf } from './regex-program.js';
@@ -11,8 +10,6 @@ import { FLAGS } from './regex-syntax.js';
 
 /** Preparing this much text for a match costs one step. */
 const CHARS_PER_STEP = 256;
-/** A pattern may fail late in its compilation, so only a few invalid ones are tried. */
-const INVALID_PATTERN_WEIGHT = 1000;
 
 /** Not a pattern, or one that this machine does not have: found when it is compiled. */
 export class PatternRefused extends Error {}
@@ -50,32 +47,6 @@ export class Effort {
 
   /** @deprecated Kept for programs written against 0.1.0. It had no effect there either. */
   fits(): void {}
-}
-
-/**
- * Limits the regular expressions of one user's document together, because twelve characters can compile to 20,000 instructions.
- * They are the texts under the keys `expression` and `pattern`. Errors: `input/over-limit`.
- */
-export function checkPatterns(document: unknown, what: string): void {
-  const budget = new Budget('patterns', what);
-  const visit = (value: unknown, key: string) => {
-    if (typeof value === 'object' && value !== null) {
-      for (const [name, inner] of Object.entries(value)) visit(inner, name);
-    } else if (typeof value === 'string' && (key === 'expression' || key === 'pattern')) {
-      budget.spend('instructions', weightOf(value));
-    }
-  };
-  visit(document, '');
-}
-
-function weightOf(source: string): number {
-  try {
-    return programOf(source, 0).weight;
-  } catch (error) {
-    // The document's own reader reports an invalid pattern, with its place.
-    if (error instanceof Fault) return INVALID_PATTERN_WEIGHT;
-    throw error;
-  }
 }
 
 /** What a search found. `group`: by name or number; empty where there is none. */

@@ -9,8 +9,8 @@ import type { AccountView, UserToolRecord } from '../../../protocol/account/reco
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { uuidOf } from '../../formats/uuid.js';
-import { checkPatterns } from '../cheetah/pattern.js';
 import { toolErrors } from '../errors.js';
+import { checkPatterns } from '../parameters/pattern-limit.js';
 import type { Tool, Toolbox } from '../tool.js';
 
 export interface UserToolsDeps {

@@ -63,7 +63,8 @@ it('a JSON body of 17 MiB gets 413, whether its length was told or not', async (
     expect(await sendAll(url, [...head, length], body)).toEqual({
       status: 413,
       body: {
-        err_msg: 'The request is larger than this node takes: a body has at most 16 MiB; files are uploaded.',
+        err_msg:
+          'The body of the request exceeds the limit of 16 MiB (request.bytes). Split it into several requests, and upload data as files.',
         err_code: 413001,
       },
     });
