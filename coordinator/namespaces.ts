@@ -32,6 +32,8 @@ export const NAMESPACES = {
   drains: 'drains',
   inventories: 'inventories',
   comparisons: 'comparisons',
+  /** `<account>/<PeerId>` → what that node has confirmed of the account's erasure. */
+  erasures: 'erasure.confirmed',
   /** Receipt id → signed receipt. */
   receipts: 'receipts',
 } as const;

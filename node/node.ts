@@ -22,6 +22,7 @@ import type { Part } from '../protocol/runtime/lifecycle.js';
 import type { ApiServer } from './api/server.js';
 import { controlCommands } from './app/control.js';
 import { type NodeCore, type NodeRuntime, openNodeCore, systemRuntime } from './app/core.js';
+import { createErasure } from './app/erasure.js';
 import { createDoors, type DoorsDeps } from './app/http.js';
 import { join } from './app/join-command.js';
 import { watchNode } from './app/metrics.js';
@@ -139,6 +140,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
     drain,
     ...reports,
     takePart,
+    eraseUser: services.erasure.command,
     awayMs,
     url: () => site.listenUrl,
     end: () => shutdown.exitAfterResponse(),
@@ -166,16 +168,12 @@ async function createServices(core: NodeCore, site: Site, disconnect: () => Prom
   const { ledger, replication } = createReplication(core, () => domain.jobs.uploadsLeft);
   // Every service that writes is added below and so stops earlier: its last changes still reach the peers.
   lifecycle.add('network', { stop: disconnect });
-  const domain: Domain = await createDomain({
-    core,
-    ledger,
-    siteUrl: site.siteUrl,
-    isDeletionPaused: () =>
-      isDeletionPaused({ drain: drain.state, isMember: membership.record !== undefined, isAlone: neighbours.isAlone }),
-  });
+  const isPaused = (): boolean =>
+    isDeletionPaused({ drain: drain.state, isMember: membership.record !== undefined, isAlone: neighbours.isAlone });
+  const domain: Domain = await createDomain({ core, ledger, siteUrl: site.siteUrl, isDeletionPaused: isPaused });
   const gate = new DrainGate();
   const drain = await openDrain(core, ledger, site);
-  return { core, domain, ledger, replication, gate, drain };
+  return { core, domain, ledger, replication, gate, drain, erasure: createErasure(core, domain, isPaused) };
 }
 
 /** What commands can do with the data folder of a stopped node. */

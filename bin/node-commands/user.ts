@@ -9,6 +9,7 @@ import { askPassword } from '../cli/prompt.js';
 import { runCommand } from '../cli/run.js';
 import { loadNode } from './load-node.js';
 import { addUserAdminCommands } from './user-admin.js';
+import { addUserEraseCommand } from './user-erase.js';
 
 interface CreatedUser {
   id: string;
@@ -72,6 +73,7 @@ export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptio
     );
 
   addUserAdminCommands(user, (flags, command, args) => beside(optionsOf(flags), command, args));
+  addUserEraseCommand(user, (flags, args) => callControl(optionsOf(flags).folder, 'user-erase', args));
 }
 
 function createdText({ username, created, wasAdmin }: CreatedUser, email: string, admin: boolean): string[] {

@@ -12,6 +12,7 @@ import { Gateway } from '../http/gateway.js';
 import { type HttpDeps, HttpDoor, type HttpOptions } from '../http/server.js';
 import { serveDeletion } from '../peers/deletion.js';
 import { serveDirectory } from '../peers/directory.js';
+import { erasureAnswers } from '../peers/erasure.js';
 import { relayChanges, relayHeartbeats } from '../peers/gossip.js';
 import { serveHandover } from '../peers/handover.js';
 import { serveLobby } from '../peers/lobby.js';
@@ -45,7 +46,7 @@ export interface CoordinatorDoors extends DoorFacts {
 export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   const { core, lifecycle, createDoor = (...given) => new HttpDoor(...given) } = deps;
   const { options, key, log, clock, random, trustedProxies, host, lobby } = core;
-  const { members, directory, registry, homes, sessions, terms, heads, reports, reachability } = core;
+  const { members, directory, registry, homes, sessions, terms, heads, reports, erasures, reachability } = core;
   const network = options.networkName;
 
   const agent = new TunnelAgent({ host, clock }, { streamsPerPeerMax: options['gateway.streamsPerNodeMax'] });
@@ -86,7 +87,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
     { listen: options.listen, trustedProxies },
   );
   const registrations = new Registrations(
-    { host, terms, registry, members, directory, reachability, heads, reports, signer: key, clock, log },
+    { host, terms, registry, members, directory, reachability, heads, reports, erasures, signer: key, clock, log },
     core.live.follow(() => ({
       network,
       versionMin: OLDEST_PEER_VERSION,
@@ -140,7 +141,7 @@ async function serveCalls(core: CoordinatorCore, networkUrl: () => string): Prom
     clock,
     log,
   });
-  await serveDeletion({ host, judges, clock, log });
+  await serveDeletion({ host, judges, calls: erasureAnswers(core), clock, log });
   await serveHandover({ host, drains, homes, directory, registry, clock, log });
   await serveLobby(
     { lobby, host, invitations, members, reachability, clock, log },

@@ -1,6 +1,7 @@
 /** Opens what every service of the coordinator is built on: the store's lineage, the network key, the bucket and the locator. */
 
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
+import { Tombstones } from '../../protocol/erasure/tombstones.js';
 import { parseCidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -67,6 +68,7 @@ export async function openBase(options: CoordinatorOptions, deps: CoreDeps) {
     network,
     lineage,
     store,
+    tombstones: await Tombstones.open(store),
     isFromKey,
     networkKey,
     bucket,

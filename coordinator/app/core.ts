@@ -5,6 +5,7 @@
 
 import type { Scrub } from '../../protocol/blobs/scrub.js';
 import type { Deletion } from '../../protocol/deletion/deletion.js';
+import type { Tombstones } from '../../protocol/erasure/tombstones.js';
 import type { Usage } from '../../protocol/ops/usage/usage.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
@@ -27,6 +28,7 @@ import type { CoordinatorOptions, LiveCoordinatorOptions } from '../options.js';
 import type { ReachabilityCheck } from '../peers/reachability.js';
 import type { MemberSources } from '../peers/sources.js';
 import type { DeletionJudges } from '../repository/deletion-judges.js';
+import type { Erasures } from '../repository/erasures.js';
 import type { Forwarding } from '../repository/forwarding.js';
 import type { Heads } from '../repository/heads.js';
 import type { Rebuild } from '../repository/rebuild.js';
@@ -41,7 +43,13 @@ import {
   createRegisters,
   createSupervision,
 } from './member-services.js';
-import { createMaintenance, createRecovery, createStorage, createUsage } from './repository-services.js';
+import {
+  createErasures,
+  createMaintenance,
+  createRecovery,
+  createStorage,
+  createUsage,
+} from './repository-services.js';
 
 /** Everything that adapters and commands are built on. */
 export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log' | 'clock' | 'random'> {
@@ -79,6 +87,8 @@ export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log'
   judges: DeletionJudges;
   deletion: Deletion;
   scrub: Scrub;
+  tombstones: Tombstones;
+  erasures: Erasures;
   reachability: ReachabilityCheck;
   drains: Drains;
 }
@@ -101,6 +111,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
   const usage = createUsage(base, services, storage);
   const { reminders, sources, rebuild } = createRecovery(base, services, storage);
   const maintenance = createMaintenance(base, services, storage, rebuild);
+  const erasures = createErasures(base, services, { ...storage, ...maintenance, usage });
   const supervision = createSupervision(base, services, storage.repository);
 
   const { live, folder, key, log, clock, random, store, lineage, networkKey, trustedProxies, locate } = base;
@@ -129,5 +140,7 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     rebuild,
     ...maintenance,
     ...supervision,
+    tombstones: base.tombstones,
+    erasures,
   };
 }

@@ -53,6 +53,7 @@ export function createRegisters(base: CoreBase, later: { forwarding(): Forwardin
       clock,
       signer: key,
       counters,
+      isErased: base.tombstones.has,
       withNewLease: (account) => later.forwarding().mark(account, 'lease'),
     }),
   );
@@ -179,6 +180,7 @@ export function createSupervision(base: CoreBase, services: Registers & HomeServ
         directory,
         counters,
         store,
+        isErased: base.tombstones.has,
         queries: new NetworkHolders({ host, repository, clock }),
         signer: key,
         clock,

@@ -3,10 +3,14 @@
 import { Scrub } from '../../protocol/blobs/scrub.js';
 import { Deletion } from '../../protocol/deletion/deletion.js';
 import { DAY_MS } from '../../protocol/deletion/verdict.js';
+import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
+import { Eraser, type ErasureHolder, untouchedCopiesOf } from '../../protocol/erasure/eraser.js';
 import { usageKey } from '../../protocol/ops/usage/rows.js';
 import { Usage } from '../../protocol/ops/usage/usage.js';
+import { NAMESPACES } from '../namespaces.js';
 import { MemberSources } from '../peers/sources.js';
 import { DeletionJudges } from '../repository/deletion-judges.js';
+import { Erasures } from '../repository/erasures.js';
 import { Forwarding } from '../repository/forwarding.js';
 import { Rebuild } from '../repository/rebuild.js';
 import { Reminders } from '../repository/reminders.js';
@@ -48,6 +52,7 @@ export function createStorage(base: CoreBase, services: MemberServices, later: {
         registry,
         forwarding,
         heads,
+        isErased: base.tombstones.has,
         openBlobs,
         bucket,
       },
@@ -80,6 +85,7 @@ export function createUsage(base: CoreBase, { members, terms }: MemberServices, 
         log: () => repository.accounts,
         key: () => usageKey(networkKey.hex),
         storeId: () => terms.storeId,
+        erasures: () => base.tombstones.size,
         nameOf: (peer) => members.get(peer)?.credential.name,
       },
       { keepDays: options['usage.keepDays'], isEager: base.followsUsage ?? false },
@@ -168,4 +174,40 @@ export function createMaintenance(base: CoreBase, services: MemberServices, { re
     ),
   );
   return { reports, judges, deletion, scrub };
+}
+
+/** The services that erase accounts: at the coordinator itself, and throughout the network. */
+export function createErasures(
+  base: CoreBase,
+  { directory, members, registry }: MemberServices,
+  { repository, reports, usage }: { repository: Repository; reports: Reports; usage: Usage },
+): Erasures {
+  const { lifecycle, folder, key, store, tombstones, clock, log: logger } = base;
+  const log = () => repository.accounts;
+  const files = new ErasedFiles({ store, log });
+  const erasures = new Erasures({
+    store,
+    tombstones,
+    files,
+    directory,
+    members,
+    registry,
+    repository,
+    reports,
+    clock,
+    signer: key,
+    untouched: () => untouchedCopiesOf(folder),
+    onProgress: () => eraser.wake(),
+  });
+  const holder: ErasureHolder = {
+    personalKeys: [NAMESPACES.emails, NAMESPACES.usernames],
+    forget: (account) => directory.erase(account),
+    unsharedFiles: (account, after) => erasures.unsharedFiles(account, after),
+    isNeeded: async (blob) => (await log().needs.of(blob)).neededBy.size > 0,
+  };
+  const eraser: Eraser = lifecycle.add(
+    'eraser',
+    new Eraser({ tombstones, files, store, log, blobs: () => repository.blobs, usage, holder, clock, logger }),
+  );
+  return erasures;
 }

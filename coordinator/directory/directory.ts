@@ -11,7 +11,9 @@
  */
 import { z } from 'zod';
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { erasureErrors } from '../../protocol/calls/erasure.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
+import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { Turns } from '../../protocol/runtime/waiting/turns.js';
@@ -63,6 +65,8 @@ export interface DirectoryDeps {
   clock: Clock;
   signer: Signer;
   counters: Counters;
+  /** An erased account is not found, and can be neither claimed nor restored. */
+  isErased?: ((account: string) => boolean) | undefined;
   /** What else goes into the batch that gives an existing account another lease. */
   withNewLease?: (account: string) => StoreOp[];
 }
@@ -294,6 +298,27 @@ export class Directory {
     });
   }
 
+  /** Deletes the rows of an erased account, which frees its address and name. */
+  erase(id: string): Promise<void> {
+    const { store } = this.deps;
+    return this.turns.take(`account/${id}`, async () => {
+      await deleteRows(store, NAMESPACES.keys, {}, (_hash, value) => value.includes(`"${id}"`));
+      const account = parseAccount(await store.get(NAMESPACES.accounts, id));
+      if (account !== undefined) {
+        await store.commit([
+          { ns: NAMESPACES.accounts, key: id, delete: true },
+          { ns: NAMESPACES.emails, key: fold(account.email), delete: true },
+          { ns: NAMESPACES.usernames, key: fold(account.username), delete: true },
+          leftOp(account),
+        ]);
+      }
+      const home = this.home.get(id);
+      if (home !== undefined) this.counts.set(home, (this.counts.get(home) ?? 0) - 1);
+      this.home.delete(id);
+      this.unsure.delete(id);
+    });
+  }
+
   /** The same home under a higher epoch. */
   private async granted(before: Account): Promise<Account> {
     const { number: epoch, op } = this.deps.counters.nextEpoch();
@@ -343,6 +368,7 @@ export class Directory {
   }
 
   private async write(account: Account, ops: readonly StoreOp[], what?: 'new lease'): Promise<void> {
+    if (this.deps.isErased?.(account.account)) throw erasureErrors('erased', { account: account.account });
     // A disk that stays full must not make this list grow with every claim that is tried.
     const [oldest] = this.unsure.keys();
     if (this.unsure.size >= UNSURE_MAX && oldest !== undefined) await this.makeSure(oldest);
@@ -375,6 +401,7 @@ export class Directory {
   }
 
   private async read(account: string): Promise<Account | undefined> {
+    if (this.deps.isErased?.(account)) return undefined;
     return parseAccount(await this.row(NAMESPACES.accounts, account));
   }
 

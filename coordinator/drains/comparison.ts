@@ -30,6 +30,8 @@ export interface ComparisonDeps {
   settled: (signal: AbortSignal) => Promise<void>;
   /** Pages of all leavers that are compared at the same time. */
   pages: Limit;
+  /** An erased account needs no copies, although an older or slower node may still list it. */
+  isErased?: ((account: string) => boolean) | undefined;
   background: Background;
   log: Logger;
 }
@@ -150,12 +152,13 @@ export class Comparison {
     const { record, peer } = this;
     const { round, copies } = record;
     const items = await inventories.page(peer, page);
-    const asked = await questions.ask(items, copies, await this.trusted(signal), signal);
+    const needed = items.filter(({ kind, id }) => kind !== 'account' || !this.deps.isErased?.(id));
+    const asked = await questions.ask(needed, copies, await this.trusted(signal), signal);
     if (asked.wrong.size > 0) {
       for (const [holder, chunk] of asked.wrong) record.wrong[holder] = { ...chunk, round };
       await inventories.save(peer, record);
     }
-    const { unsafe, copiesLeast } = judgeInventory(items, (item) => asked.found.get(item) ?? new Set(), copies);
+    const { unsafe, copiesLeast } = judgeInventory(needed, (item) => asked.found.get(item) ?? new Set(), copies);
     const result: PageResult = {
       round,
       copies,

@@ -54,6 +54,7 @@ export interface DrainsDeps {
   counters: Counters;
   store: Store;
   queries: HolderQueries;
+  isErased?: (account: string) => boolean;
   signer: Signer;
   clock: Clock;
   random: Random;
@@ -324,6 +325,7 @@ export class Drains implements Part {
         isCurrent,
         settled: (signal) => this.settled(signal),
         pages: this.pages,
+        isErased: this.deps.isErased,
         background: this.background,
         log: this.deps.log,
       },

@@ -5,12 +5,14 @@ import type { Verdict } from '../../protocol/deletion/verdict.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
-import { answer, serveCalls } from '../../protocol/wire/rpc.js';
+import { type AnsweredCall, answer, serveCalls } from '../../protocol/wire/rpc.js';
 import type { DeletionJudges } from '../repository/deletion-judges.js';
 
 export async function serveDeletion(deps: {
   host: Pick<Host, 'handle'>;
   judges: Pick<DeletionJudges, 'judgeFor'>;
+  /** Further calls of the same protocol. */
+  calls?: readonly AnsweredCall[];
   clock: Clock;
   log: Logger;
 }): Promise<void> {
@@ -28,7 +30,7 @@ export async function serveDeletion(deps: {
       late,
     };
   });
-  await serveCalls(deps, 'deletion', [mayDelete]);
+  await serveCalls(deps, 'deletion', [mayDelete, ...(deps.calls ?? [])]);
 }
 
 function lateOf(verdict: Verdict): string[] {

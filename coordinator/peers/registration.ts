@@ -34,6 +34,7 @@ import { type Admission, admit } from '../members/admission.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
 import { othersThere } from '../members/versions.js';
+import type { Erasures } from '../repository/erasures.js';
 import type { Heads } from '../repository/heads.js';
 import type { Reports } from '../repository/reports.js';
 import { type Audience, Commands, commandProblem } from './commands.js';
@@ -65,6 +66,7 @@ export interface RegistrationsDeps {
   reachability: ReachabilityCheck;
   heads: Pick<Heads, 'observe'>;
   reports?: Pick<Reports, 'observe'>;
+  erasures?: Pick<Erasures, 'news'>;
   signer: Signer;
   clock: Clock;
   log: Logger;
@@ -306,6 +308,7 @@ export class Registrations {
       repositoryStore: terms.storeId,
       term: terms.term,
       witness: terms.witness(),
+      erasures: this.deps.erasures?.news(),
       time: clock.now(),
       members: version,
     });
@@ -412,8 +415,9 @@ export class Registrations {
     const { clock } = this.deps;
     const [time, monotonic] = [clock.now(), clock.monotonic()];
     const witness = this.deps.terms.news();
+    const erasures = this.deps.erasures?.news();
     for (const line of this.welcomed()) {
-      this.send(line, { kind: 'beat', time, ...(witness === undefined ? {} : { witness }) });
+      this.send(line, { kind: 'beat', time, erasures, ...(witness === undefined ? {} : { witness }) });
       this.urls.checkIfDue(line.peer, monotonic);
     }
     // A line may stay open for longer than a credential lives. One a second, because every member is told of each.

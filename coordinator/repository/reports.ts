@@ -32,16 +32,16 @@ export class Reports {
   /**
    * Who was revoked has no say any more. Who has its receipt left nothing behind, and who never registered has seen nothing
    * of this network. A report speaks only of a member's own accounts: after a loss it counts once the logs that the member holds
-   * for others are back too.
+   * for others are back too. `instead` may give a report that replaces a member's ordinary one.
    */
-  list(): Report[] {
+  list(instead?: (peer: string) => { until: number; storeId: string } | undefined): Report[] {
     const storeId = this.deps.storeId();
     const { doubts } = this.deps;
     const reports: Report[] = doubts?.isUnheard() ? [{ name: 'the coordinator', until: undefined }] : [];
     for (const { peerId, name, state } of this.deps.registry.rows()) {
       if (state === 'revoked' || state === 'drained') continue;
       if (state === 'joined' && !doubts?.isFromBefore(peerId)) continue;
-      const written = this.written.get(peerId);
+      const written = instead?.(peerId) ?? this.written.get(peerId);
       const counts = written?.storeId === storeId && !doubts?.awaitsLogsOf(peerId);
       reports.push({ name, until: counts ? written.until : undefined });
     }

@@ -47,6 +47,7 @@ export interface RepositoryDeps {
   forwarding?: Pick<Forwarding, 'mark'>;
   heads?: Pick<Heads, 'isToldBy'>;
   registry: Pick<Registry, 'get'>;
+  isErased?: ((account: string) => boolean) | undefined;
 }
 
 export interface RepositoryOptions {
@@ -91,6 +92,7 @@ export class Repository implements Part {
         log,
         // Home of nobody: it writes no entry of its own.
         leases: { current: () => undefined },
+        isErased: this.deps.isErased,
         trust: createSegmentTrust({ signer, coordinator: () => signer.peerId }),
         withReceived: (key, node) => {
           // A copy of the home's folder writes under the home's lease as well, and the home has none of that.
@@ -170,7 +172,9 @@ export class Repository implements Part {
       mayCompare: (peer) =>
         registry.get(peer)?.record.state === 'draining' ? this.refusal(peer) : 'it is not leaving the network',
       mayPush: (peer) => this.refusal(peer),
-      mayStore: async (peer, { account, node }) => whyNotOrigin({ node, pusher: peer }, await directory.byId(account)),
+      // The log drops the entries of an erased account, whoever wrote them.
+      mayStore: async (peer, { account, node }) =>
+        this.deps.isErased?.(account) ? undefined : whyNotOrigin({ node, pusher: peer }, await directory.byId(account)),
     };
   }
 

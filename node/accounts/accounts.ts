@@ -52,6 +52,7 @@ export interface AccountsDeps extends Pick<AdmissionDeps, 'audit' | 'isOwnUser'>
   trust?: () => SessionIssuers;
   /** Whether people may work here without an account of their own. Left out: no. */
   visitors?: Pick<VisitorsDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
+  isErased?: (account: string) => boolean;
   log?: Logger;
   hasher?: Hasher | undefined;
 }
@@ -200,7 +201,7 @@ export class Accounts implements Part {
     whenHere: WhenHere = this.mustBeHere,
   ): Promise<{ session: Session; view: AccountView } | undefined> {
     const session = this.sessions.open(token);
-    if (!session) return undefined;
+    if (!session || this.deps.isErased?.(session.account)) return undefined;
     if (session.visitor) {
       const view = await this.visitors.viewOf(session);
       return view && { session, view };
@@ -330,6 +331,14 @@ export class Accounts implements Part {
     await this.append(account, 'account.purged', { id: account });
   }
 
+  /** Removes an erased account from this node's administrators, roles, groups and quotas. */
+  async erase(account: string): Promise<void> {
+    await this.admins.revoke(account);
+    await this.roles.removeUser(account);
+    await this.quotas.removeUser(account);
+    await this.visitors.signedUp(account);
+  }
+
   /** After a take-over: what the directory knows to be taken back, and the log that came here does not say. */
   async takeBack(
     account: string,
@@ -393,6 +402,16 @@ export class Accounts implements Part {
     if (found === undefined) return undefined;
     const isGone = this.isHome(found.account) && (await this.record(found.account)).deleted;
     return isGone ? undefined : { account: found.account, email: found.email };
+  }
+
+  /** The present address of a user of any node. While the directory is away, only the logs held here can tell it. */
+  async addressOf(account: string): Promise<string | undefined> {
+    try {
+      return (await this.deps.directory.byId(account))?.email;
+    } catch (error) {
+      if (!isDomainError(error)) throw error;
+      return (await this.deps.accountLog.view(account, { inPassing: true })).get('account', account)?.email;
+    }
   }
 
   /** The accounts at home here that can have what is sought. */

@@ -48,6 +48,8 @@ export class HeldLeases implements LeaseSource, Part {
       own: LeaseSource;
       /** Whether accounts without any word of the coordinator are at home here: alone, or made here before joining. */
       isOwn: (account: string) => boolean;
+      /** An erased account has no lease, and is never granted one. */
+      isErased?: (account: string) => boolean;
     },
   ) {}
 
@@ -60,6 +62,7 @@ export class HeldLeases implements LeaseSource, Part {
   }
 
   current(account: string): WriteLease | undefined {
+    if (this.deps.isErased?.(account)) return undefined;
     const lease = this.held.get(account);
     if (lease !== undefined) return lease;
     if (this.gone.has(account) || !this.deps.isOwn(account)) return undefined;
@@ -79,6 +82,7 @@ export class HeldLeases implements LeaseSource, Part {
 
   /** The highest epoch heard of; -1 when none was. */
   knownEpoch(account: string): number {
+    if (this.deps.isErased?.(account)) return Number.POSITIVE_INFINITY;
     return Math.max(
       this.held.get(account)?.epoch ?? -1,
       this.gone.get(account)?.epoch ?? -1,
@@ -170,6 +174,13 @@ export class HeldLeases implements LeaseSource, Part {
     if (known?.epoch !== epoch || known.given === given) return;
     known.given = given;
     await this.deps.store.commit([{ ns: NS_GONE, key: account, value: JSON.stringify(known) }]);
+  }
+
+  async erase(account: string): Promise<void> {
+    this.held.delete(account);
+    this.gone.delete(account);
+    this.emit(account);
+    await this.deps.store.commit([NS_HELD, NS_GONE].map((ns) => ({ ns, key: account, delete: true })));
   }
 
   onChange(listener: (account: string) => void): () => void {

@@ -11,6 +11,7 @@
  */
 
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import type { Directory, DirectoryAccount, PasswordCheck, VerifiedSignIn } from './directory.js';
@@ -21,6 +22,9 @@ const NS = {
   username: 'directory.username',
   key: 'directory.key',
 } as const;
+
+/** The namespaces whose keys are addresses and names. */
+export const NAME_NAMESPACES = [NS.email, NS.username];
 
 interface StoredKey {
   account: string;
@@ -94,6 +98,15 @@ export class LocalDirectory implements Directory {
         ops.push({ ns: NS[kind], key: before[kind].toLowerCase(), delete: true }, name(kind, after));
       }
       await this.deps.store.commit(ops);
+    });
+  }
+
+  /** Deletes the rows of an erased account, which frees its address and name. */
+  erase(account: string): Promise<void> {
+    return this.turns.run(async () => {
+      for (const ns of NAME_NAMESPACES) await deleteRows(this.deps.store, ns, {}, (_name, owner) => owner === account);
+      await deleteRows(this.deps.store, NS.key, {}, (_hash, value) => value.includes(`"${account}"`));
+      await this.deps.store.commit([{ ns: NS.account, key: account, delete: true }]);
     });
   }
 

@@ -79,6 +79,14 @@ export class Quotas {
     this.quotas.delete(id);
   }
 
+  /** The user's own quota goes entirely, because its description holds her address. */
+  async removeUser(account: string): Promise<void> {
+    for (const { id, name, users } of this.quotas.values()) {
+      if (name === ownQuotaName(account)) await this.remove(id);
+      else if (users.includes(account)) await this.change(id, { users: users.filter((user) => user !== account) });
+    }
+  }
+
   private async put(quota: Quota): Promise<Quota> {
     // There is one default: it passes from one quota to another.
     const others = quota.defaultFor === null || quota.deleted ? [] : [...this.quotas.values()];
@@ -92,6 +100,11 @@ export class Quotas {
     for (const one of changed) this.quotas.set(one.id, one);
     return quota;
   }
+}
+
+/** The name of the quota that `galaxy-node user quota` sets. */
+export function ownQuotaName(account: string): string {
+  return `User ${account}`;
 }
 
 type Amount = Pick<Quota, 'amount' | 'operation'>;

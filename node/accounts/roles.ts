@@ -126,6 +126,12 @@ export class Roles {
     this.given = new Map();
   }
 
+  async removeUser(account: string): Promise<void> {
+    const without = <T extends Role | Group>(one: T) => ({ ...one, users: one.users.filter((id) => id !== account) });
+    for (const role of this.roles.values()) if (role.users.includes(account)) await this.putRole(without(role));
+    for (const group of this.groups.values()) if (group.users.includes(account)) await this.putGroup(without(group));
+  }
+
   async removeGroup(id: string): Promise<void> {
     await this.deps.store.commit([{ ns: NS.group, key: id, delete: true }]);
     this.groups.delete(id);

@@ -8,7 +8,7 @@
 import type { Draft, Entry, JsonObject } from '../../protocol/account/entry.js';
 import { stampOf } from '../../protocol/account/entry.js';
 import { KINDS, type RecordKind } from '../../protocol/account/kinds.js';
-import type { AccountView } from '../../protocol/account/records.js';
+import { type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { derivedId } from '../../protocol/wire/ids.js';
@@ -41,7 +41,7 @@ export async function takingAlong(
   const entries = (await entriesOf(log, from)).filter(({ type }) => !STAYING_ENTRIES.has(type));
   const view = await log.view(from);
   const ids = new Map<string, string>();
-  for (const kind of GOING) for (const { id } of view.list(kind)) ids.set(id, derivedId(id, 'taken along by', to));
+  for (const kind of GOING) for (const { id } of view.list(kind)) ids.set(id, takenId(id, to));
   ids.set(from, to);
   // Ids also stand inside texts: what a form sent is kept as it came.
   const renamed = (payload: JsonObject): JsonObject =>
@@ -63,6 +63,23 @@ export async function takingAlong(
       drafts.push({ type: 'account.updated', payload: { id: to, currentHistory: ids.get(current) ?? null } });
     return drafts;
   };
+}
+
+/** The anonymous accounts whose histories were copied into the account of `view`. */
+export async function* visitorsTakenAlongBy(
+  log: Pick<AccountLog, 'census' | 'view'>,
+  view: AccountView,
+): AsyncIterable<string> {
+  for await (const counted of log.census.all()) {
+    const record = await log.census.recordOf(counted);
+    if (record === undefined || !isVisitor(record)) continue;
+    const histories = [...(await log.view(record.id, { inPassing: true })).list('history')];
+    if (histories.some(({ id }) => view.get('history', takenId(id, view.account)))) yield record.id;
+  }
+}
+
+function takenId(id: string, by: string): string {
+  return derivedId(id, 'taken along by', by);
 }
 
 async function entriesOf(log: Pick<AccountLog, 'vector' | 'entry'>, account: string): Promise<Entry[]> {

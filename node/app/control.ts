@@ -27,6 +27,7 @@ export interface ControlDeps {
   status: NodeStatus;
   overview: Overview;
   canStop: ControlHandler;
+  eraseUser?: ControlHandler;
   takePart: (record: NetworkRecord) => Promise<void>;
   /** The address that the node listens on. */
   url: () => string;
@@ -48,6 +49,7 @@ export function controlCommands(deps: ControlDeps): Record<string, ControlHandle
     ...userCommands(accounts),
     ...linkCommands(accounts, passwords),
     ...userAdminCommands({ accounts, histories }),
+    ...(deps.eraseUser && { 'user-erase': deps.eraseUser }),
     ...workflowCommands(accounts, toolbox, deps.url),
     ...jobCommands({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
     ...optionCommands(core.live),

@@ -6,6 +6,7 @@
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { settleBlobFolder } from '../../protocol/blobs/shared-folder.js';
+import { Tombstones } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { viewRecordsIn } from '../../protocol/log/memory-bound.js';
 import { createSegmentTrust } from '../../protocol/log/segment-trust.js';
@@ -95,6 +96,7 @@ export interface NodeCore {
   key: NodeKey;
   store: Store;
   lineage: Lineage;
+  tombstones: Tombstones;
   ids: IdSource;
   log: AccountLog;
   blobs: BlobStore;
@@ -236,6 +238,7 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
       { namespace: NODE_NAMESPACE.ids, nodeNumber: membership.record?.nodeNumber },
     ),
   );
+  const tombstones = await Tombstones.open(store);
   const unclaimed = new Set<string>();
   const localDirectory = new LocalDirectory({
     store,
@@ -246,24 +249,25 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
     'leases',
     new HeldLeases({
       store,
+      isErased: tombstones.has,
       own: new LocalLeases({ signer: key, clock }),
       isOwn: (account) => membership.record === undefined || unclaimed.has(account),
     }),
   );
-  const guests = lifecycle.add('guest leases', new GuestLeases({ store, held: leases }));
+  const guests = lifecycle.add('guest leases', new GuestLeases({ store, held: leases, isErased: tombstones.has }));
   for await (const account of localDirectory.accounts()) unclaimed.add(account);
   // Anonymous users are in no directory, and stay with this node when it joins a network.
   for await (const account of visitorsIn(store)) unclaimed.add(account);
   const neighbours = new CurrentNeighbours({ leases, directory: localDirectory });
   membership.useMembers((peer) => neighbours.now.admits(peer));
-  return { membership, ids, unclaimed, localDirectory, leases, guests, neighbours };
+  return { membership, ids, tombstones, unclaimed, localDirectory, leases, guests, neighbours };
 }
 
 /** Opens the account log and the blob store. */
 async function openData(
   { options, live, runtime, folder, key, lifecycle }: CoreBase,
   { store, storeFolder, sharedFolder, blobFolder }: Storage,
-  { membership, leases, guests }: Pick<Ownership, 'membership' | 'leases' | 'guests'>,
+  { membership, leases, guests, tombstones }: Pick<Ownership, 'tombstones' | 'membership' | 'leases' | 'guests'>,
 ) {
   const { clock, random, logger } = runtime;
   const coordinator = () => membership.record?.coordinator;
@@ -280,6 +284,7 @@ async function openData(
         log: logger,
         leases: guests,
         trust,
+        isErased: tombstones.has,
         withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
       },
       { folder: storeFolder, viewRecordsMax: viewRecordsIn(options['storage.memoryBytes']) },
@@ -303,7 +308,7 @@ async function openData(
 function createAccounts(
   { options, live, runtime, key, lifecycle }: CoreBase,
   { store, lineage, sealer }: Storage,
-  { membership, ids, unclaimed, guests, neighbours }: Ownership,
+  { membership, ids, unclaimed, guests, neighbours, tombstones }: Ownership,
   log: AccountLog,
   isOwnUser: NodeCore['isOwnUser'],
 ) {
@@ -353,6 +358,7 @@ function createAccounts(
         trust: sessionTrust,
         audit,
         isOwnUser,
+        isErased: tombstones.has,
       },
       live.follow(() => ({
         passwordHashing: options.passwordHashing,

@@ -58,7 +58,7 @@ export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaus
     ),
   );
   log.needs.onNeeded((named) => blobs.refer(named));
-  return { deletion, scrub, releasedAt: () => judges.releasedAt };
+  return { deletion, scrub, judges, releasedAt: () => judges.releasedAt };
 }
 
 /** The dependencies common to all shareable items: histories, pages, workflows, libraries and visualizations. */

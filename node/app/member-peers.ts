@@ -1,6 +1,6 @@
 /** Builds the peer adapter (peers/) of a node that has joined. Part of the composition root, beside member.ts. */
 
-import type { Command } from '../../protocol/calls/register.js';
+import type { Command, ErasureNews } from '../../protocol/calls/register.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
 import type { ByteStream } from '../../protocol/runtime/p2p/host.js';
 import type { WrittenUntil } from '../network/deletion/written-until.js';
@@ -12,6 +12,7 @@ import type { Replication } from '../network/replication/replication.js';
 import { Network, type NodeLoad } from '../peers/network.js';
 import type { Welcome } from '../peers/registration.js';
 import type { NodeCore } from './core.js';
+import type { NodeErasure } from './erasure.js';
 import type { Domain } from './services.js';
 
 export interface JoinedDeps {
@@ -21,6 +22,7 @@ export interface JoinedDeps {
   ledger: Ledger;
   replication: Replication;
   gate: DrainGate;
+  erasure?: NodeErasure | undefined;
   digest: () => NodeLoad;
   acceptTunnel: (stream: ByteStream) => Promise<void>;
   onClone: (refusal: DomainError) => void;
@@ -36,6 +38,7 @@ export interface NetworkListener {
   logPartners(): string[];
   onWelcome(welcome: Welcome): Promise<void>;
   onAway(): void;
+  onErasures?(news: ErasureNews): void;
   onCommand(command: Command): Promise<void>;
 }
 
@@ -80,6 +83,7 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
       acceptTunnel: deps.acceptTunnel,
       onRegistered: (welcome) => self().onWelcome(welcome),
       takesDetours: () => self().takesDetours,
+      onErasures: (news) => self().onErasures?.(news),
       onAway: () => self().onAway(),
       onCommand: (command) => self().onCommand(command),
       onClone: deps.onClone,

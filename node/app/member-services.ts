@@ -3,7 +3,7 @@
  * Part of the composition root, beside member.ts, which answers with them.
  */
 
-import type { Command } from '../../protocol/calls/register.js';
+import type { Command, ErasureNews } from '../../protocol/calls/register.js';
 import { Lifecycle, type Part } from '../../protocol/runtime/lifecycle.js';
 import { checkLease } from '../../protocol/trust/lease.js';
 import { Elsewhere } from '../jobs/handover/remote-runs.js';
@@ -24,6 +24,7 @@ import { Inventories } from '../network/replication/inventories.js';
 import { LogReplicator } from '../network/replication/log-replicator.js';
 import { RestoredHolders } from '../network/replication/restored-holders.js';
 import { AccountCalls } from '../peers/account-calls.js';
+import { ErasureClient } from '../peers/erasure-client.js';
 import { HandoverClient } from '../peers/handover-client.js';
 import { JobCalls } from '../peers/job-calls.js';
 import type { Network } from '../peers/network.js';
@@ -62,6 +63,7 @@ export class JoinedParts implements NetworkListener, Part {
   readonly accountCalls: AccountCalls;
   readonly otherHomes: OtherHomes;
   readonly inventories: Inventories;
+  readonly erasures: ErasureClient | undefined;
   private readonly writtenUntil: WrittenUntil;
   /** As the coordinator named it last. */
   private repository: { peer: string; storeId: string } | undefined;
@@ -131,6 +133,20 @@ export class JoinedParts implements NetworkListener, Part {
       clock,
       logger,
     });
+    const { erasure } = deps;
+    this.erasures =
+      erasure &&
+      new ErasureClient({
+        ...erasure,
+        host: network.host,
+        coordinator: record.coordinator,
+        signer: core.key,
+        tombstones: core.tombstones,
+        storeWithLogUntil: (time) => this.writtenUntil.storeWithLogUntil(time),
+        onProgress: () => erasure.eraser.wake(),
+        clock,
+        log: logger,
+      });
     this.waiting = new Waiting({
       ask: (account) => network.directory.waiting(account),
       onCame: (account) => this.homes.catchUp(account),
@@ -278,6 +294,7 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('homecoming', this.homecoming);
       this.lifecycle.add('absence', this.absence);
       this.lifecycle.add('calls on detours', this.detour.calls);
+      if (this.erasures) this.lifecycle.add('erasures', this.erasures);
       this.lifecycle.add('network', network);
       this.lifecycle.add('detours', this.detour.guide);
       this.lifecycle.add('jobs elsewhere', this.elsewhere);
@@ -360,16 +377,21 @@ export class JoinedParts implements NetworkListener, Part {
     this.detour.guide.missCoordinator();
   }
 
+  onErasures(news: ErasureNews): void {
+    this.erasures?.onNews(news);
+  }
+
   onCommand(command: Command): Promise<void> {
     this.adoption.note(command);
     return this.assignments.carryOut(command);
   }
 
   /** Registered, again or for the first time. */
-  async onWelcome({ term, repository, repositoryStore }: Welcome): Promise<void> {
+  async onWelcome({ term, repository, repositoryStore, erasures }: Welcome): Promise<void> {
     // Restored, it has less than it confirmed.
     if (repositoryStore !== undefined) await this.deps.ledger.lapse(repository, repositoryStore);
     this.repository = repositoryStore === undefined ? undefined : { peer: repository, storeId: repositoryStore };
+    await this.erasures?.onWelcome(erasures);
     await this.assignments.compare(term);
     this.detour.guide.ownLeases.confirmed();
     this.deps.domain.jobs.across.backInNetwork();

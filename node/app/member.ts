@@ -12,6 +12,7 @@ import type { Directory } from '../accounts/directory.js';
 import type { Absence } from '../network/away/absence.js';
 import type { OtherJudge } from '../network/deletion/node-judges.js';
 import type { Leaving } from '../network/drain/leaving.js';
+import type { ErasureAuthority } from '../network/erasure/authority.js';
 import type { Homecoming } from '../network/homes/failback.js';
 import type { HomeGate } from '../network/homes/home-gate.js';
 import type { Homes } from '../network/homes/homes.js';
@@ -93,6 +94,10 @@ export class Joined implements NetworkNeighbours, Part {
 
   stop(): Promise<void> {
     return this.parts.stop();
+  }
+
+  get erasures(): ErasureAuthority | undefined {
+    return this.parts.erasures;
   }
 
   get served(): HomeGate {

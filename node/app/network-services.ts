@@ -14,6 +14,7 @@ import type { NetworkRecord } from '../network/network-record.js';
 import { Ledger } from '../network/replication/ledger.js';
 import { Replication } from '../network/replication/replication.js';
 import type { NodeCore } from './core.js';
+import type { NodeErasure } from './erasure.js';
 import type { JoinedDeps } from './member-peers.js';
 import type { Domain } from './services.js';
 import type { Site } from './site.js';
@@ -69,6 +70,7 @@ export interface NodeServices {
   replication: Replication;
   gate: DrainGate;
   drain: Drain;
+  erasure: NodeErasure;
 }
 
 interface MemberDeps {
@@ -99,6 +101,7 @@ export async function startMember(
     ledger,
     replication,
     gate,
+    erasure: services.erasure,
     digest: () => currentLoad(services),
     onClone,
     acceptTunnel: async (stream) => {

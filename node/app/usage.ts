@@ -14,6 +14,7 @@ export function usageOf({
   log,
   keyRing,
   membership,
+  tombstones,
 }: NodeCore): Usage {
   return new Usage(
     {
@@ -23,6 +24,7 @@ export function usageOf({
       log: () => log,
       key: () => keyRing.keyFor(KEY_PURPOSE),
       storeId: () => info.storeId,
+      erasures: () => tombstones.size,
       nameOf: (peer) => (peer === key.peerId ? (membership.record?.name ?? options.name) : undefined),
     },
     { keepDays: options['usage.keepDays'], isEager: runtime.followsUsage },

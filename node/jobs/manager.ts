@@ -13,6 +13,7 @@ import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js'
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { LocalJobState } from '../data/datasets/job-state.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
@@ -42,6 +43,7 @@ import type {
 import { withRequests } from './job-log.js';
 import { giveBackWaiting, type JobSide } from './lending/job-side.js';
 import { type JobManagerOptions, keeperOptionsOf, linksOf } from './manager-options.js';
+import { JOB_NAMESPACES } from './namespaces.js';
 import { withoutRun } from './outputs/outcome.js';
 import { JobQueue } from './queue/queue.js';
 import type { Route } from './routing/routing.js';
@@ -334,6 +336,26 @@ export class JobManager implements JobService, Part {
     if (!keeper.dispatcher.holds(job) || item.phase === 'ending') return;
     await this.deps.store.commit([queue.forget(job)]);
     keeper.dispatcher.abandon(item);
+  }
+
+  /** Ends an erased account's jobs without an outcome. `onOutputs` gets the files of outcomes that reached no log. */
+  async erase(
+    account: string,
+    onOutputs: (blobs: Iterable<string>) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { keeper, queue } = this;
+    const { dispatcher } = keeper;
+    for (const item of keeper.of(account)) if (dispatcher.holds(item.job)) dispatcher.overtake(item);
+    const waiting = keeper.of(account).filter(({ job }) => !dispatcher.holds(job));
+    for (const item of waiting) {
+      queue.remove(item.job);
+      keeper.forget(item);
+    }
+    for (const path of waiting.flatMap(({ note }) => uploadedPaths(note.fetch))) await rm(path, { force: true });
+    await dispatcher.until(() => !dispatcher.running().some((item) => item.account === account), signal);
+    await deleteRows(this.deps.store, JOB_NAMESPACES.queue, {}, (_job, note) => JSON.parse(note).account === account);
+    await this.outbox.erase(account, onOutputs);
   }
 
   /** A run in a lent slot counts until its home has the outcome, and can be abandoned until then. */

@@ -23,6 +23,7 @@ import { type HomeLine, noOtherHome } from '../jobs/handover/outbox.js';
 import type { Absence } from './away/absence.js';
 import type { OtherJudge } from './deletion/node-judges.js';
 import type { Leaving } from './drain/leaving.js';
+import type { ErasureAuthority } from './erasure/authority.js';
 import type { DetourLine } from './failover/detours.js';
 import { CurrentHomes, type HomeGate } from './homes/home-gate.js';
 import type { NetworkFacts } from './network-facts.js';
@@ -62,6 +63,8 @@ export interface NetworkData {
   /** Whether another holder says now that it has the blob. */
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
   readonly mayDelete: OtherJudge;
+  /** Absent while the node stands alone. */
+  readonly erasures?: ErasureAuthority | undefined;
   /** The replication state of entries that other nodes wrote for accounts at home here. */
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
   /** Whether replication is paused. */

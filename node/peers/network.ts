@@ -6,6 +6,7 @@ import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { bringMembers } from '../../protocol/calls/bring-members.js';
 import type { Reachability } from '../../protocol/calls/join.js';
+import type { ErasureNews } from '../../protocol/calls/register.js';
 import { type Command, HEADS_PER_DIGEST_MAX, HELLO_STARTS_MAX } from '../../protocol/calls/register.js';
 import { ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -86,6 +87,7 @@ export interface NetworkDeps {
   onRegistered: (welcome: Welcome) => Promise<void>;
   /** The coordinator was tried, and gave no welcome. */
   onAway: () => void;
+  onErasures?: (news: ErasureNews) => void;
   onCommand: (command: Command) => Promise<void>;
   onClone: (refusal: DomainError) => void;
   /** Ends the process at once. Only a node that takes part in game days has it. */
@@ -260,6 +262,7 @@ export class Network implements Part {
         }),
         onWelcome: (welcome) => this.welcomed(welcome),
         onAway: deps.onAway,
+        onErasures: deps.onErasures,
         onPeers: (statuses) => this.peers.update(statuses),
         onWitness: (witness) => this.background.run('note the witness', () => lineage.note(WITNESS, witness)),
         onReachable: (reachable) => {

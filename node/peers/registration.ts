@@ -10,6 +10,7 @@ import type { Reachability } from '../../protocol/calls/join.js';
 import {
   type Command,
   type digest,
+  type ErasureNews,
   type HelloMessage,
   type PeerStatus,
   type RegisterDown,
@@ -76,6 +77,7 @@ export interface RegistrationDeps {
   onWelcome: (welcome: Welcome) => Promise<void>;
   /** It was tried, and gave no welcome: what is known here is what counts. Never said of a copy, whose word counts for nothing. */
   onAway: () => void;
+  onErasures?: ((news: ErasureNews) => void) | undefined;
   onPeers: (peers: PeerStatus[]) => void;
   /** The coordinator's word on how far it has come, to be shown to it again. */
   onWitness?: (witness: string) => void;
@@ -367,6 +369,7 @@ export class Registration implements Part {
     else if (message.kind === 'peers') this.deps.onPeers(message.peers);
     else if (message.kind === 'beat') {
       this.aheadMs = this.deps.clock.now() - message.time;
+      if (message.erasures !== undefined) this.deps.onErasures?.(message.erasures);
       if (message.witness !== undefined) this.deps.onWitness?.(message.witness);
     } else if (message.kind === 'reachable') this.deps.onReachable(message.url);
     // Revoked, in the middle of everything.

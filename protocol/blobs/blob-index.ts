@@ -160,17 +160,19 @@ export class BlobIndex {
     if (size === undefined) return;
     this.sizes.delete(id);
     this.total -= size;
-    const ops: StoreOp[] = [{ ns: BLOB_NAMESPACE, key: id, delete: true }];
-    if (size <= SMALL_BYTES_MAX) ops.push({ ns: BYTES_NAMESPACE, key: id, delete: true });
-    for (let start = 0, piece = 0; start < manifestLength(size); start += PIECE_BYTES, piece++) {
-      ops.push({ ns: MANIFEST_NAMESPACE, key: pieceKey(id, piece), delete: true });
-    }
     try {
-      await this.deps.store.commit(ops);
+      await this.deps.store.commit(removalOps(id, size));
     } catch (error) {
       this.remember(id, size);
       throw error;
     }
+  }
+
+  async forgetDamage(id: BlobId): Promise<void> {
+    const damage = this.damages.get(id);
+    if (damage === undefined) return;
+    await this.deps.store.commit(removalOps(id, damage.size));
+    this.damages.delete(id);
   }
 
   /** The record stays as a note that this blob should be here. */
@@ -233,4 +235,13 @@ function readRecord(id: BlobId, value: Uint8Array): BlobRecord {
   } catch (cause) {
     throw blobErrors('bad-record', { blob: id }, { cause });
   }
+}
+
+function removalOps(id: BlobId, size: number): StoreOp[] {
+  const ops: StoreOp[] = [{ ns: BLOB_NAMESPACE, key: id, delete: true }];
+  if (size <= SMALL_BYTES_MAX) ops.push({ ns: BYTES_NAMESPACE, key: id, delete: true });
+  for (let start = 0, piece = 0; start < manifestLength(size); start += PIECE_BYTES, piece++) {
+    ops.push({ ns: MANIFEST_NAMESPACE, key: pieceKey(id, piece), delete: true });
+  }
+  return ops;
 }

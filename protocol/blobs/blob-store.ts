@@ -206,6 +206,15 @@ class FileBlobStore implements BlobStore {
     return this.track(this.deps.keeping.remove(id, mayGo, () => this.deleteFile(id, size)));
   }
 
+  async removeRemnants(id: BlobId): Promise<boolean> {
+    if (this.has(id) || this.partials.has(id)) return false;
+    await this.deps.index.forgetDamage(id);
+    const partial = join(this.options.folder, 'partial', `${id}.data`);
+    for (const path of [this.bitmapPath(id), partial, this.deps.shelf.quarantinePath(id)])
+      await rm(path, { force: true });
+    return true;
+  }
+
   holdAll(): Promise<() => void> {
     return this.deps.keeping.holdAll();
   }

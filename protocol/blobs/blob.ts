@@ -127,6 +127,8 @@ export interface BlobStore extends Part {
    * went. A crash leaves it whole, or gone.
    */
   remove(id: BlobId, mayGo: (kept: KeptBlob) => Promise<boolean>): Promise<boolean>;
+  /** Deletes the quarantined and the partly fetched copy of a blob. False while the blob is here or being fetched. */
+  removeRemnants?(id: BlobId): Promise<boolean>;
   /** For a backup: nothing is removed from when it resolves until what it gives is called, once. */
   holdAll?(): Promise<() => void>;
   /** `freeBytes`: how much more it would take of other nodes' data. */

@@ -110,6 +110,10 @@ export const commandDone = z.object({
 export const registerUp = z.discriminatedUnion('kind', [hello, digest, commandDone]);
 export type RegisterUp = z.output<typeof registerUp>;
 
+/** `digest` covers the coordinator's tombstones, and `progress` changes with each confirmation. Older versions send none. */
+const erasureNews = z.object({ digest: z.string().max(64), progress: mark });
+export type ErasureNews = z.output<typeof erasureNews>;
+
 export const welcome = z.object({
   kind: z.literal('welcome'),
   /** The coordinator's own. Absent: 0.1.0. */
@@ -127,6 +131,7 @@ export const welcome = z.object({
   term: z.number().int().positive().optional(),
   /** To be kept, and shown at the next hello. */
   witness: token.optional(),
+  erasures: erasureNews.optional(),
   time,
   members: memberVersion,
 });
@@ -191,7 +196,7 @@ export const registerDown = z.discriminatedUnion('kind', [
   /** The public URL was fetched just now. */
   z.object({ kind: z.literal('reachable'), url: reachability }),
   /** Sent each second when there is nothing else, so that the node knows that the coordinator is there. */
-  z.object({ kind: z.literal('beat'), time, witness: token.optional() }),
+  z.object({ kind: z.literal('beat'), time, witness: token.optional(), erasures: erasureNews.optional() }),
   command,
 ]);
 export type RegisterDown = z.output<typeof registerDown>;

@@ -12,6 +12,8 @@ export const GRACE_DAYS_MIN = 1;
 /** Who read a dataset of somebody else just before its end may write a copy of it into a log so much later. */
 export const COPYING_MS = 3_600_000;
 
+const ERASED_GRACE_MS = 5000;
+
 export interface BlobFacts {
   isNeeded: boolean;
   /** When the last record that needed it ceased to. Undefined: none ever did. */
@@ -61,6 +63,19 @@ export function judge({ isNeeded, endedAt, keptAt }: BlobFacts, circumstances: C
     of.push(name);
   }
   return of.length > 0 ? { may: 'stay', because: 'reports', of } : { may: 'go' };
+}
+
+/**
+ * The verdict on a file of an erased account, once every member has reported. Nobody can ask for it back, so the grace
+ * period only covers another user who has just stored the same bytes and is about to write the entry.
+ */
+export function judgeErased(
+  { isNeeded, keptAt }: Omit<BlobFacts, 'endedAt'>,
+  { now, busySince }: Pick<Circumstances, 'now' | 'busySince'>,
+): Verdict {
+  if (isNeeded) return { may: 'stay', because: 'needed' };
+  if (now < keptAt + ERASED_GRACE_MS) return { may: 'stay', because: 'grace', until: keptAt + ERASED_GRACE_MS };
+  return busySince !== undefined && keptAt >= busySince ? { may: 'stay', because: 'work' } : { may: 'go' };
 }
 
 /** Those who have to report first are first. */

@@ -31,7 +31,16 @@ export interface AccountCacheDeps {
   ready: () => Promise<void>;
   /** A write failed and none was saved since: what is read may be used, and nothing may be built on it. */
   isInDoubt: () => boolean;
+  isErased?: ((account: string) => boolean) | undefined;
 }
+
+/** Erased accounts are loaded from here, because their rows may be partly deleted. */
+const EMPTY_STORE: AccountCacheDeps['store'] = {
+  get: async () => undefined,
+  getSync: () => undefined,
+  iterate: async function* () {},
+  commit: async () => {},
+};
 
 export class AccountCache {
   private generation = 0;
@@ -68,9 +77,10 @@ export class AccountCache {
   async acquire(account: string, purpose: Purpose): Promise<AccountState> {
     for (;;) {
       if (purpose === 'write') await this.deps.ready();
-      if (this.damaged.has(account)) throw this.damaged.get(account);
+      if (this.damaged.has(account) && !this.deps.isErased?.(account)) throw this.damaged.get(account);
       const state = this.residents.get(account) ?? this.revive(account);
-      if (state) {
+      if (state && state.segments.size > 0 && this.deps.isErased?.(account)) this.drop(account);
+      else if (state) {
         if (purpose !== 'pass') this.residents.used(state);
         state.users++;
         return state;
@@ -87,6 +97,11 @@ export class AccountCache {
   release(state: AccountState): void {
     state.users--;
     this.residents.released(state);
+  }
+
+  drop(account: string): void {
+    this.residents.remove(account);
+    this.evicted.delete(account);
   }
 
   isCurrent(state: AccountState): boolean {
@@ -112,7 +127,8 @@ export class AccountCache {
   private async load(account: string): Promise<void> {
     const { generation } = this;
     try {
-      const loaded = await loadAccount(this.deps, {
+      const deps = this.deps.isErased?.(account) ? { ...this.deps, store: EMPTY_STORE } : this.deps;
+      const loaded = await loadAccount(deps, {
         account,
         generation,
         check: !this.checked.has(account),
@@ -161,7 +177,7 @@ export class AccountCache {
     try {
       await mine;
     } catch (error) {
-      if (signal.aborted || generation !== this.generation) return;
+      if (signal.aborted || generation !== this.generation || this.deps.isErased?.(account)) return;
       if (!isDomainError(error, 'log/corrupt')) {
         this.checked.delete(account);
         throw error;

@@ -33,6 +33,8 @@ export interface JournalItem {
   position: number;
   key: SegmentKey;
   seq: number;
+  /** The account was erased, so this position has no entry any more. */
+  isErased?: true;
 }
 
 export interface Applied {
@@ -102,6 +104,8 @@ export interface AccountLog extends Part {
    * polled the former home sees what changes from here on.
    */
   adopted(account: string): Promise<void>;
+  /** Waits for the work that began before an account was erased, and drops the account from memory. */
+  unload?(account: string): Promise<void>;
   /** Where `applied` comes from: for polls, and for changes that are in no log. */
   readonly times: Pick<ChangeTimes, 'next' | 'tell'>;
   /** Called after the batch is fsynced. */

@@ -140,7 +140,11 @@ export function unreadBlobs({ type, payload }: Pick<Entry, 'type' | 'payload'>):
 }
 
 function blobsIn(value: unknown): Set<string> {
-  return new Set(JSON.stringify(value).match(BLOB_IDS));
+  return blobIdsIn(JSON.stringify(value));
+}
+
+export function blobIdsIn(text: string): Set<string> {
+  return new Set(text.match(BLOB_IDS));
 }
 
 function row(account: string, name: string, blob: string, endedAt: number | undefined): StoreOp {

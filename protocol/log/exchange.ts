@@ -76,7 +76,14 @@ export const logCalls = {
   push: defineCall({
     protocol,
     name: 'push',
-    request: z.object({ writer: writerId, after: position, through: position, runs: z.array(wireRun).max(RUNS_MAX) }),
+    request: z.object({
+      writer: writerId,
+      after: position,
+      through: position,
+      runs: z.array(wireRun).max(RUNS_MAX),
+      /** How many of the positions belong to erased accounts and come without an entry. */
+      erased: position.optional(),
+    }),
     response: z.object({ position, storeId }),
   }),
   /** How far the callee follows that writer of the caller. */
@@ -172,12 +179,12 @@ export async function serveLog(deps: {
   };
   await serveCalls({ host: deps.host, clock: deps.clock, log: deps.logger }, protocol, [
     // In turn: a push that its sender gave up and repeated may still be on its way to the disk.
-    answer(logCalls.push, ({ writer, after, through, runs }, { peer }) =>
+    answer(logCalls.push, ({ writer, after, through, runs, erased = 0 }, { peer }) =>
       pushing.take(`${peer}/${writer}`, async () => {
         const here = await followed(peer, writer);
         // A gap: the sender has a newer idea of this holder than the holder itself. It starts again from here.
         if (after > here) return { position: here, storeId: deps.storeId };
-        const problem = whyIncomplete({ writer, after, through, runs });
+        const problem = whyIncomplete({ writer, after, through, runs, erased });
         if (problem !== undefined) throw exchangeErrors('incomplete', { writer, reason: problem });
         await take(peer, runs);
         if (through > here) {
@@ -239,7 +246,7 @@ export class LogExchange {
 
   async push(
     peer: string,
-    push: { writer: string; after: number; through: number; runs: SegmentRun[] },
+    push: { writer: string; after: number; through: number; runs: SegmentRun[]; erased?: number },
     signal: AbortSignal,
   ): Promise<{ position: number; storeId: string }> {
     const runs = await shortRuns(this.deps.log, push.runs);
@@ -376,14 +383,15 @@ function whyIncomplete(push: {
   writer: string;
   after: number;
   through: number;
+  erased: number;
   runs: z.output<typeof wireRun>[];
 }): string | undefined {
-  const { writer, after, through, runs } = push;
+  const { writer, after, through, runs, erased } = push;
   if (through < after) return `it ends at ${through}, before its beginning at ${after}`;
   const other = runs.find(({ key }) => key.writer !== writer);
   if (other !== undefined) return `it holds a segment of the writer ${other.key.writer}`;
   const entries = runs.reduce((sum, run) => sum + run.entries.length, 0);
-  if (entries < through - after) return `it covers ${through - after} positions with ${entries} entries`;
+  if (entries + erased < through - after) return `it covers ${through - after} positions with ${entries} entries`;
   return undefined;
 }
 

@@ -28,17 +28,21 @@ export interface LogReaderDeps {
   store: Pick<Store, 'get' | 'iterate'>;
   rows: RowReader;
   trust: Pick<SegmentTrust, 'self' | 'signHead'>;
+  isErased?: ((account: string) => boolean) | undefined;
 }
 
 export class LogReader {
   constructor(private readonly deps: LogReaderDeps) {}
 
   async *accounts(after = ''): AsyncIterable<string> {
-    for await (const [account] of this.deps.store.iterate(LOG_NAMESPACE.account, { gt: after })) yield account;
+    for await (const [account] of this.deps.store.iterate(LOG_NAMESPACE.account, { gt: after })) {
+      if (!this.deps.isErased?.(account)) yield account;
+    }
   }
 
   async vector(account: string): Promise<Vector> {
     const vector: Vector = {};
+    if (this.deps.isErased?.(account)) return vector;
     for await (const [text, bytes] of this.deps.store.iterate(LOG_NAMESPACE.position, below(account))) {
       const { seq, hash } = this.deps.rows.json(positionRow, LOG_NAMESPACE.position, text, bytes);
       vector[text] = { seq, hash };
@@ -84,7 +88,7 @@ export class LogReader {
     const { store, rows, trust } = this.deps;
     const text = segmentKeyText(key);
     const headerBytes = await store.get(LOG_NAMESPACE.segment, text);
-    if (headerBytes === undefined) return undefined;
+    if (headerBytes === undefined || this.deps.isErased?.(key.account)) return undefined;
     const { node, lease, base } = rows.json(segmentRow, LOG_NAMESPACE.segment, text, headerBytes);
     // Heads before the position: one that arrives in between must not outdate the list.
     const heads = node === trust.self ? undefined : await this.heads(text, Math.max(1, Math.floor(from) - 1));
@@ -143,7 +147,8 @@ export class LogReader {
       const expected = `${writer}/${numberKey(first + items.length)}`;
       if (name !== expected) throw rows.corrupt(LOG_NAMESPACE.journal, expected, 'it is missing');
       const { account, epoch, seq } = rows.json(journalRow, LOG_NAMESPACE.journal, name, bytes);
-      items.push({ position: first + items.length, key: { account, epoch, writer }, seq });
+      const item = { position: first + items.length, key: { account, epoch, writer }, seq };
+      items.push(this.deps.isErased?.(account) ? { ...item, isErased: true } : item);
     }
     return items;
   }

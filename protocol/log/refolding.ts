@@ -18,6 +18,8 @@ export class Refolding {
       rows: RowReader;
       /** Reads an account, and folds it anew when another version did. */
       load: (account: string) => Promise<unknown>;
+      /** An erased account is never folded again, so nobody waits for it. */
+      isErased?: ((account: string) => boolean) | undefined;
     },
   ) {}
 
@@ -55,6 +57,7 @@ export class Refolding {
     const { store, rows } = this.deps;
     const old: string[] = [];
     for await (const [account, bytes] of store.iterate(LOG_NAMESPACE.account)) {
+      if (this.deps.isErased?.(account)) continue;
       if (rows.json(accountRow, LOG_NAMESPACE.account, account, bytes).reducer !== REDUCER_VERSION) old.push(account);
     }
     return old;

@@ -89,6 +89,12 @@ export class Residents {
     this.evictFrom(this.small, () => this.excess() > 0 && this.small.weight > viewRecordsMax / 2);
   }
 
+  remove(account: string): void {
+    const resident = this.all.get(account);
+    if (resident !== undefined) leave(resident);
+    this.all.delete(account);
+  }
+
   clear(): void {
     for (const resident of this.all.values()) leave(resident);
     this.all.clear();

@@ -64,6 +64,8 @@ export interface AccountLogDeps {
   log: Logger;
   leases: LeaseSource;
   trust: SegmentTrust;
+  /** An erased account reads as empty, and entries that peers send for it are acknowledged and dropped. */
+  isErased?: ((account: string) => boolean) | undefined;
   /** What else goes into the batch that stores new entries of a segment which `node` wrote. */
   withReceived?: (key: SegmentKey, node: string, entries: readonly Entry[]) => StoreOp[];
 }
@@ -104,16 +106,17 @@ class StoreAccountLog implements AccountLog {
     options: AccountLogOptions,
     private readonly ownJournal: OwnJournal,
   ) {
+    const { isErased } = deps;
     this.futureDates = new FutureDates(deps);
     this.rows = new RowReader({ folder: options.folder });
-    this.reader = new LogReader({ store: deps.store, rows: this.rows, trust: deps.trust });
+    this.reader = new LogReader({ store: deps.store, rows: this.rows, trust: deps.trust, isErased });
     this.memory = new WorkingMemory(
-      { store: deps.store, clock: deps.clock, log: deps.log, rows: this.rows, journal: ownJournal },
+      { store: deps.store, clock: deps.clock, log: deps.log, rows: this.rows, journal: ownJournal, isErased },
       { viewRecordsMax: options.viewRecordsMax ?? viewRecordsIn(MEMORY_BYTES) },
     );
     const { store } = deps;
     const view = (account: string) => this.view(account, { inPassing: true });
-    const refolding = new Refolding({ store, rows: this.rows, load: view });
+    const refolding = new Refolding({ store, rows: this.rows, load: view, isErased });
     this.census = new Census({ store, rows: this.rows, refolding, view });
     this.shareable = new ShareableIndex({ store, refolding });
     this.needs = new BlobNeeds({ store, refolding });
@@ -213,6 +216,8 @@ class StoreAccountLog implements AccountLog {
 
   async receive(run: SegmentRun): Promise<SegmentPosition> {
     const offered = checkRun(this.deps.trust, run);
+    // A refusal would stop the sender's journal, and with it the entries of all its other accounts.
+    if (this.deps.isErased?.(run.key.account)) return { seq: offered.head.seq, hash: offered.head.hash };
     const take = () => this.memory.work(offered.key.account, (state) => this.take(state, offered));
     return this.turns.take(offered.text, take);
   }
@@ -232,6 +237,10 @@ class StoreAccountLog implements AccountLog {
       await segment.committed;
       return { seq: segment.chain.seq, hash: toHex(segment.chain.hash) };
     });
+  }
+
+  unload(account: string): Promise<void> {
+    return this.memory.unload(account);
   }
 
   unseal(account: string): void {
@@ -312,7 +321,7 @@ class StoreAccountLog implements AccountLog {
     }
     this.memory.assertCurrent(state);
     segment = state.segments.get(run.text) ?? newSegment(run.key, { lease: run.lease, node: run.node, base: run.base });
-    const { fresh } = verdict;
+    const fresh = this.deps.isErased?.(account) ? [] : verdict.fresh;
     if (fresh.length > 0) {
       const target = segment;
       const ahead = Math.max(...fresh.map(({ entry }) => state.clock.observe(entry.time)));

@@ -29,6 +29,7 @@ export interface WorkingMemoryDeps {
   log: Logger;
   rows: RowReader;
   journal: OwnJournal;
+  isErased?: ((account: string) => boolean) | undefined;
 }
 
 export class WorkingMemory {
@@ -43,9 +44,9 @@ export class WorkingMemory {
     private readonly deps: WorkingMemoryDeps,
     options: { viewRecordsMax: number },
   ) {
-    const { store, clock, log, rows } = deps;
+    const { store, clock, log, rows, isErased } = deps;
     this.cache = new AccountCache(
-      { store, clock, log, rows, ready: () => this.ready(), isInDoubt: () => this.doubt },
+      { store, clock, log, rows, isErased, ready: () => this.ready(), isInDoubt: () => this.doubt },
       options,
     );
     this.unsubscribe = store.onFailure(() => this.forget());
@@ -61,6 +62,11 @@ export class WorkingMemory {
     while (this.running.size > 0) await Promise.allSettled([...this.running]);
     await this.cache.stop();
     this.unsubscribe();
+  }
+
+  async unload(account: string): Promise<void> {
+    await Promise.all([...this.running]);
+    this.cache.drop(account);
   }
 
   get times(): ChangeTimes {

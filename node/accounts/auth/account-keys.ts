@@ -23,6 +23,7 @@ export interface AccountKeysDeps {
   random: Random;
   sealer: Pick<Sealer, 'seal' | 'open'>;
   mustBeHere: WhenHere;
+  isErased?: (account: string) => boolean;
 }
 
 const KNOWN_KEYS_MAX = 10_000;
@@ -96,7 +97,7 @@ export class AccountKeys {
     whenHere: WhenHere = this.deps.mustBeHere,
   ): Promise<{ account: string; view: AccountView } | undefined> {
     const account = accountOfApiKey(key);
-    if (account === undefined) return undefined;
+    if (account === undefined || this.deps.isErased?.(account)) return undefined;
     const hash = hashApiKey(key);
     // At home here its own log says which keys hold; elsewhere the directory must know the key, or it is nobody's.
     const isKnown = this.known.get(hash) === account || isGranted(this.deps.leases, account);

@@ -7,6 +7,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { defineErrors } from '../../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { deleteRows } from '../../../protocol/runtime/store/delete-rows.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
@@ -121,6 +122,16 @@ export class Mail implements Part {
     }
     this.waiting.set(wish.id, item);
     this.look();
+  }
+
+  /** Drops the unsent letters to and from an address. */
+  erase(address: string): Promise<void> {
+    return deleteRows(this.deps.store, NODE_NAMESPACE.mail, {}, (id, value) => {
+      const { to, replyTo } = letter.safeParse(JSON.parse(value)).data ?? {};
+      const matches = [to, replyTo].some((one) => one?.toLowerCase() === address.toLowerCase());
+      if (matches) this.waiting.delete(id);
+      return matches;
+    });
   }
 
   private look(): void {

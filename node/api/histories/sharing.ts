@@ -99,14 +99,14 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
 
     app.get(`${path}/:id/sharing`, async (request) => {
       const { view, id } = await owned(request);
-      return sharingStatus(view, kind, id);
+      return withAddresses(accounts, sharingStatus(view, kind, id));
     });
 
     for (const [action, change] of Object.entries(LINK_ACCESS)) {
       app.put(`${path}/:id/${action}`, async (request) => {
         const { account, view, id } = await owned(request);
         await show(account, id, change);
-        return sharingStatus(view, kind, id);
+        return withAddresses(accounts, sharingStatus(view, kind, id));
       });
     }
 
@@ -116,7 +116,7 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
       const { people, problems } = await findPeople(accounts, account, user_ids);
       const isFound = problems.length === 0;
       const report = isFound ? await shareWith(account, id, people, share_option ?? undefined) : undefined;
-      const status = sharingStatus(view, kind, id);
+      const status = await withAddresses(accounts, sharingStatus(view, kind, id));
       if (kind !== 'history') return { ...status, extra: null, errors: problems };
       return { ...status, ...outcome(report, problems) };
     });
@@ -201,7 +201,19 @@ export function nameOfRole(accounts: ApiDeps['accounts'], view: AccountView, id:
   return accounts.roles.get(id)?.name ?? view.get('role', id)?.name ?? view.get('account', id)?.email ?? 'A user';
 }
 
-/** By address or id, as far as they exist; the directory knows those of other nodes too. */
+/** Replaces the ids that `findPeople` stored by the users' present addresses. */
+async function withAddresses(accounts: ApiDeps['accounts'], status: ReturnType<typeof sharingStatus>) {
+  const users = [];
+  for (const { id, email } of status.users_shared_with ?? []) {
+    users.push({ id, email: (email === id && (await accounts.addressOf(id))) || email });
+  }
+  return { ...status, users_shared_with: users };
+}
+
+/**
+ * Finds users of any node by address or id. Each is recorded under her id, because an address in another user's log
+ * could never be erased.
+ */
 async function findPeople(
   accounts: ApiDeps['accounts'],
   owner: string,
@@ -213,7 +225,7 @@ async function findPeople(
     const found = await accounts.person(text);
     if (found === undefined) problems.push(`${text} is not a valid Galaxy user.`);
     else if (found.account === owner) problems.push('You cannot share resources with yourself.');
-    else people.set(found.account, { account: found.account, email: found.email });
+    else people.set(found.account, { account: found.account, email: found.account });
   }
   return { people: [...people.values()], problems };
 }

@@ -136,6 +136,11 @@ export class Changes implements ChangeWriter, Part {
     return ofAccount().length === 0 ? undefined : wait();
   }
 
+  /** Resolves when the large changes that are under way now have ended, in all accounts. */
+  async whenAllWritten(): Promise<void> {
+    await Promise.all(this.underWay.keys());
+  }
+
   /** What it returns ends it. */
   private begin(account: string): () => void {
     let end = () => {};

@@ -120,6 +120,13 @@ export class Landings implements Part {
     return uuid;
   }
 
+  /** Deletes the requests that an erased account had claimed. */
+  async erase(account: string): Promise<void> {
+    const claimed = [...this.kept].filter(([, { claimedBy }]) => claimedBy === account).map(([uuid]) => uuid);
+    await this.deps.store.commit(claimed.map((key) => ({ ns: NODE_NAMESPACE.landings, key, delete: true })));
+    for (const uuid of claimed) this.forget(uuid);
+  }
+
   /** One that the view's owner has claimed. */
   own(view: AccountView, runs: LandingKind, uuid: string): LandingContent | undefined {
     const record = view.get('landing', recordId(uuid));

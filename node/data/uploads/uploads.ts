@@ -204,6 +204,19 @@ export class Uploads implements Part {
     return this.moving.whenSettled(account);
   }
 
+  /** Ends an erased account's uploads. The record of an upload holds the file's name, and outlives its use by a job. */
+  async erase(account: string): Promise<void> {
+    await this.hush(account);
+    for (const name of await readdir(this.incoming)) {
+      if (!name.endsWith('.json')) continue;
+      const id = name.slice(0, -'.json'.length);
+      if ((await this.store.configstore.get(id))?.metadata?.[ACCOUNT] !== account) continue;
+      for (const folder of [this.incoming, this.claimed]) await rm(join(folder, id), { force: true });
+      await rm(join(this.incoming, name), { force: true });
+      this.declared.forget(id);
+    }
+  }
+
   /** Ends the account's requests that send bytes, and waits until those that use an upload are answered. */
   private async hush(account: string): Promise<void> {
     const visits = [...this.current].filter((visit) => visit.account === account);

@@ -17,6 +17,7 @@ import type { JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { DAY_MS } from '../../../protocol/deletion/verdict.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import { blobIdsIn } from '../../../protocol/log/blob-needs.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
@@ -126,6 +127,18 @@ export class Outbox implements Part {
       await this.deps.store.commit([removal(key)]);
       this.kept.delete(key);
       this.deps.onLoanEnded?.(account);
+    }
+  }
+
+  /** Drops the outcomes of an erased account, after `onOutputs` has saved the ids of their files. */
+  async erase(account: string, onOutputs: (blobs: Iterable<string>) => Promise<void>): Promise<void> {
+    for (const [key, { account: owner, outcome }] of [...this.kept, ...this.delivered]) {
+      if (owner !== account) continue;
+      const found = await readFound(this.deps.blobs, outcome).catch(() => undefined);
+      await onOutputs(blobIdsIn(JSON.stringify([outcome, found])));
+      await this.deps.store.commit([removal(key)]);
+      this.kept.delete(key);
+      this.delivered.delete(key);
     }
   }
 
@@ -254,14 +267,15 @@ export class Outbox implements Part {
     let failures = 0;
     for (;;) {
       signal.throwIfAborted();
-      if (isLoan && !this.kept.has(key)) return;
+      if (!this.kept.has(key)) return;
       try {
         if (this.deps.leases.current(account) !== undefined) {
           const found = await readFound(this.deps.blobs, outcome);
           await appendOutcome(this.deps.log, account, outcome, found, [removal(key)]);
         } else {
           await this.deps.home.deliver(account, outcome, signal);
-          if (!isLoan) await this.setAside(key, { account, outcome: made, deliveredAt: this.deps.clock.now() });
+          if (!isLoan && this.kept.has(key))
+            await this.setAside(key, { account, outcome: made, deliveredAt: this.deps.clock.now() });
         }
         if (isLoan) await this.dropLoan(made.id);
         this.kept.delete(key);

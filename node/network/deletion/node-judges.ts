@@ -82,7 +82,12 @@ export class NodeJudges implements Judges {
     return !(await this.isNeeded(blob));
   }
 
-  private async isNeeded(blob: string): Promise<boolean> {
+  /** Stops tracking the copies of those blobs that no account here needs. */
+  async release(blobs: readonly string[]): Promise<void> {
+    await this.deps.ledger.release(blobs, (blob) => this.isNeeded(blob));
+  }
+
+  async isNeeded(blob: string): Promise<boolean> {
     return this.isHome((await this.deps.log.needs.of(blob)).neededBy);
   }
 

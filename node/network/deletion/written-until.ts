@@ -53,6 +53,12 @@ export class WrittenUntil implements Part {
     return { ...this.reached, until: Math.min(this.reached.until, releasedAt) };
   }
 
+  /** The repository's store, if it has everything that this process had written by `time`. */
+  async storeWithLogUntil(time: number): Promise<string | undefined> {
+    await this.look();
+    return this.reached !== undefined && this.reached.until >= time ? this.reached.storeId : undefined;
+  }
+
   async look(): Promise<void> {
     const { log, ledger, clock, hasForeign } = this.deps;
     const at = clock.now();

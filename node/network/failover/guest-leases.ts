@@ -20,7 +20,13 @@ export class GuestLeases implements LeaseSource, Part {
   private readonly listeners = new Listeners<string>();
   private release: (() => void) | undefined;
 
-  constructor(private readonly deps: { store: Store; held: Pick<HeldLeases, 'current' | 'onChange'> }) {}
+  constructor(
+    private readonly deps: {
+      store: Store;
+      held: Pick<HeldLeases, 'current' | 'onChange'>;
+      isErased?: (account: string) => boolean;
+    },
+  ) {}
 
   async start(): Promise<void> {
     const { store, held } = this.deps;
@@ -34,6 +40,7 @@ export class GuestLeases implements LeaseSource, Part {
   }
 
   current(account: string): WriteLease | undefined {
+    if (this.deps.isErased?.(account)) return undefined;
     return this.deps.held.current(account) ?? this.leases.get(account);
   }
 

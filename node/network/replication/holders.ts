@@ -102,6 +102,8 @@ export interface LogPush {
   after: number;
   through: number;
   runs: SegmentRun[];
+  /** How many of the positions belong to erased accounts. */
+  erased?: number;
 }
 
 export interface LogLane {

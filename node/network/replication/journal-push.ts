@@ -49,13 +49,40 @@ export async function nextPush(
     sent = fitting(sent, runs, room);
   }
   const last = sent.at(-1);
-  return last && { writer, after, through: last.position, runs };
+  const erased = sent.filter(({ isErased }) => isErased).length;
+  return last && { writer, after, through: last.position, runs, ...(erased > 0 && { erased }) };
+}
+
+/**
+ * The next push for a peer older than 0.3.0, which demands one entry for each position. It ignores an entry that it has
+ * already, so the journal's first remaining entry is repeated for each erased one. Undefined if no entry remains.
+ */
+export async function paddedPush(
+  log: Pick<AccountLog, 'journal' | 'read'>,
+  writer: string,
+  after: number,
+): Promise<LogPush | undefined> {
+  let first: JournalItem | undefined;
+  for (let position = 1; first === undefined; position += ITEMS_PER_PUSH) {
+    const items = await log.journal(writer, position, ITEMS_PER_PUSH);
+    if (items.length === 0) return undefined;
+    first = items.find(({ isErased }) => !isErased);
+  }
+  const padding = await log.read(first.key, first.seq, 1, first.seq);
+  if (padding === undefined) throw new Error('an account was erased while the journal was read');
+  const bytes = bytesAround(padding) + (padding.entries[0]?.byteLength ?? 0);
+  const positions = Math.min(RUNS_MAX, Math.ceil(BYTES_PER_PUSH / 2 / bytes));
+  const push = await nextPush(log, writer, after, positions / ITEMS_PER_PUSH);
+  if (push === undefined) throw new Error('an account was erased while the journal was read');
+  const { erased = 0, runs, through } = push;
+  return { writer, after, through, runs: [...runs, ...Array.from({ length: erased }, () => padding)] };
 }
 
 /** In the order in which they begin, and no more than a push takes. */
 function stretchesOf(items: readonly JournalItem[]): Stretch[] {
   const stretches = new Map<string, Stretch>();
-  for (const { key, seq } of items) {
+  for (const { key, seq, isErased } of items) {
+    if (isErased) continue;
     const name = segmentKeyText(key);
     const before = stretches.get(name);
     if (before !== undefined) before.through = seq;
@@ -69,7 +96,8 @@ function stretchesOf(items: readonly JournalItem[]): Stretch[] {
 function fitting(items: readonly JournalItem[], runs: readonly SegmentRun[], room: number): readonly JournalItem[] {
   const bySegment = new Map(runs.map((run) => [segmentKeyText(run.key), run]));
   let bytes = 0;
-  for (const [index, { key, seq }] of items.entries()) {
+  for (const [index, { key, seq, isErased }] of items.entries()) {
+    if (isErased) continue;
     const run = bySegment.get(segmentKeyText(key));
     const entry = run?.entries[seq - run.from];
     if (run === undefined || entry === undefined) return items.slice(0, index);

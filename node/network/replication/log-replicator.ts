@@ -6,7 +6,7 @@
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { describeError } from '../../../protocol/runtime/errors.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
@@ -16,8 +16,8 @@ import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import { LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 import { ForeignSegments } from './foreign-segments.js';
-import { canReach, type Holders, type LogLane, type SegmentLane } from './holders.js';
-import { SharedPushes } from './journal-push.js';
+import { canReach, type Holders, type LogLane, type LogPush, type SegmentLane } from './holders.js';
+import { paddedPush, SharedPushes } from './journal-push.js';
 import type { Ledger } from './ledger.js';
 import { place, siblingsFor } from './placement.js';
 
@@ -265,11 +265,24 @@ export class LogReplicator implements Part {
       if (position >= last) continue;
       const push = await this.pushes.next(writer, position, width);
       if (push === undefined) continue;
-      const answer = await this.limited(signal, (limit) => lane.push(peer, push, limit));
+      const answer = await this.limited(signal, (limit) => this.push(peer, push, last, limit));
       await this.confirm(writer, peer, answer.position, answer.storeId);
       sent = true;
     }
     return sent;
+  }
+
+  private async push(peer: string, push: LogPush, last: number, signal: AbortSignal): ReturnType<LogLane['push']> {
+    const { lane, log } = this.deps;
+    try {
+      return await lane.push(peer, push, signal);
+    } catch (error) {
+      if (!push.erased || !isDomainError(error, 'exchange/incomplete')) throw error;
+      const padded = await paddedPush(log, push.writer, push.after);
+      if (padded !== undefined) return lane.push(peer, padded, signal);
+      // Every entry of this journal was erased, so the peer lacks nothing.
+      return { ...(await lane.position(peer, push.writer, signal)), position: last };
+    }
   }
 
   private async confirm(writer: string, peer: string, position: number, storeId: string): Promise<void> {

@@ -15,7 +15,7 @@ export interface Shown {
   importable?: boolean | undefined;
   /** The last part of that link. */
   slug?: string | null | undefined;
-  /** Accounts that may read it → the address under which each was named. */
+  /** Accounts that may read it → the same id. Versions before 0.3.0 stored the user's address. */
   sharedWith: { [account: string]: string };
 }
 

@@ -32,6 +32,8 @@ export interface CollectorDeps extends Pick<SliceDeps, 'nameOf' | 'self'> {
   key(): Uint8Array;
   /** Another one after a restore from a backup. */
   storeId(): string;
+  /** The number of erased accounts. The tables are rebuilt when it changes, which drops their rows. */
+  erasures?(): number;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -145,6 +147,7 @@ export class Collector {
     const { files, store, random } = this.deps;
     const source = createHmac('sha256', key)
       .update(JSON.stringify([this.deps.storeId(), this.options.keepDays]))
+      .update(String(this.deps.erasures?.() || ''))
       .digest('hex');
     // Somebody may have removed the folder, as the message about a damaged one advises.
     if (!this.isLoaded || (await stateOf(files.folder))?.generation !== files.state?.generation) await files.load();

@@ -73,6 +73,7 @@ export class Lineage {
       commit: (ops) => this.commit(ops),
       onFailure: (listener) => inner.onFailure(listener),
       ...(inner.snapshot && { snapshot: inner.snapshot.bind(inner) }),
+      ...(inner.compact && { compact: inner.compact.bind(inner) }),
       close: () => inner.close(),
     };
   }

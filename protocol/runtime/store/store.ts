@@ -20,6 +20,7 @@ import { describeError } from '../errors.js';
 import { systemRandom } from '../random.js';
 import { Listeners } from '../waiting/listeners.js';
 import { BatchMarks, isInLog, MARK } from './batch-mark.js';
+import { compactTables, OUTER_NAMESPACES, quotesKeysOf, removeOldInfoLog, unlinkReplacedTables } from './compaction.js';
 import { type Db, type LevelOp, openLevel, refuseDamaged, SEPARATOR } from './level-db.js';
 import { damagedTables, type FindOptions, sealStore, unsealStore } from './store-check.js';
 import { codeOf, innermost, storeErrors, writeError } from './store-errors.js';
@@ -63,6 +64,11 @@ export interface Store {
   onBatch?(listener: (event: BatchEvent) => void): () => void;
   /** All that was committed when this is called, whatever is written later. A store that is not on a disk has none. */
   snapshot?(): StoreSnapshot;
+  /**
+   * Rewrites the store's files without the rows that were deleted before. `personalKeys` names the namespaces whose
+   * deleted keys must vanish too. One call at a time. Errors: `store/failed` while a snapshot is open.
+   */
+  compact?(personalKeys: readonly string[]): Promise<void>;
   close(): Promise<void>;
 }
 
@@ -113,6 +119,9 @@ class LevelStore implements Store {
   private readonly listeners = new Listeners();
   private readonly batches = new Listeners<BatchEvent>();
   private readonly marks = new BatchMarks(systemRandom);
+  private readonly iterators = new Set<{ close(): Promise<void> }>();
+  private readonly snapshots = new Set<StoreSnapshot>();
+  private isReopenDue = false;
   private broken = false;
   private closed = false;
   /** What is damaged, looked for once. */
@@ -160,17 +169,29 @@ class LevelStore implements Store {
           : { lt: ns + AFTER_SEPARATOR };
     while (limit !== 0) {
       const db = await this.readable();
+      let isInterrupted = false;
+      let reader: { close(): Promise<void> } | undefined;
       try {
-        for await (const [key, value] of db.iterator({ reverse, limit, ...lower, ...upper, ...READ_AHEAD })) {
+        const iterator = db.iterator({ reverse, limit, ...lower, ...upper, ...READ_AHEAD });
+        reader = {
+          close: () => {
+            isInterrupted = true;
+            return iterator.close();
+          },
+        };
+        this.iterators.add(reader);
+        for await (const [key, value] of iterator) {
           if (limit > 0) limit -= 1;
           if (reverse) upper = { lt: key };
           else lower = { gt: key };
           yield [key.slice(prefix.length), value];
         }
-        return;
+        if (!isInterrupted) return;
       } catch (error) {
-        // Reopened under the reader: on from the last key that it was given.
-        if (!this.isReplaced(db)) throw await this.readError(db, error);
+        // After a reopening or a compaction, the reader continues from the last key that it was given.
+        if (!isInterrupted && !this.isReplaced(db)) throw await this.readError(db, error);
+      } finally {
+        if (reader) this.iterators.delete(reader);
       }
     }
   }
@@ -196,7 +217,31 @@ class LevelStore implements Store {
     if (this.reopening !== undefined || this.db.status !== 'open') {
       throw storeErrors('failed', { folder: this.folder, reason: 'it is not open just now' });
     }
-    return snapshotOf(this.db, this.folder);
+    const snapshot = snapshotOf(this.db, this.folder);
+    this.snapshots.add(snapshot);
+    return { next: snapshot.next, close: () => snapshot.close().finally(() => this.snapshots.delete(snapshot)) };
+  }
+
+  async compact(personalKeys: readonly string[]): Promise<void> {
+    const db = await this.readable();
+    const outerRows = OUTER_NAMESPACES.map((ns) => ({ ns, key: '' }));
+    // The first pass moves all rows to the deepest level, and the second rewrites that level.
+    for (const pass of [compactTables, compactTables, unlinkReplacedTables]) {
+      // This write also detects a failure of the previous pass, which LevelDB reports in no other way.
+      await this.commit(outerRows.map((row) => ({ ...row, value: '' })));
+      await this.interruptReaders();
+      await pass(db);
+    }
+    // `getSync` fails during a reopening, so the database is reopened only if that removes something.
+    this.isReopenDue = await quotesKeysOf(this.folder, personalKeys);
+    await this.commit(outerRows.map((row) => ({ ...row, delete: true })));
+    await removeOldInfoLog(this.folder);
+  }
+
+  /** An open iterator keeps deleted rows and replaced tables on the disk. */
+  private async interruptReaders(): Promise<void> {
+    if (this.snapshots.size > 0) throw storeErrors('failed', { folder: this.folder, reason: 'a backup is reading it' });
+    await Promise.all([...this.iterators].map((iterator) => iterator.close()));
   }
 
   async close(): Promise<void> {
@@ -231,7 +276,7 @@ class LevelStore implements Store {
   private async write(group: readonly Waiting[]): Promise<Error | undefined> {
     const mark = this.marks.next();
     try {
-      if (this.broken) await this.reopen();
+      if (this.broken || this.isReopenDue) await this.reopen();
     } catch (cause) {
       return writeError(this.folder, cause);
     }
@@ -289,6 +334,7 @@ class LevelStore implements Store {
       });
     await swapped;
     this.broken = false;
+    this.isReopenDue = false;
   }
 
   /** The database, when it is not just being opened again. One whose opening failed gives its own error. */

@@ -56,6 +56,7 @@ const LAYERS: Record<string, string[][]> = {
   ],
   protocol: [
     ['legacy.ts'],
+    ['erasure'],
     ['ops'],
     ['deletion'],
     ['calls', 'membership', 'log'],
@@ -95,6 +96,7 @@ const PROTOCOL: Record<string, string[]> = {
   log: ['runtime', 'wire', 'trust', 'entry', 'account'],
   blobs: ['runtime', 'wire'],
   deletion: ['runtime', 'wire', 'blobs', 'calls'],
+  erasure: ['runtime', 'trust', 'entry', 'log', 'blobs', 'calls', 'deletion', 'backup', 'usage'],
   monitor: ['runtime', 'blobs', 'deletion', 'backup'],
   backup: ['runtime', 'wire', 'blobs'],
   usage: ['runtime', 'wire', 'entry', 'account', 'log'],

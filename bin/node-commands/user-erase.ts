@@ -1,0 +1,56 @@
+/** `galaxy-node user erase`: orders the erasure, waits a while for confirmations, and lists them. */
+import type { Command } from 'commander';
+import type { ErasureReport } from '../../node/commands/user-erase.js';
+import type { HolderStatus } from '../../protocol/calls/erasure.js';
+import { printable } from '../../protocol/runtime/errors.js';
+import { counted, inDate } from '../../protocol/runtime/text/amounts.js';
+import { columns } from '../cli/columns.js';
+import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
+
+type Flags = CommonFlags & { yes?: boolean; librariesTo?: string };
+
+const STATE_TEXT: Record<HolderStatus['state'], string> = {
+  erased: 'confirmed',
+  'records-erased': 'records erased; files wait for other holders or for running jobs',
+  pending: 'not confirmed yet',
+  unreachable: 'not erased: it is out of reach, and erases when it returns',
+  'older-version': 'not erased: it runs an older version, and erases when it is upgraded',
+  left: 'not erased: it has left the network; ask its operator to delete its data folder',
+};
+
+export function addUserEraseCommand(
+  user: Command,
+  ask: (flags: CommonFlags, args: Record<string, unknown>) => Promise<unknown>,
+): void {
+  dataFlags(user.command('erase'))
+    .description("Erase a user's account and data at every holder. Run it again with the id to see who has confirmed.")
+    .argument('<user>', 'e-mail address, public name or id')
+    .option('--yes', 'really do it; it cannot be undone')
+    .option('--libraries-to <user>', "the new owner of the user's data libraries")
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user erase ada@example.org --yes\n')
+    .action((login: string, flags: Flags) =>
+      runCommand(async () => {
+        const { yes, librariesTo } = flags;
+        const report = (await ask(flags, { login, yes, librariesTo, wait: yes })) as ErasureReport;
+        printResult(flags, report, () => reportText(report));
+        return 0;
+      }, flags),
+    );
+}
+
+function reportText({ id, complete, holders, librariesTransferred }: ErasureReport): string[] {
+  const lines = [complete ? `The account ${id} is erased.` : `The account ${id} is being erased.`];
+  if (librariesTransferred > 0) lines.push(`Transferred ${counted(librariesTransferred, 'library', 'libraries')}.`);
+  lines.push('', ...columns([['HOLDER', 'STATE'], ...holders.map(({ name, state }) => [name, STATE_TEXT[state]])]));
+  lines.push('', 'Not erased:');
+  for (const { name, untouched } of holders) {
+    if (untouched?.lastBackupAt) {
+      lines.push(`  earlier backups of ${printable(name)} (last backup: ${inDate(untouched.lastBackupAt)})`);
+    }
+    if (untouched?.upgradeCopies) lines.push(`  the copy of the store in upgrade/ at ${printable(name)}`);
+  }
+  lines.push("  backups made by other means, the programs' log output, and what other users have copied or written");
+  if (!complete) lines.push('', `See who has confirmed: galaxy-node user erase ${id}`);
+  return lines;
+}

@@ -1,0 +1,37 @@
+/** Pure decisions about an erasure: who may order it, and how a member is listed. */
+import type { HolderStatus } from '../../protocol/calls/erasure.js';
+import { compareVersions } from '../../protocol/wire/versions.js';
+import type { PeerState } from '../members/peer.js';
+
+const FIRST_VERSION_THAT_ERASES = '0.3.0';
+
+interface Member {
+  name: string;
+  state: PeerState;
+  version: string;
+}
+
+export function hasLeft({ state }: Pick<Member, 'state'>): boolean {
+  return state === 'drained' || state === 'revoked';
+}
+
+/** A member that has never registered has not told its version. */
+export function isTooOld({ state, version }: Member): boolean {
+  return state !== 'joined' && compareVersions(version, FIRST_VERSION_THAT_ERASES) < 0;
+}
+
+/** When the last node of a user's own institution has left, the right passes to her home. Otherwise nobody would have it. */
+export function institutionInCharge(own: string, home: string | undefined, members: readonly Member[]): string {
+  return members.some((member) => member.name === own && !hasLeft(member)) ? own : (home ?? own);
+}
+
+export function holderState(
+  member: Member,
+  confirmed: 'records-erased' | 'erased' | undefined,
+  isReachable: boolean,
+): HolderStatus['state'] {
+  if (confirmed === 'erased') return confirmed;
+  if (hasLeft(member)) return 'left';
+  if (isTooOld(member)) return 'older-version';
+  return isReachable ? (confirmed ?? 'pending') : 'unreachable';
+}

@@ -1,0 +1,196 @@
+/** The coordinator's part in erasures: it countersigns orders, collects confirmations and says when files may go. */
+import { z } from 'zod';
+import {
+  confirmedStage,
+  type erasureCalls,
+  erasureErrors,
+  type HolderStatus,
+  type UntouchedCopies,
+  untouchedCopies,
+} from '../../protocol/calls/erasure.js';
+import type { ErasureNews } from '../../protocol/calls/register.js';
+import { COPYING_MS } from '../../protocol/deletion/verdict.js';
+import type { ErasedFiles } from '../../protocol/erasure/erased-files.js';
+import type { Erasure, Tombstones } from '../../protocol/erasure/tombstones.js';
+import { below, LOG_NAMESPACE, numberKey } from '../../protocol/log/namespaces.js';
+import { segmentRow } from '../../protocol/log/rows.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
+import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
+import { checkErasureOrder, checkTombstone, countersignErasure, nextRoundOf } from '../../protocol/trust/erasure.js';
+import type { Signer } from '../../protocol/trust/identity.js';
+import type { MemberList } from '../../protocol/trust/members.js';
+import { nodeNumberOf } from '../../protocol/wire/ids.js';
+import type { Directory } from '../directory/directory.js';
+import type { Registry } from '../members/registry.js';
+import { NAMESPACES } from '../namespaces.js';
+import { hasLeft, holderState, institutionInCharge, isTooOld } from './erasure-rules.js';
+import { logEntries } from './log-gaps.js';
+import type { Reports } from './reports.js';
+import type { Repository } from './repository.js';
+
+const confirmationRow = z.object({
+  stage: confirmedStage,
+  round: z.number(),
+  /** A restored node has another store, and has to confirm again. */
+  nodeStore: z.string().optional(),
+  repositoryStore: z.string(),
+  untouched: untouchedCopies,
+});
+type Confirmation = z.output<typeof confirmationRow>;
+
+export interface ErasuresDeps {
+  store: Store;
+  tombstones: Tombstones;
+  files: ErasedFiles;
+  directory: Pick<Directory, 'byId'>;
+  members: Pick<MemberList, 'institutionOf'>;
+  registry: Pick<Registry, 'get' | 'list'>;
+  repository: Pick<Repository, 'accounts' | 'newestLease'>;
+  reports: Pick<Reports, 'list'>;
+  signer: Signer;
+  untouched: () => UntouchedCopies;
+  onProgress: () => void;
+  clock: Pick<Clock, 'now'>;
+}
+
+export class Erasures {
+  private progress = 0;
+
+  constructor(private readonly deps: ErasuresDeps) {}
+
+  /** Sent to every node with each beat. */
+  news(): ErasureNews {
+    return { digest: this.deps.tombstones.digest, progress: this.progress };
+  }
+
+  /** Errors: as `authorize`. */
+  async check(peer: string, account: string): Promise<{ libraries: number; entries: number }> {
+    await this.authorize(peer, account);
+    const view = await this.deps.repository.accounts.view(account, { inPassing: true });
+    return { libraries: [...view.list('library')].length, entries: await logEntries(this.deps, account) };
+  }
+
+  /** Returns the tombstone once it is on disk. Errors: as `authorize` and `checkErasureOrder`. */
+  async countersign(peer: string, order: string): Promise<string> {
+    const { tombstones, signer, clock } = this.deps;
+    const account = checkErasureOrder(order, peer);
+    const known = tombstones.get(account)?.token;
+    if (known !== undefined) return known;
+    await this.authorize(peer, account);
+    const token = countersignErasure(signer, order, clock.now());
+    await this.accept([token]);
+    return token;
+  }
+
+  /** Errors: as `checkTombstone`. */
+  async accept(tokens: readonly string[]): Promise<void> {
+    await this.deps.tombstones.add(tokens.map((token) => checkTombstone(token, this.deps.signer.peerId)));
+  }
+
+  async addFiles(account: string, blobs: readonly string[]): Promise<void> {
+    this.required(account);
+    await this.deps.files.add(account, blobs);
+  }
+
+  async confirm(peer: string, { accounts, ...report }: z.output<typeof erasureCalls.confirm.request>): Promise<void> {
+    const { store, registry, onProgress } = this.deps;
+    const nodeStore = registry.get(peer)?.record.last?.storeId;
+    const ops: StoreOp[] = [];
+    for (const { account, round, stage, hadFiles } of accounts) {
+      this.required(account);
+      const key = `${account}/${peer}`;
+      const value = JSON.stringify({ stage, round, nodeStore, ...report } satisfies Confirmation);
+      const before = readJson<Confirmation>(await store.get(NAMESPACES.erasures, key));
+      const isRepeated = before?.stage === stage && before.nodeStore === nodeStore;
+      if (hadFiles && !isRepeated) await this.reopenIfSwept(account);
+      if (JSON.stringify(before) !== value) ops.push({ ns: NAMESPACES.erasures, key, value });
+    }
+    if (ops.length === 0) return;
+    await store.commit(ops);
+    this.progress += 1;
+    onProgress();
+  }
+
+  /**
+   * Null while a member may have a colleague's copy that the repository does not know. A member that has confirmed can
+   * make no further copy. An older member counts by its ordinary report, as after a purge.
+   */
+  async unsharedFiles(account: string, after: string | undefined): Promise<string[] | null> {
+    const { stage, orderedAt } = this.required(account);
+    if (stage === 'ordered') return null;
+    const confirmations = await this.confirmations(account);
+    const reports = this.deps.reports.list((peer) => {
+      const storeId = confirmations.get(peer)?.repositoryStore;
+      return storeId === undefined ? undefined : { storeId, until: Number.MAX_SAFE_INTEGER };
+    });
+    const isReported = reports.every(({ until = 0 }) => until > orderedAt + COPYING_MS);
+    return isReported ? this.deps.files.unshared(account, after) : null;
+  }
+
+  /** Every member is listed, because any of them may have fetched the log or a file. */
+  async holders(account: string): Promise<HolderStatus[]> {
+    const { registry, signer, untouched } = this.deps;
+    const { stage, round } = this.required(account);
+    const confirmations = await this.confirmations(account);
+    const nodes = registry.list().map(({ record, presence }) => {
+      const { peerId, name, last } = record;
+      const confirmed = confirmations.get(peerId);
+      const current = confirmed?.round === round && confirmed.nodeStore === last?.storeId ? confirmed.stage : undefined;
+      const state = holderState(record, current, presence === 'alive');
+      return { peerId, name, state, untouched: confirmed?.untouched ?? null };
+    });
+    const state = stage === 'ordered' ? 'pending' : stage;
+    return [{ peerId: signer.peerId, name: REPOSITORY_DOMAIN, state, untouched: untouched() }, ...nodes];
+  }
+
+  /** A restored or upgraded node may have sent the account's files to holders that had finished, so they look again. */
+  private async reopenIfSwept(account: string): Promise<void> {
+    const erasure = this.required(account);
+    const isSwept = [erasure, ...(await this.confirmations(account)).values()].some(({ stage }) => stage === 'erased');
+    if (isSwept && erasure.token !== undefined) await this.accept([nextRoundOf(this.deps.signer, erasure.token)]);
+  }
+
+  /** Errors: `erasure/unknown-account`, `erasure/other-institution`, `erasure/older-home`. */
+  private async authorize(peer: string, account: string): Promise<void> {
+    const { directory, registry, members } = this.deps;
+    const own = await this.ownInstitution(account);
+    if (own === undefined) throw erasureErrors('unknown-account', { account });
+    const entry = await directory.byId(account);
+    const home = entry && registry.get(entry.home)?.record;
+    const records = registry.list().map(({ record }) => record);
+    const institution = institutionInCharge(own, home?.name, records);
+    if (members.institutionOf(peer) !== institution) throw erasureErrors('other-institution', { institution });
+    if (home !== undefined && !hasLeft(home) && isTooOld(home)) {
+      throw erasureErrors('older-home', { home: home.name, version: home.version });
+    }
+  }
+
+  private async ownInstitution(account: string): Promise<string | undefined> {
+    const { store, directory, repository, registry, members } = this.deps;
+    const known = (await directory.byId(account)) ?? (await repository.newestLease(account));
+    if (known?.origin !== undefined) return members.institutionOf(known.origin);
+    const creator = registry.list().find(({ record }) => record.nodeNumber === nodeNumberOf(account));
+    if (creator !== undefined) return known && creator.record.name;
+    // The account was created before its node joined, and only that node has written under epoch 0.
+    const writers = new Set<string | undefined>();
+    for await (const [, bytes] of store.iterate(LOG_NAMESPACE.segment, below(`${account}/${numberKey(0)}`))) {
+      writers.add(members.institutionOf(segmentRow.parse(readJson(bytes)).node));
+    }
+    return writers.size === 1 ? [...writers][0] : undefined;
+  }
+
+  private async confirmations(account: string): Promise<Map<string, Confirmation>> {
+    const found = new Map<string, Confirmation>();
+    for await (const [key, bytes] of this.deps.store.iterate(NAMESPACES.erasures, below(account))) {
+      found.set(key.slice(account.length + 1), confirmationRow.parse(readJson(bytes)));
+    }
+    return found;
+  }
+
+  private required(account: string): Erasure {
+    const erasure = this.deps.tombstones.get(account);
+    if (erasure === undefined) throw erasureErrors('unknown-account', { account });
+    return erasure;
+  }
+}

@@ -1,0 +1,92 @@
+/** Builds a node's side of erasures. A service that keeps data about a user outside her log is added to `forget`. */
+import { erasureErrors } from '../../protocol/calls/erasure.js';
+import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
+import { Eraser, type ErasureHolder, untouchedCopiesOf } from '../../protocol/erasure/eraser.js';
+import { addressInLog } from '../../protocol/erasure/log-rows.js';
+import { deleteRows, rowsOf } from '../../protocol/runtime/store/delete-rows.js';
+import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';
+import { NAME_NAMESPACES } from '../accounts/local-directory.js';
+import { userEraseCommand } from '../commands/user-erase.js';
+import { NODE_NAMESPACE } from '../namespaces.js';
+import { localAuthority } from '../network/erasure/authority.js';
+import { removeFromShares } from '../network/erasure/shares.js';
+import type { NodeCore } from './core.js';
+import type { Domain } from './services.js';
+
+/** How long one attempt waits for work that is under way. */
+const WORK_WAIT_MS = 30_000;
+
+export type NodeErasure = ReturnType<typeof createErasure>;
+
+export function createErasure(core: NodeCore, domain: Domain, isPaused: () => boolean) {
+  const { store, log, blobs, tombstones, accounts, neighbours, membership, lifecycle } = core;
+  const { clock, logger } = core.runtime;
+  const files = new ErasedFiles({ store, log: () => log });
+  const untouched = () => untouchedCopiesOf(core.folder);
+  const self = () => ({ peerId: core.key.peerId, name: 'this node', untouched: untouched() });
+  const local = localAuthority({ tombstones, files, self, clock });
+  const authorityFor = (account: string) => {
+    const known = tombstones.get(account);
+    const isLocal = known === undefined ? membership.record === undefined : known.token === undefined;
+    const authority = isLocal ? local : neighbours.now.erasures;
+    if (authority === undefined) throw erasureErrors('no-coordinator', { reason: 'this node is still connecting' });
+    return authority;
+  };
+  const holder: ErasureHolder = {
+    personalKeys: NAME_NAMESPACES,
+    forget: (account, signal) => forget(core, domain, files, account, signal),
+    unsharedFiles: async (account, ...rest) =>
+      isPaused() ? null : authorityFor(account).unsharedFiles(account, ...rest),
+    isNeeded: (blob) => domain.judges.isNeeded(blob),
+    busySince: () => domain.jobs.busySince(),
+    finish: (account) => files.drop(account),
+  };
+  const eraser = lifecycle.add(
+    'eraser',
+    new Eraser({
+      tombstones,
+      files,
+      store,
+      log: () => log,
+      blobs: () => blobs,
+      usage: domain.usage,
+      holder,
+      clock,
+      logger,
+    }),
+  );
+  const command = userEraseCommand({
+    accounts,
+    log,
+    tombstones,
+    authorityFor,
+    audit: core.audit,
+    clock,
+    isInDirectory: async (account) => (await neighbours.directory.byId(account)) !== undefined,
+    refresh: (account) => neighbours.now.otherHomes.refresh(account),
+  });
+  return { eraser, files, untouched, isPaused, command };
+}
+
+async function forget(core: NodeCore, domain: Domain, files: ErasedFiles, account: string, signal: AbortSignal) {
+  const { store, log, accounts } = core;
+  await core.leases.erase(account);
+  await core.guests.forget(account);
+  await core.localDirectory.erase(account);
+  await accounts.erase(account);
+  domain.scheduler.release(account);
+  await within(core.runtime.clock, WORK_WAIT_MS, signal, async (limit) => {
+    await orAborted(domain.uploads.erase(account), limit);
+    await domain.jobs.erase(account, (outputs) => files.add(account, outputs), limit);
+    // A colleague's import may still be writing its references to the account's files.
+    await orAborted(domain.changes.whenAllWritten(), limit);
+  });
+  await domain.landings.erase(account);
+  const address = await addressInLog(store, account);
+  if (address) await domain.mail.erase(address);
+  await deleteRows(store, NODE_NAMESPACE.changes, rowsOf(account));
+  await deleteRows(store, NODE_NAMESPACE.unmerged, rowsOf(account));
+  await deleteRows(store, NODE_NAMESPACE.jobNotices, {}, (_notice, owner) => owner === account);
+  await removeFromShares({ log, leases: core.leases }, account);
+  for await (const page of files.pages(account)) await domain.judges.release(page);
+}

@@ -1,0 +1,32 @@
+/** Who decides about erasures: the coordinator in a network (peers/erasure-client.ts), and otherwise the node itself. */
+import type { HolderStatus } from '../../../protocol/calls/erasure.js';
+import type { ErasedFiles } from '../../../protocol/erasure/erased-files.js';
+import type { ErasureHolder } from '../../../protocol/erasure/eraser.js';
+import type { Tombstones } from '../../../protocol/erasure/tombstones.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+
+export interface ErasureAuthority extends Pick<ErasureHolder, 'unsharedFiles'> {
+  /** Throws if this node may not erase the account. Counts the libraries and log entries that the repository has of it. */
+  check(account: string): Promise<{ libraries: number; entries: number }>;
+  /** Resolves when the tombstone is on this node's disk. */
+  order(account: string): Promise<void>;
+  holders(account: string): Promise<HolderStatus[]>;
+}
+
+export function localAuthority(deps: {
+  tombstones: Tombstones;
+  files: ErasedFiles;
+  self: () => Omit<HolderStatus, 'state'>;
+  clock: Pick<Clock, 'now'>;
+}): ErasureAuthority {
+  const { tombstones, files, self, clock } = deps;
+  return {
+    check: async () => ({ libraries: 0, entries: 0 }),
+    order: (account) => tombstones.add([{ account, orderedAt: clock.now(), round: 0 }]),
+    unsharedFiles: (account, after) => files.unshared(account, after),
+    holders: async (account) => {
+      const stage = tombstones.get(account)?.stage ?? 'ordered';
+      return [{ ...self(), state: stage === 'ordered' ? 'pending' : stage }];
+    },
+  };
+}

@@ -1,0 +1,15 @@
+import { SHOWN_KINDS } from '../../../protocol/account/records.js';
+import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+
+/** Takes an erased account off the items that users at home here had shared with it. */
+export async function removeFromShares(
+  { log, leases }: { log: Pick<AccountLog, 'listedFor' | 'append'>; leases: LeaseSource },
+  erased: string,
+): Promise<void> {
+  for (const kind of SHOWN_KINDS) {
+    for await (const { id, account } of log.listedFor(erased, kind)) {
+      if (leases.current(account) === undefined) continue;
+      await log.append(account, () => [{ type: `${kind}.shared`, payload: { id, with: { [erased]: null } } }]);
+    }
+  }
+}

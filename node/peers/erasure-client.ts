@@ -1,0 +1,180 @@
+/** Keeps this node's tombstones equal to the coordinator's, and confirms to it how far each erasure has come here. */
+import type { z } from 'zod';
+import {
+  erasureCalls,
+  erasureErrors,
+  type HolderStatus,
+  TOMBSTONES_PAGE_MAX,
+  type UntouchedCopies,
+} from '../../protocol/calls/erasure.js';
+import type { ErasureNews } from '../../protocol/calls/register.js';
+import type { ErasedFiles } from '../../protocol/erasure/erased-files.js';
+import { ERASURE_RETRY } from '../../protocol/erasure/eraser.js';
+import type { Erasure, Tombstones } from '../../protocol/erasure/tombstones.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { pauseAfter } from '../../protocol/runtime/waiting/backoff.js';
+import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import { checkTombstone, signErasureOrder } from '../../protocol/trust/erasure.js';
+import type { Signer } from '../../protocol/trust/identity.js';
+import { type CallDef, call } from '../../protocol/wire/rpc.js';
+import type { ErasureAuthority } from '../network/erasure/authority.js';
+
+export interface ErasureClientDeps {
+  host: Pick<Host, 'openStream' | 'isConnected'>;
+  coordinator: string;
+  signer: Signer;
+  tombstones: Tombstones;
+  files: Pick<ErasedFiles, 'pages'>;
+  /** The repository's store, if it has everything that this node wrote until then. */
+  storeWithLogUntil: (time: number) => Promise<string | undefined>;
+  /** A draining node sends its files to other nodes, so these must not finish before it has left. */
+  isPaused: () => boolean;
+  untouched: () => UntouchedCopies;
+  /** Another holder has advanced. */
+  onProgress: () => void;
+  clock: Clock;
+  log: Logger;
+}
+
+export class ErasureClient implements ErasureAuthority, Part {
+  private readonly background: Background;
+  private readonly wakeup: Wakeup;
+  /** Undefined before the first welcome, and with an older coordinator. */
+  private news: ErasureNews | undefined;
+  /** What was confirmed since the last welcome. A restored coordinator has forgotten earlier confirmations. */
+  private confirmed = new Map<string, Pick<Erasure, 'round' | 'stage'>>();
+  private changedAt = 0;
+  private rounds = 0;
+  private unsubscribe: (() => void) | undefined;
+
+  constructor(private readonly deps: ErasureClientDeps) {
+    this.background = new Background(deps);
+    this.wakeup = new Wakeup(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    const { tombstones, clock, log } = this.deps;
+    this.unsubscribe = tombstones.onChange(() => {
+      this.changedAt = clock.now();
+      this.wake();
+    });
+    this.background.run('confirm erasures', async (signal) => {
+      while (!signal.aborted) {
+        let isDone = false;
+        try {
+          await this.exchangeTombstones();
+          isDone = await this.confirm();
+        } catch (error) {
+          log.info({ reason: describeError(error) }, 'erasures could not be compared with the coordinator yet');
+        }
+        await this.wakeup.wait(signal, isDone ? undefined : pauseAfter(this.rounds++, ERASURE_RETRY));
+      }
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.unsubscribe?.();
+    await this.background.stop();
+  }
+
+  /** Must finish before the node compares its accounts with the directory, so that neither side revives one. */
+  async onWelcome(news: ErasureNews | undefined): Promise<void> {
+    this.news = news;
+    this.confirmed = new Map();
+    await this.exchangeTombstones();
+    this.wake();
+  }
+
+  onNews(news: ErasureNews): void {
+    if (news.digest === this.news?.digest && news.progress === this.news.progress) return;
+    this.news = news;
+    this.wake();
+    this.deps.onProgress();
+  }
+
+  check(account: string): Promise<{ libraries: number; entries: number }> {
+    return this.ask(erasureCalls.check, { account });
+  }
+
+  async order(account: string): Promise<void> {
+    const { signer, tombstones, coordinator } = this.deps;
+    const { tombstone } = await this.ask(erasureCalls.order, { order: signErasureOrder(signer, account) });
+    await tombstones.add([checkTombstone(tombstone, coordinator)]);
+  }
+
+  async unsharedFiles(account: string, after: string | undefined): Promise<string[] | null> {
+    // Before this node has confirmed, the coordinator's list may lack files that only this node knew of.
+    if (!this.confirmed.has(account)) return null;
+    return (await this.ask(erasureCalls.files, { account, after })).blobs;
+  }
+
+  async holders(account: string): Promise<HolderStatus[]> {
+    const all: HolderStatus[] = [];
+    for (;;) {
+      const { holders } = await this.ask(erasureCalls.holders, { account, offset: all.length });
+      if (holders.length === 0) return all;
+      all.push(...holders);
+    }
+  }
+
+  private wake(): void {
+    this.rounds = 0;
+    this.wakeup.wake();
+  }
+
+  private async exchangeTombstones(): Promise<void> {
+    const { tombstones, coordinator } = this.deps;
+    if (this.news === undefined || this.news.digest === tombstones.digest) return;
+    const onlyHere = new Map(tombstones.countersigned().map((one) => [one.token, one]));
+    let after: string | undefined;
+    do {
+      const { tombstones: tokens } = await this.ask(erasureCalls.list, { after });
+      const page = tokens.map((token) => onlyHere.get(token) ?? checkTombstone(token, coordinator));
+      await tombstones.add(page);
+      for (const token of tokens) onlyHere.delete(token);
+      after = page.at(-1)?.account;
+    } while (after !== undefined);
+    const lost = [...onlyHere.keys()];
+    while (lost.length > 0) await this.ask(erasureCalls.restore, { tombstones: lost.splice(0, TOMBSTONES_PAGE_MAX) });
+  }
+
+  /** False if it has to be tried again. */
+  private async confirm(): Promise<boolean> {
+    const { tombstones, files, storeWithLogUntil, isPaused, untouched, onProgress } = this.deps;
+    const { confirmed } = this;
+    const due = tombstones.countersigned().flatMap(({ account, round, stage }) => {
+      const last = confirmed.get(account);
+      const isKnown = last?.round === round && last.stage === stage;
+      return stage === 'ordered' || isKnown ? [] : [{ account, round, stage, hadFiles: false }];
+    });
+    if (this.news === undefined || due.length === 0) return true;
+    const repositoryStore = await storeWithLogUntil(this.changedAt);
+    if (repositoryStore === undefined || isPaused()) return false;
+    while (due.length > 0) {
+      const accounts = due.splice(0, TOMBSTONES_PAGE_MAX);
+      for (const one of accounts) {
+        for await (const blobs of files.pages(one.account)) {
+          await this.ask(erasureCalls.addFiles, { account: one.account, blobs });
+          one.hadFiles = true;
+        }
+      }
+      await this.ask(erasureCalls.confirm, { accounts, repositoryStore, untouched: untouched() });
+      for (const one of accounts) confirmed.set(one.account, one);
+    }
+    onProgress();
+    return true;
+  }
+
+  private async ask<Req extends z.ZodType, Res extends z.ZodType>(def: CallDef<Req, Res>, request: z.input<Req>) {
+    const { host, coordinator } = this.deps;
+    if (!host.isConnected(coordinator)) throw erasureErrors('no-coordinator', { reason: 'it cannot be reached' });
+    if (this.news === undefined) {
+      throw erasureErrors('no-coordinator', { reason: 'it runs an older version or has not admitted this node' });
+    }
+    return call(host, coordinator, def, request, this.background.signal);
+  }
+}

@@ -1,0 +1,122 @@
+/** The calls of `/galaxy/deletion/1` that erase an account. Nodes call the coordinator; see docs/protocol/deletion.md. */
+import { z } from 'zod';
+import { defineErrors } from '../runtime/errors.js';
+import { defineCall } from '../wire/rpc.js';
+import { entityId, peerId, time, token, words } from './shapes.js';
+
+export const erasureErrors = defineErrors('erasure', {
+  'other-institution': {
+    kind: 'forbidden',
+    say: 'Only {institution} may erase this user; nothing was changed.',
+    mend: 'Ask its administrator to run `galaxy-node user erase`.',
+  },
+  'unknown-account': {
+    kind: 'not-found',
+    say: 'The coordinator does not know where the account {account} was created; nothing was changed.',
+    mend: 'Check the id. If this node has just joined or the coordinator is being rebuilt, try again later.',
+  },
+  'older-home': {
+    kind: 'conflict',
+    say: "The user's home, {home}, runs version {version}, which would go on serving the account; nothing was changed.",
+    mend: 'Upgrade that node, or move the user with `galaxy-coordinator rehome`.',
+  },
+  'no-coordinator': {
+    kind: 'unavailable',
+    say: 'The coordinator countersigns and tracks erasures, and {reason}.',
+    mend: 'Run the command again when a coordinator of version 0.3.0 or newer is reachable.',
+  },
+  erased: {
+    kind: 'not-found',
+    say: 'The account {account} was erased.',
+    mend: 'It cannot be brought back. Its owner can sign up again.',
+  },
+});
+
+export const TOMBSTONES_PAGE_MAX = 200;
+export const FILES_PAGE_MAX = 1000;
+export const HOLDERS_PAGE_MAX = 500;
+
+const protocol = 'deletion';
+const count = z.number().int().nonnegative();
+const blob = z.string().regex(/^bafkr4i[a-z2-7]{52}$/);
+const blobs = z.array(blob).max(FILES_PAGE_MAX);
+const tombstones = z.array(token).max(TOMBSTONES_PAGE_MAX);
+
+/** Copies of a data folder that an erasure does not change. */
+export const untouchedCopies = z.object({ lastBackupAt: time.nullable(), upgradeCopies: count });
+export type UntouchedCopies = z.output<typeof untouchedCopies>;
+
+export const confirmedStage = z.enum(['records-erased', 'erased']);
+
+/** `hadFiles`: the node's copy of the log named files, which it may have sent to others before it heard of the erasure. */
+const progress = z.object({ account: entityId, round: count, stage: confirmedStage, hadFiles: z.boolean() });
+
+const holderStatus = z.object({
+  peerId,
+  name: words,
+  state: z.enum([...confirmedStage.options, 'pending', 'unreachable', 'older-version', 'left']),
+  /** Null until the holder has reported. */
+  untouched: untouchedCopies.nullable(),
+});
+export type HolderStatus = z.output<typeof holderStatus>;
+
+export const erasureCalls = {
+  /** Checks whether the caller may erase the account, and counts what the repository has of it. Changes nothing. */
+  check: defineCall({
+    protocol,
+    name: 'erasure-check',
+    request: z.object({ account: entityId }),
+    response: z.object({ libraries: count, entries: count }),
+  }),
+  order: defineCall({
+    protocol,
+    name: 'erasure-order',
+    request: z.object({ order: token }),
+    response: z.object({ tombstone: token }),
+  }),
+  /** Lists tombstones in order of account. Every list of these calls ends with an empty page. */
+  list: defineCall({
+    protocol,
+    name: 'erasure-list',
+    request: z.object({ after: entityId.optional() }),
+    response: z.object({ tombstones }),
+  }),
+  /** Returns tombstones to a coordinator that has lost them. */
+  restore: defineCall({
+    protocol,
+    name: 'erasure-restore',
+    request: z.object({ tombstones }),
+    response: z.object({}),
+  }),
+  /** Adds files that the caller's copy of the log named. The repository may never have had those entries. */
+  addFiles: defineCall({
+    protocol,
+    name: 'erasure-add-files',
+    request: z.object({ account: entityId, blobs }),
+    response: z.object({}),
+  }),
+  /** Also states that `repositoryStore` has everything that the caller wrote while it could read these accounts. */
+  confirm: defineCall({
+    protocol,
+    name: 'erasure-confirm',
+    request: z.object({
+      accounts: z.array(progress).max(TOMBSTONES_PAGE_MAX),
+      repositoryStore: z.string().max(64),
+      untouched: untouchedCopies,
+    }),
+    response: z.object({}),
+  }),
+  /** Lists the account's files that no other account refers to. Null: some member has not reported yet. */
+  files: defineCall({
+    protocol,
+    name: 'erasure-files',
+    request: z.object({ account: entityId, after: blob.optional() }),
+    response: z.object({ blobs: blobs.nullable() }),
+  }),
+  holders: defineCall({
+    protocol,
+    name: 'erasure-holders',
+    request: z.object({ account: entityId, offset: count }),
+    response: z.object({ holders: z.array(holderStatus).max(HOLDERS_PAGE_MAX) }),
+  }),
+} as const;

@@ -1,0 +1,49 @@
+/**
+ * The ids of the files that erased accounts named. A node drops its list when it has finished. The coordinator keeps its
+ * list, because a restored node may hold such a file without the log that named it.
+ */
+import { FILES_PAGE_MAX } from '../calls/erasure.js';
+import type { AccountLog } from '../log/account-log.js';
+import { below } from '../log/namespaces.js';
+import { deleteRows } from '../runtime/store/delete-rows.js';
+import type { Store, StoreOp } from '../runtime/store/store.js';
+
+const NS = 'erasure.file';
+
+export class ErasedFiles {
+  constructor(private readonly deps: { store: Store; log: () => Pick<AccountLog, 'needs'> }) {}
+
+  async add(account: string, blobs: AsyncIterable<string> | Iterable<string>): Promise<void> {
+    const ops: StoreOp[] = [];
+    for await (const blob of blobs) {
+      ops.push({ ns: NS, key: `${account}/${blob}`, value: '' });
+      if (ops.length === FILES_PAGE_MAX) await this.deps.store.commit(ops.splice(0));
+    }
+    await this.deps.store.commit(ops);
+  }
+
+  async *pages(account: string): AsyncIterable<string[]> {
+    const page: string[] = [];
+    for await (const blob of this.list(account)) if (page.push(blob) === FILES_PAGE_MAX) yield page.splice(0);
+    if (page.length > 0) yield page;
+  }
+
+  /** One page of the files that no other log here names. A file that a colleague has purged keeps its grace period. */
+  async unshared(account: string, after?: string): Promise<string[]> {
+    const page: string[] = [];
+    for await (const blob of this.list(account, after)) {
+      const { neededBy, endedAt } = await this.deps.log().needs.of(blob);
+      if (neededBy.size === 0 && endedAt === undefined && page.push(blob) === FILES_PAGE_MAX) break;
+    }
+    return page;
+  }
+
+  drop(account: string): Promise<void> {
+    return deleteRows(this.deps.store, NS, below(account));
+  }
+
+  private async *list(account: string, after = ''): AsyncIterable<string> {
+    const { gte: prefix, lt } = below(account);
+    for await (const [key] of this.deps.store.iterate(NS, { gt: prefix + after, lt })) yield key.slice(prefix.length);
+  }
+}

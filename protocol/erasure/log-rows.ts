@@ -1,0 +1,78 @@
+/** Reads and deletes the stored log of an erased account. It works on rows, so a damaged log can be erased too. */
+import type { StoredRecord } from '../account/patch.js';
+import { blobIdsIn } from '../log/blob-needs.js';
+import { below, LOG_NAMESPACE, recordKey } from '../log/namespaces.js';
+import { shareableOps } from '../log/shareable.js';
+import { deleteRows, rowsOf } from '../runtime/store/delete-rows.js';
+import { readJson, type Store, type StoreOp } from '../runtime/store/store.js';
+
+const OPS_PER_BATCH = 1000;
+
+/**
+ * Where each namespace names the account, in order of deletion. A new namespace does not compile until it is listed.
+ * Journals stay because their positions must be contiguous; they hold only ids and numbers.
+ */
+const ACCOUNT_IS_IN: Record<keyof typeof LOG_NAMESPACE, 'key prefix' | 'key' | 'value' | 'kept'> = {
+  account: 'key prefix',
+  position: 'key prefix',
+  segment: 'key prefix',
+  head: 'key prefix',
+  entry: 'key prefix',
+  outline: 'key prefix',
+  changed: 'key prefix',
+  blob: 'key',
+  owner: 'value',
+  listed: 'value',
+  record: 'key prefix',
+  journal: 'kept',
+  writer: 'kept',
+};
+
+/** Every file that an entry ever named, including those of purged datasets and of entry types of newer versions. */
+export async function* filesInLog(store: Store, account: string): AsyncIterable<string> {
+  for await (const [, bytes] of store.iterate(LOG_NAMESPACE.entry, below(account))) {
+    yield* blobIdsIn(Buffer.from(bytes).toString('latin1'));
+  }
+}
+
+export async function addressInLog(store: Store, account: string): Promise<string | undefined> {
+  const bytes = await store.get(LOG_NAMESPACE.record, recordKey(account, 'account', account));
+  try {
+    const email = readJson<StoredRecord>(bytes)?.last.email?.[1];
+    return typeof email === 'string' ? email : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export async function deleteLog(store: Store, account: string): Promise<void> {
+  for (const [name, place] of Object.entries(ACCOUNT_IS_IN)) {
+    const ns = LOG_NAMESPACE[name as keyof typeof LOG_NAMESPACE];
+    if (ns === LOG_NAMESPACE.record) await indexTransferredLibraries(store, account);
+    if (place === 'key prefix') await deleteRows(store, ns, rowsOf(account));
+    else if (place === 'key') await deleteRows(store, ns, {}, (key) => key.includes(`/${account}/`));
+    else if (place === 'value') await deleteRows(store, ns, {}, (_key, value) => value === account);
+  }
+}
+
+/**
+ * A transferred library keeps its ids, so the index named whichever of the two logs arrived last. If that was the erased
+ * one, the rows have just been deleted, and are written again for the new owner.
+ */
+async function indexTransferredLibraries(store: Store, erased: string): Promise<void> {
+  const { account: accounts, record: records } = LOG_NAMESPACE;
+  const owners = new Set<string>();
+  for await (const [key] of store.iterate(records, below(`${erased}/library`))) {
+    for await (const [account] of store.iterate(accounts)) {
+      if (await store.get(records, key.replace(erased, account))) owners.add(account);
+    }
+  }
+  const ops: StoreOp[] = [];
+  for (const owner of owners) {
+    for await (const [key] of store.iterate(records, below(erased))) {
+      const record = readJson<StoredRecord>(await store.get(records, key.replace(erased, owner)));
+      if (ops.push(...shareableOps(owner, undefined, record)) >= OPS_PER_BATCH) await store.commit(ops.splice(0));
+    }
+  }
+  await store.commit(ops);
+}

@@ -1,0 +1,104 @@
+/**
+ * The erased accounts, and how far this process has come with each:
+ *
+ *   ordered → records-erased ⇄ erased       (back with each new round)
+ *
+ * From `ordered` on, the log, the directory and the leases treat the account as absent and refuse to take it back.
+ */
+import { hash } from 'node:crypto';
+import { z } from 'zod';
+import { confirmedStage } from '../calls/erasure.js';
+import { LOG_NAMESPACE } from '../log/namespaces.js';
+import { readJson, type Store } from '../runtime/store/store.js';
+import { Limit } from '../runtime/waiting/limit.js';
+import { Listeners } from '../runtime/waiting/listeners.js';
+import type { Tombstone } from '../trust/erasure.js';
+
+const NS = 'erasure.tombstone';
+
+const row = z.object({
+  account: z.string(),
+  orderedAt: z.number(),
+  round: z.number(),
+  token: z.string().optional(),
+  stage: z.enum(['ordered', ...confirmedStage.options]),
+});
+export type Erasure = Readonly<z.output<typeof row>>;
+
+export class Tombstones {
+  private readonly erasures = new Map<string, Erasure>();
+  private readonly listeners = new Listeners();
+  private readonly writing = new Limit(1);
+  private cachedDigest: string | undefined;
+
+  private constructor(private readonly store: Store) {}
+
+  static async open(store: Store): Promise<Tombstones> {
+    const tombstones = new Tombstones(store);
+    for await (const [account, bytes] of store.iterate(NS)) {
+      const erasure = row.parse(readJson(bytes));
+      // An older version ignores tombstones, so the log may have returned while one ran on this folder.
+      const hasLog = (await store.get(LOG_NAMESPACE.account, account)) !== undefined;
+      tombstones.erasures.set(account, hasLog ? { ...erasure, stage: 'ordered' } : erasure);
+    }
+    return tombstones;
+  }
+
+  readonly has = (account: string): boolean => this.erasures.has(account);
+
+  get(account: string): Erasure | undefined {
+    return this.erasures.get(account);
+  }
+
+  get size(): number {
+    return this.erasures.size;
+  }
+
+  at(stage: Erasure['stage']): Erasure[] {
+    return [...this.erasures.values()].filter((one) => one.stage === stage);
+  }
+
+  /** The erasures that concern the network, in order of account. */
+  countersigned(): (Erasure & { token: string })[] {
+    return [...this.erasures.values()]
+      .flatMap(({ token, ...rest }) => (token === undefined ? [] : [{ ...rest, token }]))
+      .sort((a, b) => (a.account < b.account ? -1 : 1));
+  }
+
+  /** Equal at two peers that know the same countersigned erasures. */
+  get digest(): string {
+    this.cachedDigest ??= hash(
+      'sha256',
+      JSON.stringify(this.countersigned().map(({ account, round }) => [account, round])),
+    );
+    return this.cachedDigest;
+  }
+
+  /** The caller has checked the signatures. */
+  add(tombstones: readonly Tombstone[]): Promise<void> {
+    return this.writing.run(() => {
+      const fresh = tombstones.filter(({ account, round }) => round > (this.get(account)?.round ?? -1));
+      const hasRecords = (account: string) => (this.get(account)?.stage ?? 'ordered') === 'ordered';
+      return this.save(fresh.map((one) => ({ ...one, stage: hasRecords(one.account) ? 'ordered' : 'records-erased' })));
+    });
+  }
+
+  /** Skips an erasure whose next round has begun since the caller read it. */
+  transition(erasures: readonly Erasure[], stage: Erasure['stage']): Promise<void> {
+    return this.writing.run(() =>
+      this.save(erasures.filter((one) => this.get(one.account) === one).map((one) => ({ ...one, stage }))),
+    );
+  }
+
+  onChange(listener: () => void): () => void {
+    return this.listeners.add(listener);
+  }
+
+  private async save(erasures: readonly Erasure[]): Promise<void> {
+    if (erasures.length === 0) return;
+    await this.store.commit(erasures.map((one) => ({ ns: NS, key: one.account, value: JSON.stringify(one) })));
+    for (const one of erasures) this.erasures.set(one.account, one);
+    this.cachedDigest = undefined;
+    this.listeners.tell(undefined);
+  }
+}

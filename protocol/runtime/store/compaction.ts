@@ -1,0 +1,38 @@
+/**
+ * Removes deleted rows from LevelDB's files. A plain `compactRange` does not: it skips tables of the deepest level that
+ * nothing overlaps, keeps what an open iterator can see, and leaves keys in MANIFEST and LOG.
+ */
+import { readdir, readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Db } from './level-db.js';
+
+/** These namespaces sort before and after all others, so a table with a row of each overlaps every other table. */
+export const OUTER_NAMESPACES = ['!compaction', '~compaction'];
+
+/** On Node.js `level` is classic-level, which has this method. Its types describe only what browsers have too. */
+interface Compactable {
+  compactRange(start: string, end: string): Promise<void>;
+}
+
+export function compactTables(db: Db): Promise<void> {
+  return (db as unknown as Compactable).compactRange(' ', '\u007f');
+}
+
+/** LevelDB unlinks replaced tables only at the end of a compaction. One of an empty range is enough. */
+export function unlinkReplacedTables(db: Db): Promise<void> {
+  return (db as unknown as Compactable).compactRange(' ', ' ');
+}
+
+/** MANIFEST and LOG quote the first and last keys of tables, and are replaced only when the database is opened. */
+export async function quotesKeysOf(folder: string, namespaces: readonly string[]): Promise<boolean> {
+  for (const name of await readdir(folder)) {
+    if (name !== 'LOG' && !name.startsWith('MANIFEST-')) continue;
+    const bytes = await readFile(join(folder, name));
+    if (namespaces.some((ns) => bytes.includes(ns))) return true;
+  }
+  return false;
+}
+
+export function removeOldInfoLog(folder: string): Promise<void> {
+  return rm(join(folder, 'LOG.old'), { force: true });
+}

@@ -1,0 +1,23 @@
+import type { Range, Store, StoreOp } from './store.js';
+
+const ROWS_PER_BATCH = 1000;
+
+/** Deletes the matching rows of a range. It writes several batches, so the caller must repeat it after a crash. */
+export async function deleteRows(
+  store: Pick<Store, 'iterate' | 'commit'>,
+  ns: string,
+  range: Range,
+  matches?: (key: string, value: string) => boolean,
+): Promise<void> {
+  const ops: StoreOp[] = [];
+  for await (const [key, value] of store.iterate(ns, range)) {
+    if (matches && !matches(key, Buffer.from(value).toString('utf8'))) continue;
+    if (ops.push({ ns, key, delete: true }) === ROWS_PER_BATCH) await store.commit(ops.splice(0));
+  }
+  await store.commit(ops);
+}
+
+/** The key `id` and all keys that begin with `id/`, in a namespace whose ids have one length. */
+export function rowsOf(id: string): Range {
+  return { gte: id, lt: `${id}0` };
+}

@@ -1,0 +1,189 @@
+/** `galaxy-node user erase` with real processes. The tests of each group build on each other. */
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import { Visitor } from '../../bin/demo/visitor.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { ADDRESS, erase, leaveTraces, MARKS, newUser, type User, upload } from '../support/erased-user.js';
+import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
+import { CHEAP_PASSWORDS, eventually, passwordOf } from '../support/stand-alone.js';
+import { tracesIn } from '../support/traces.js';
+
+const scratch = scratchFolder('galaxy-erase-');
+const TEXTS = Object.values(MARKS);
+
+function networkIn(name: string): DemoNetwork {
+  const nodeArguments = ['--set', CHEAP_PASSWORDS, '--set', 'replication.copies=3'];
+  return new DemoNetwork({ folder: join(scratch.path, name), logLevel: 'info', port: 0, nodeArguments });
+}
+
+const makeAdmin = (folder: string, email: string) =>
+  callControl(folder, 'user-create', { email, username: null, admin: true, password: '' });
+
+afterAll(async () => {
+  await endAllPrograms();
+  scratch.remove();
+});
+
+describe('at a stand-alone node', () => {
+  const network = networkIn('alone');
+  const folder = network.folderOf('uppsala');
+
+  it('erases a user who was deleted before, with what she did before signing in', async () => {
+    const node = await network.startNode('uppsala', PLACES.uppsala);
+    const vera = await newUser(node.ready.url, MARKS.user);
+    const anonymous = new Visitor(node.ready.url);
+    await anonymous.open('/');
+    await upload(
+      { visitor: anonymous, history: (await anonymous.currentHistory()).id },
+      MARKS.name,
+      `${MARKS.content}!\n`,
+    );
+    await anonymous.signIn(ADDRESS, passwordOf(MARKS.user));
+    await leaveTraces(vera);
+    await callControl(folder, 'user-quota', { login: ADDRESS, amount: '1GB' });
+    await callControl(folder, 'usage-refresh', {});
+    await callControl(folder, 'user-delete', { login: ADDRESS, yes: true });
+
+    const { stdout } = await runToEnd('galaxy-node', ['user', 'erase', ADDRESS, '--yes', '--data', folder]);
+    expect(stdout).toContain(`The account ${vera.id} is erased.`);
+    expect(await node.command('query', 'SELECT count(*) FROM jobs')).toMatchObject({ rows: [[0]] });
+    await node.program.killGroup();
+    expect(await tracesIn(folder, TEXTS)).toEqual([]);
+  });
+
+  it('lets her sign up again, with an empty account', async () => {
+    const node = await network.startNode('uppsala', PLACES.uppsala);
+    const { visitor, history } = await newUser(node.ready.url, MARKS.user);
+    expect(await visitor.contents(history)).toEqual([]);
+    await node.program.stop();
+  });
+});
+
+describe('in a network of four nodes, one of which is off', () => {
+  const network = networkIn('network');
+  const places = { ...PLACES, lyon: { name: 'University of Lyon', at: '45.76,4.84', address: '127.0.1.14' } };
+  const ids = Object.keys(places) as (keyof typeof places)[];
+  const uppsala = network.folderOf('uppsala');
+  const programOf = (id: string) => (id === 'coordinator' ? 'galaxy-coordinator' : 'galaxy-node');
+  let vera: User;
+  let heir: User;
+  let colleague: User;
+  let dataset: string;
+  let imported: string;
+  let inLibrary: string;
+
+  const untilSafe = async () => {
+    for (const id of ids) {
+      await eventually(`nothing is at risk at ${id}`, async () => {
+        const { atRisk, logEntriesAtRisk } = (await network.node(id).status()).copies;
+        return atRisk.objects === 0 && logEntriesAtRisk === 0;
+      });
+    }
+  };
+  const untilComplete = () =>
+    expect
+      .poll(() => erase(uppsala, { login: vera.id }), { timeout: 90_000, interval: 500 })
+      .toMatchObject({ complete: true });
+  const killAndSearch = async () => {
+    await Promise.all([network.coordinator?.killGroup(), ...ids.map((id) => network.node(id).program.killGroup())]);
+    for (const id of ['coordinator', ...ids]) expect(await tracesIn(network.folderOf(id), TEXTS), id).toEqual([]);
+  };
+
+  beforeAll(async () => {
+    await Promise.all([network.startCoordinator(), ...ids.map((id) => network.startNode(id, places[id]))]);
+    // She signs up before her node joins, so her id does not tell her institution.
+    vera = await newUser(network.node('uppsala').ready.url, MARKS.user);
+    for (const id of ids) await network.join(id);
+    heir = await newUser(network.node('uppsala').ready.url, 'heir');
+    colleague = await newUser(network.node('melbourne').ready.url, 'colleague');
+    await colleague.send('PUT', `/api/histories/${colleague.history}/share_with_users`, { user_ids: [ADDRESS] });
+
+    await upload(vera, 'published', 'for a colleague\n');
+    await vera.send('PUT', `/api/histories/${vera.history}/publish`);
+    await makeAdmin(uppsala, ADDRESS);
+    await untilSafe();
+    // Only the node that will be off knows of this import.
+    await network.node('melbourne').command('config', 'set', 'replication.paused', 'true');
+    const copy = await colleague.send('POST', '/api/histories', { history_id: vera.history });
+    imported = String((await colleague.visitor.contents(copy.id))[0]?.id);
+
+    const library = await vera.send<{ root_folder_id: string }>('POST', '/api/libraries', { name: 'Genomes' });
+    const from_hda_id = await upload(vera, 'reference', 'in a library\n');
+    inLibrary = (await vera.send('POST', `/api/folders/${library.root_folder_id}/contents`, { from_hda_id })).id;
+    dataset = await leaveTraces(vera);
+    await eventually('the colleague has read her dataset', () => colleague.visitor.download(dataset));
+    for (const id of ['coordinator', 'uppsala']) {
+      await commandJson(programOf(id), ['backup', `${network.folderOf(id)}.backups`, '--data', network.folderOf(id)]);
+    }
+    await commandJson('galaxy-coordinator', [
+      'rehome',
+      ADDRESS,
+      '--to',
+      places.freiburg.name,
+      '--data',
+      network.folderOf('coordinator'),
+    ]);
+    await eventually('she is at home in Freiburg', () =>
+      callControl(network.folderOf('freiburg'), 'user-show', { login: ADDRESS }),
+    );
+    await network.node('melbourne').program.killGroup();
+  });
+
+  it('refuses another institution, libraries without a new owner, and a missing confirmation', async () => {
+    const atHerHome = erase(network.folderOf('freiburg'), { login: ADDRESS, yes: true });
+    await expect(atHerHome).rejects.toMatchObject({ code: 'erasure/other-institution' });
+    await expect(erase(uppsala, { login: ADDRESS, yes: true })).rejects.toMatchObject({ code: 'erase/has-libraries' });
+    const unconfirmed = erase(uppsala, { login: ADDRESS, librariesTo: 'heir' });
+    await expect(unconfirmed).rejects.toMatchObject({ code: 'erase/not-confirmed' });
+  });
+
+  it('erases her records at once, and lists the node that is off and the backups', async () => {
+    const args = ['user', 'erase', ADDRESS, '--yes', '--libraries-to', 'heir', '--data', uppsala];
+    const { stdout } = await runToEnd('galaxy-node', args);
+    expect(stdout).toMatch(/Melbourne +not erased/);
+    expect(stdout.match(/records erased/g)).toHaveLength(4);
+    expect(stdout).toContain('earlier backups of Uppsala University');
+    const left = (await tracesIn(network.folderOf('melbourne'), TEXTS)).join();
+    for (const text of TEXTS) expect(left).toContain(text);
+  });
+
+  it('accepts neither her key nor her session, and has ended her job', async () => {
+    for (const url of [network.networkUrl, network.node('uppsala').ready.url, network.node('freiburg').ready.url]) {
+      expect((await fetch(`${url}/api/users/current?key=${vera.key}`)).status).toBe(401);
+    }
+    expect((await vera.visitor.fetch(`/api/users/${vera.id}`)).status).toBe(403);
+    expect((await heir.visitor.fetch(`/api/datasets/${dataset}`)).status).toBe(404);
+    expect((await network.node('uppsala').status()).jobs).toMatchObject({ running: 0, queued: 0 });
+  });
+
+  it("finishes when that node returns, and keeps the colleague's import and the library", async () => {
+    const melbourne = await network.startNode('melbourne', places.melbourne);
+    await melbourne.command('config', 'set', 'replication.paused', 'false');
+    await untilComplete();
+    expect((await colleague.visitor.download(imported)).bytes).toBe('for a colleague\n'.length);
+    expect((await colleague.visitor.download(inLibrary)).bytes).toBe('in a library\n'.length);
+    expect(await colleague.visitor.api(`/api/histories/${colleague.history}/sharing`)).toMatchObject({
+      users_shared_with: [],
+    });
+    await untilSafe();
+  });
+
+  it("leaves neither her address nor her dataset's name or content in any file or store", killAndSearch);
+
+  it('erases her again at a restored coordinator and her restored home, after which a node can drain', async () => {
+    for (const id of ['coordinator', 'uppsala']) {
+      const folder = network.folderOf(id);
+      rmSync(folder, { recursive: true });
+      await commandJson(programOf(id), ['restore', `${folder}.backups`, '--data', folder]);
+    }
+    await network.startCoordinator();
+    await Promise.all(ids.map((id) => network.startNode(id, places[id])));
+    await untilComplete();
+    await untilSafe();
+    expect((await colleague.visitor.download(inLibrary)).bytes).toBe('in a library\n'.length);
+    expect(await network.node('freiburg').command('drain')).toHaveProperty('receipt');
+    await killAndSearch();
+  });
+});

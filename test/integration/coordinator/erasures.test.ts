@@ -1,0 +1,91 @@
+/** Who may order an erasure, asked of a real coordinator. */
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { erasureCalls } from '../../../protocol/calls/erasure.js';
+import { countersignErasure, signErasureOrder } from '../../../protocol/trust/erasure.js';
+import { call } from '../../../protocol/wire/rpc.js';
+import {
+  joinPeer,
+  serveAsNode,
+  startCoordinator,
+  type TestCoordinator,
+  type TestPeer,
+} from '../../fixtures/coordinator/support.js';
+import { hex } from '../../fixtures/protocol/log/fixture.js';
+import { scratchFolder } from '../../support/processes.js';
+
+const folder = scratchFolder();
+const peers: TestPeer[] = [];
+let coordinator: TestCoordinator;
+let alpha: TestPeer;
+let beta: TestPeer;
+let users = 0;
+
+async function join(name: string): Promise<TestPeer> {
+  const peer = await joinPeer(coordinator, { name });
+  peers.push(peer);
+  return peer;
+}
+
+async function signUp(at: TestPeer, home = at) {
+  const { directory } = coordinator.parts;
+  const account = hex(++users);
+  await directory.claim(
+    { account, email: `${account}@example.org`, username: account, passwordHash: '' },
+    at.key.peerId,
+  );
+  return directory.rehome(account, at.key.peerId, home.key.peerId);
+}
+
+const order = (caller: TestPeer, account: string, signer = caller) =>
+  call(caller.host, coordinator.key.peerId, erasureCalls.order, { order: signErasureOrder(signer.key, account) });
+const expectCode = (work: Promise<unknown>, code: string) => expect(work).rejects.toMatchObject({ code });
+
+beforeAll(async () => {
+  coordinator = await startCoordinator(folder.path);
+  alpha = await join('Alpha');
+  beta = await join('Beta');
+});
+
+afterAll(async () => {
+  for (const { host } of peers) await host.stop();
+  await coordinator.stop();
+  folder.remove();
+});
+
+it('accepts the order of a sibling node, and never takes the account back', async () => {
+  const user = await signUp(alpha, beta);
+  await order(await join('Alpha'), user.account);
+  const { directory } = coordinator.parts;
+  expect(await directory.find(user.email)).toBeUndefined();
+  await expect.poll(() => directory.homeOf(user.account)).toBeUndefined();
+  await expectCode(directory.restore(user), 'erasure/erased');
+  await expectCode(directory.claim(user, alpha.key.peerId), 'erasure/erased');
+});
+
+it('refuses wrong signatures and unknown accounts', async () => {
+  const { account } = await signUp(alpha);
+  await expectCode(order(alpha, account, beta), 'trust/wrong-signer');
+  await expectCode(order(alpha, hex(0xfff)), 'erasure/unknown-account');
+  const tombstones = [countersignErasure(beta.key, signErasureOrder(beta.key, account), 1)];
+  await expectCode(call(beta.host, coordinator.key.peerId, erasureCalls.restore, { tombstones }), 'trust/wrong-signer');
+  expect(await coordinator.parts.directory.byId(account)).toBeDefined();
+});
+
+it("gives the right to the user's home only when her own institution has left", async () => {
+  const { account } = await signUp(await join('Gamma'), beta);
+  await expectCode(order(beta, account), 'erasure/other-institution');
+  await coordinator.revoke('Gamma', 'it has closed');
+  await expectCode(order(alpha, account), 'erasure/other-institution');
+  await order(beta, account);
+});
+
+it('refuses while her home runs an older version, and lists such a node as not erased', async () => {
+  const old = await join('Delta');
+  const registration = await serveAsNode(old, { version: '0.2.0' });
+  await expectCode(order(alpha, (await signUp(alpha, old)).account), 'erasure/older-home');
+  const { account } = await signUp(alpha);
+  await order(alpha, account);
+  const { holders } = await call(alpha.host, coordinator.key.peerId, erasureCalls.holders, { account, offset: 0 });
+  expect(holders.find(({ name }) => name === 'Delta')?.state).toBe('older-version');
+  await registration.stop();
+});

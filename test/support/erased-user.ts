@@ -1,0 +1,52 @@
+/** A user whose data can be recognised in any file, for the tests of `galaxy-node user erase`. */
+import type { Visitor } from '../../bin/demo/visitor.js';
+import type { ErasureReport } from '../../node/commands/user-erase.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { eventually, newVisitor } from './stand-alone.js';
+import { tusCreate, tusSend } from './tus.js';
+
+/** No four letters of these occur elsewhere, so LevelDB's compression leaves their first occurrence readable. */
+export const MARKS = { user: 'vqzxkwj', name: 'JKQZWXVB', content: 'XQJVKZPW' };
+export const ADDRESS = `${MARKS.user}@example.org`;
+
+export type User = Awaited<ReturnType<typeof newUser>>;
+
+export async function newUser(url: string, name: string) {
+  const { visitor, history } = await newVisitor(url, name);
+  const { id } = await visitor.whoAmI();
+  const key = await visitor.api<string>(`/api/users/${id}/api_key`, { method: 'POST' });
+  const send = <T = { id: string }>(method: string, path: string, json: object = {}) =>
+    visitor.api<T>(path, { method, json, headers: { 'x-api-key': key } });
+  return { visitor, history, id, key, send };
+}
+
+export async function upload(user: { visitor: Visitor; history: string }, name: string, text: string): Promise<string> {
+  const { id } = await user.visitor.paste(user.history, text, { name, ext: 'txt' });
+  await untilState(user.visitor, id, 'ok');
+  return id;
+}
+
+/** A small and a large dataset, a running job, a job that waits for it, and half an upload. Returns the first dataset. */
+export async function leaveTraces(user: User): Promise<string> {
+  const { visitor, history } = user;
+  const small = await upload(user, MARKS.name, `${MARKS.content}\n`);
+  await upload(user, MARKS.name, `${MARKS.content}\n`.repeat(150_000));
+  const sleeping = await visitor.runTool(history, 'cat_data_and_sleep', {
+    input1: { src: 'hda', id: small },
+    sleep_time: 600,
+  });
+  const output = String(sleeping.outputs[0]?.id);
+  await visitor.runTool(history, 'cat1', { input1: { src: 'hda', id: output } });
+  await untilState(visitor, output, 'running');
+  await tusSend(visitor, await tusCreate(visitor, 1000), 0, Buffer.from(MARKS.content));
+  return small;
+}
+
+export function erase(folder: string, args: { login: string; yes?: boolean; librariesTo?: string }) {
+  return callControl(folder, 'user-erase', args) as Promise<ErasureReport>;
+}
+
+async function untilState(visitor: Visitor, dataset: string, wanted: string): Promise<void> {
+  const state = async () => (await visitor.api<{ state: string }>(`/api/datasets/${dataset}`)).state;
+  await eventually(`the dataset is ${wanted}`, async () => (await state()) === wanted);
+}

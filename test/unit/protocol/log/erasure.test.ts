@@ -1,0 +1,93 @@
+import { afterEach, expect, it } from 'vitest';
+import { libraryTransfer } from '../../../../node/data/libraries/transfer.js';
+import { nextPush, paddedPush } from '../../../../node/network/replication/journal-push.js';
+import { EVERYBODY } from '../../../../protocol/account/kind.js';
+import { judgeErased } from '../../../../protocol/deletion/verdict.js';
+import { deleteLog } from '../../../../protocol/erasure/log-rows.js';
+import { LOG_NAMESPACES } from '../../../../protocol/log/namespaces.js';
+import {
+  ACCOUNT,
+  collect,
+  copy,
+  datasetCreated,
+  HISTORY,
+  hex,
+  historyCreated,
+  historyRenamed,
+  holding,
+  openTestLog,
+  removeTestLogs,
+} from '../../../fixtures/protocol/log/fixture.js';
+
+afterEach(removeTestLogs);
+
+const OTHER = hex(0xa2);
+const BLOB = `bafkr4i${'a'.repeat(52)}`;
+
+async function openHolder(node: string) {
+  let erased: string | undefined;
+  const { log, store } = await openTestLog({ node, isErased: (account) => account === erased });
+  const erase = async () => {
+    erased = ACCOUNT;
+    await log.unload?.(ACCOUNT);
+    await deleteLog(store, ACCOUNT);
+  };
+  return { log, store, erase };
+}
+
+it('deletes every row of the log, and drops the entries when a peer sends them again', async () => {
+  const [home, holder] = [await openHolder('home'), await openHolder('holder')];
+  await home.log.append(ACCOUNT, () => [historyCreated(), datasetCreated(hex(1), 1, { content: holding(BLOB) })]);
+  await copy(home.log, holder.log);
+  await holder.erase();
+  await copy(home.log, holder.log);
+  for (const ns of LOG_NAMESPACES) expect(await collect(holder.store.iterate(ns)), ns).toEqual([]);
+  expect((await holder.log.view(ACCOUNT)).get('history', HISTORY)).toBeUndefined();
+});
+
+it('does not wait for an erased account that an older version folded', async () => {
+  const { log, store } = await openTestLog({ isErased: () => true });
+  const value = JSON.stringify({ reducer: 1, clock: hex(0), applied: 0 });
+  await store.commit([{ ns: 'log.account', key: ACCOUNT, value }]);
+  expect((await log.needs.of(BLOB)).neededBy.size).toBe(0);
+});
+
+it('pushes a journal past erased entries, and pads it for an older peer', async () => {
+  const { log, erase } = await openHolder('home');
+  await log.append(ACCOUNT, () => [historyCreated(), historyRenamed('x')]);
+  await erase();
+  expect(await paddedPush(log, log.writer, 0)).toBeUndefined();
+  await log.append(OTHER, () => [historyCreated(hex(2))]);
+  const run = { key: { account: OTHER }, entries: [expect.anything()] };
+  expect(await nextPush(log, log.writer, 0)).toMatchObject({ through: 3, erased: 2, runs: [run] });
+  expect(await paddedPush(log, log.writer, 0)).toMatchObject({ through: 3, runs: [run, run, run] });
+});
+
+it.each([
+  [ACCOUNT, OTHER],
+  [OTHER, ACCOUNT],
+])('keeps a transferred library when log %s arrived before %s', async (...accounts) => {
+  const [home, holder] = [await openHolder('home'), await openHolder('holder')];
+  const [library, root, dataset] = [hex(1), hex(2), hex(3)];
+  const { view } = await home.log.append(ACCOUNT, () => [
+    { type: 'library.created', payload: { id: library, root, name: 'Genomes', createdAt: 1, access: [ACCOUNT] } },
+    { type: 'library_folder.created', payload: { id: root, library, name: 'Genomes', createdAt: 1 } },
+    datasetCreated(dataset, 1, { history: root, content: holding(BLOB) }),
+  ]);
+  await home.log.append(OTHER, () => [...libraryTransfer(view, OTHER)].flat());
+  for (const account of accounts) await copy(home.log, holder.log, account);
+  await holder.erase();
+  expect(await collect(holder.log.listedFor(EVERYBODY, 'library'))).toMatchObject([{ id: library, account: OTHER }]);
+  expect(await holder.log.ownerOf(dataset)).toBe(OTHER);
+  expect((await holder.log.needs.of(BLOB)).neededBy).toEqual(new Set([OTHER]));
+  expect((await holder.log.view(OTHER)).get('library', library)?.access).toEqual([OTHER]);
+});
+
+it.each([
+  [true, 0, undefined, { because: 'needed' }],
+  [false, 59_000, undefined, { because: 'grace' }],
+  [false, 2000, 1000, { because: 'work' }],
+  [false, 1000, 2000, { may: 'go' }],
+])('judges an erased file: needed %s, stored at %i, a job runs since %s', (isNeeded, keptAt, busySince, verdict) => {
+  expect(judgeErased({ isNeeded, keptAt }, { now: 60_000, busySince })).toMatchObject(verdict);
+});
