@@ -42,10 +42,10 @@ export class Patient {
     this.isRunning = DataFolder.running(folder) !== undefined;
   }
 
-  async ask<T>(command: string): Promise<T | undefined> {
+  async ask<T>(command: string, args: Record<string, unknown> = {}): Promise<T | undefined> {
     if (!this.isRunning || this.failure !== undefined) return undefined;
     try {
-      return (await askControl(this.folder, command, this.clock)) as T;
+      return (await askControl(this.folder, command, this.clock, args)) as T;
     } catch (error) {
       this.failure = failedBy(error);
       return undefined;

@@ -1,5 +1,6 @@
 /** The checks of `galaxy-node doctor`. What concerns the network is asked of the running node. */
-import { readFileSync } from 'node:fs';
+
+import { readFileSync, statSync } from 'node:fs';
 import { listTools } from '../../node/commands/tool-admin/tool-list.js';
 import { openToolbox } from '../../node/commands/tool-admin/toolbox-offline.js';
 import type { Diagnosis } from '../../node/network/network-facts.js';
@@ -8,7 +9,9 @@ import { hasClient, requireClient } from '../../node/remote/assets/client-asset.
 import type { NodeReport } from '../../node/status/node-status.js';
 import { jobPath } from '../../node/toolbox/requirements/job-path.js';
 import { ownClientFolders } from '../../node/web/client-keeper.js';
+import { backupStatus } from '../../protocol/ops/backup/record.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
+import type { InForce } from '../../protocol/runtime/config/live-options.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { silentLogger } from '../../protocol/runtime/logging/logger.js';
 import {
@@ -35,6 +38,7 @@ import {
   Patient,
   tryProgram,
 } from './machine.js';
+import { PUBLIC_CHECKLIST, type PublicFacts } from './public-checklist.js';
 
 export async function nodeChecks(options: NodeOptions, folder: DataFolder): Promise<Checks> {
   const patient = new Patient(folder.path);
@@ -42,6 +46,7 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
   const report = await patient.ask<NodeReport>('status');
   const network = report?.network ?? undefined;
   const diagnosis = network && (await patient.ask<Diagnosis>('diagnosis'));
+  const checklist = await publicChecks(options, folder, patient, network);
   const { listen, 'network.listen': peers, 'metrics.listen': metrics } = options;
   const shared = options['storage.sharedFolder'];
   const passwordFile = options['mail.passwordFile'];
@@ -75,7 +80,27 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
       return judgePrograms(tools, problems.length);
     },
     'web client': () => checkClient(options['client.folder'], folder.path),
+    ...checklist,
   };
+}
+
+/** A running node is judged by its options in force, which include its flags and environment. */
+async function publicChecks(
+  configured: NodeOptions,
+  folder: DataFolder,
+  patient: Patient,
+  network: PublicFacts['network'],
+): Promise<Checks> {
+  const inForce = Object.entries((await patient.ask<InForce>('options'))?.options ?? {});
+  const facts: PublicFacts = {
+    options: { ...configured, ...Object.fromEntries(inForce.map(([name, { value }]) => [name, value])) },
+    isRoot: statSync(folder.path).uid === 0,
+    quotaBytes: (await patient.ask<{ quotaBytes: number | null }>('default-quota', { amount: null }))?.quotaBytes,
+    lastBackupAt: backupStatus(folder.path).lastBackupAt,
+    now: systemClock.now(),
+    network,
+  };
+  return Object.fromEntries(Object.entries(PUBLIC_CHECKLIST).map(([name, judge]) => [name, () => judge(facts)]));
 }
 
 function checkReadable(file: string): Verdict {

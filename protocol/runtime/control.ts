@@ -262,9 +262,14 @@ export async function callControl(
 }
 
 /** For a question that a sound process answers at once. Errors: `control/silent`, and those of `callControl`. */
-export function askControl(folder: string, command: string, clock: Clock = systemClock): Promise<unknown> {
+export function askControl(
+  folder: string,
+  command: string,
+  clock: Clock = systemClock,
+  args: Record<string, unknown> = {},
+): Promise<unknown> {
   return within(clock, QUESTION_MS, undefined, (limit) =>
-    callControl(folder, command, {}, undefined, limit).catch((error: unknown) => {
+    callControl(folder, command, args, undefined, limit).catch((error: unknown) => {
       throw limit.aborted ? controlErrors('silent', { folder, seconds: QUESTION_MS / 1000 }) : error;
     }),
   );

@@ -146,6 +146,9 @@ describe('doctor', () => {
     expect(healthy).toBe(true);
     expect(byCheck(findings)).toMatchObject({
       ...{ folder: { level: 'ok' }, coordinator: { level: 'ok' }, key: { level: 'ok' }, credential: { level: 'ok' } },
+      privacy: { level: 'ok' },
+      // The URL is a flag of the running node, so only its options in force can tell that it is HTTPS.
+      HTTPS: { level: 'warning', mend: expect.stringContaining('trustedProxies') },
       certificate: { level: 'warning', found: expect.stringMatching(/cannot use https.*self.signed/) },
       'public URL': { level: 'warning', mend: expect.stringContaining('certificate') },
     });

@@ -7,7 +7,14 @@ import { createNodeProgram } from '../../../bin/node-commands/program.js';
 import { filesBelow, ROOT, textOf } from '../../fixtures/docs/markdown.js';
 import { catalogue } from './catalogue.js';
 
-const documents = ['README.md', 'CONTRIBUTING.md', ...filesBelow('docs', '.md'), ...filesBelow('test/data', '.md')];
+const documents = [
+  'README.md',
+  'CHANGELOG.md',
+  'CONTRIBUTING.md',
+  'SECURITY.md',
+  ...filesBelow('docs', '.md'),
+  ...filesBelow('test/data', '.md'),
+];
 
 /** Text without code, where a bracket is no link. */
 function prose(file: string): string {

@@ -1,0 +1,115 @@
+/** The checklist of docs/PUBLIC.md. Its findings are warnings, because a private node may have good reasons to differ. Pure. */
+import type { NodeOptions } from '../../node/options.js';
+import { isLoopbackHost } from '../../protocol/runtime/addresses.js';
+import { splitHostPort } from '../../protocol/runtime/p2p/listen.js';
+import { inBytes, inDate } from '../../protocol/runtime/text/amounts.js';
+import { compareVersions } from '../../protocol/wire/versions.js';
+import { ok, unknown, type Verdict, warning } from './findings.js';
+
+export interface PublicFacts {
+  options: NodeOptions;
+  /** Whether root owns the data folder. The node runs as the folder's owner. */
+  isRoot: boolean;
+  /** The default quota in bytes. Null if there is none, undefined if the node is stopped. */
+  quotaBytes: number | null | undefined;
+  lastBackupAt: number | null;
+  now: number;
+  /** Undefined if the node stands alone or is stopped. */
+  network: { url: string; coordinatorVersion?: string } | undefined;
+}
+
+const BACKUP_AGE_MAX_MS = 7 * 86_400_000;
+const PRIVATE_SINCE = '0.3.0';
+
+export const PUBLIC_CHECKLIST: Record<string, (facts: PublicFacts) => Verdict> = {
+  HTTPS({ options: { publicUrl, listen, trustedProxies }, network }) {
+    const url = publicUrl ?? network?.url;
+    if (!url?.startsWith('https:')) {
+      return warning('Users have no HTTPS address.', 'Before you go public, add a reverse proxy and set publicUrl.');
+    }
+    if (!isLoopbackHost(splitHostPort(listen).host)) {
+      return warning(
+        `${listen} also serves plain HTTP.`,
+        'Listen on 127.0.0.1, or admit only the proxy in your firewall.',
+      );
+    }
+    if (publicUrl !== null && trustedProxies.length === 0) {
+      return warning(
+        'All users behind the proxy share one limit on sign-ins and anonymous requests.',
+        'Add the proxy to trustedProxies.',
+      );
+    }
+    return ok(`Users connect to ${url}.`);
+  },
+  'system user': ({ isRoot }) =>
+    isRoot
+      ? warning("The node runs as root, so jobs can read root's files.", 'Give the node a user of its own.')
+      : ok('The node does not run as root.'),
+  privacy({ options, network }) {
+    if (options['sharing.readById']) {
+      return warning(
+        "sharing.readById restores the rule of 0.2.0: users here can read your users' unshared datasets and jobs by guessing ids.",
+        'Share the histories that your scripts need, and turn the option off.',
+      );
+    }
+    if (compareVersions(network?.coordinatorVersion ?? PRIVATE_SINCE, PRIVATE_SINCE) < 0) {
+      return warning(
+        `The coordinator runs a version before ${PRIVATE_SINCE}, so other nodes may too. Users of a 0.2.0 node can read unshared datasets by guessing ids.`,
+        'Ask all members to upgrade. `galaxy-coordinator peers` shows their versions.',
+      );
+    }
+    return ok('Data is private unless shared. sharing.readById, which restores the rule of 0.2.0, is off.');
+  },
+  'sign-up'({ options }) {
+    if (options.requireLogin === false) {
+      return warning('Visitors can run jobs without an account.', 'Set requireLogin to true.');
+    }
+    if (!options.allowRegistration) return ok('Only administrators create accounts.');
+    if (options['accounts.providerOnly']) return ok('Users sign up through your provider.');
+    if (options['mail.server'] === null || !options['accounts.verifyEmail']) {
+      return warning(
+        'Anybody can register, and addresses are not verified.',
+        'Set mail.server with accounts.verifyEmail, or accounts.providerOnly, or turn allowRegistration off.',
+      );
+    }
+    const domains = options['accounts.emailDomains']?.join(', ') ?? 'any domain';
+    return ok(`Users can register with a verified address in ${domains}.`);
+  },
+  terms: ({ options }) =>
+    options['accounts.termsUrl'] === null
+      ? warning('There are no terms of use.', 'Before you go public, set accounts.termsUrl.')
+      : ok('Users must accept the terms of use.'),
+  quota({ quotaBytes }) {
+    if (quotaBytes === undefined) return unknown('Only a running node reports its quota.', 'Start it, and try again.');
+    return quotaBytes === null
+      ? warning('One user can fill the disk.', 'Set a default quota: galaxy-node user default-quota 50GB')
+      : ok(`The default quota is ${inBytes(quotaBytes)}.`);
+  },
+  'run time': ({ options }) =>
+    options['jobs.walltimeMinutes'] === null
+      ? warning('A job without a routing rule can run for ever.', 'Set jobs.walltimeMinutes.')
+      : ok(`A job ends after ${options['jobs.walltimeMinutes']} minutes by default.`),
+  'file sources'({ options }) {
+    const open = options['uploads.fileSources'].filter(({ groups }) => groups === undefined).map(({ id }) => id);
+    return open.length > 0
+      ? warning(`Every user can read ${open.join(', ')}.`, 'Add `groups` to each source whose files are not public.')
+      : ok('No file source is open to all users.');
+  },
+  exposure({ options }) {
+    const risks = [
+      options.masterApiKey !== null && 'masterApiKey grants all rights.',
+      options['tools.userTools'] === 'everyone' && 'tools.userTools lets every user run her own programs.',
+      options['interactive.enabled'] && "interactive.enabled lets a tool's pages act as their user.",
+      options['uploads.privateHosts'].length > 0 && 'uploads.privateHosts lets users fetch from internal hosts.',
+    ].filter(Boolean);
+    return risks.length > 0
+      ? warning(risks.join(' '), 'On a public node, keep only the settings that you need.')
+      : ok('No setting for trusted users is on.');
+  },
+  backup({ lastBackupAt, now }) {
+    const remedy = 'Run `galaxy-node backup` regularly.';
+    if (lastBackupAt === null) return warning('No backup was made.', remedy);
+    const found = `The last backup is from ${inDate(lastBackupAt)}.`;
+    return now - lastBackupAt > BACKUP_AGE_MAX_MS ? warning(found, remedy) : ok(found);
+  },
+};

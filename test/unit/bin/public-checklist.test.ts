@@ -1,0 +1,52 @@
+import { readFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { PUBLIC_CHECKLIST, type PublicFacts } from '../../../bin/doctor/public-checklist.js';
+import { NODE_OPTIONS } from '../../../node/options.js';
+import { loadConfig } from '../../../protocol/runtime/config/config.js';
+
+const now = Date.UTC(2026, 0, 10);
+const source = { id: 'runs', label: 'Runs', folder: '/srv/runs' };
+const READY = {
+  publicUrl: 'https://galaxy.example',
+  trustedProxies: ['127.0.0.1/32'],
+  allowRegistration: false,
+  'accounts.termsUrl': 'https://galaxy.example/terms',
+  'jobs.walltimeMinutes': 60,
+  'uploads.fileSources': [{ ...source, groups: ['Lab'] }],
+};
+
+function unmet(flags: object, change: Partial<PublicFacts> = {}): string[] {
+  const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'X_', flags: { ...READY, ...flags } });
+  const facts = { options, isRoot: false, quotaBytes: 1e9, lastBackupAt: now, now, network: undefined, ...change };
+  return Object.entries(PUBLIC_CHECKLIST).flatMap(([name, judge]) => (judge(facts).level === 'ok' ? [] : [name]));
+}
+
+it('a prepared node meets every point, also when users reach it only through its coordinator', () => {
+  expect(unmet({})).toEqual([]);
+  const network = { url: 'https://network.example', coordinatorVersion: '0.3.0' };
+  expect(unmet({ publicUrl: null, trustedProxies: [] }, { network })).toEqual([]);
+});
+
+it.each<[string, object, Partial<PublicFacts>?]>([
+  ['HTTPS', { publicUrl: 'http://galaxy.example' }],
+  ['HTTPS', { listen: '0.0.0.0:8080' }],
+  ['HTTPS', { trustedProxies: [] }],
+  ['system user', {}, { isRoot: true }],
+  ['privacy', { 'sharing.readById': true }],
+  ['privacy', {}, { network: { url: 'https://network.example', coordinatorVersion: '0.2.0' } }],
+  ['sign-up', { allowRegistration: true, 'accounts.emailDomains': ['uni.example'] }],
+  ['sign-up', { requireLogin: false }],
+  ['terms', { 'accounts.termsUrl': null }],
+  ['quota', {}, { quotaBytes: null }],
+  ['run time', { 'jobs.walltimeMinutes': null }],
+  ['file sources', { 'uploads.fileSources': [source] }],
+  ['exposure', { masterApiKey: 'a-key-of-sixteen-characters' }],
+  ['backup', {}, { lastBackupAt: Date.UTC(2026, 0, 1) }],
+])('"%s" is not met with %j %j', (name, flags, change = {}) => {
+  expect(unmet(flags, change)).toEqual([name]);
+});
+
+it('the manual lists the same points', () => {
+  const rows = readFileSync('docs/PUBLIC.md', 'utf8').matchAll(/^\| ([^|]+) \|/gm);
+  expect(Array.from(rows, ([, name]) => name)).toEqual(['check', ...Object.keys(PUBLIC_CHECKLIST), 'job isolation']);
+});
