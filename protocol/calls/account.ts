@@ -11,7 +11,7 @@ import { entityId, peerId, token } from './shapes.js';
 /** What lets her browser in: a hand-off of the network's, as after a sign-in with a password. */
 const letIn = z.object({ home: peerId, handOff: token.optional() });
 
-const restrictionChange = z.object({ dataset: entityId, before: roles, access: roles });
+const restrictionChange = z.object({ dataset: entityId, access: roles });
 export type RestrictionChange = z.output<typeof restrictionChange>;
 export const RESTRICTIONS_PER_CALL = 100;
 

@@ -47,7 +47,8 @@ export const datasetEditRoutes: Routes<Uses> = (app, deps) => {
   app.get('/dataset/get_edit', async (request) => {
     const { view } = requireHistory(request);
     const facts = editable(datasets.get(view, parse(editQuery, request.query).dataset_id));
-    const permissions = permissionInputs(deps.accounts, view, facts.record);
+    const current = deps.histories.sharing.permissions(request.caller, view, facts.record);
+    const permissions = permissionInputs(deps.accounts, view, current);
     return datasetForms(facts, datatypes, genomeBuilds(view), permissions);
   });
 
@@ -99,9 +100,7 @@ function edit(
     async permission() {
       if (isNobody(caller)) throw apiErrors('sign-in-needed');
       const chosen = chosenRoles(accounts, caller.view, form);
-      // The form starts with an empty list, and saving that must not publish the dataset.
-      const grants = chosen.access.length > 0;
-      await histories.sharing.setPermissions(caller, caller.view, facts.id, { ...chosen, grants });
+      await histories.sharing.setPermissions(caller, caller.view, facts.id, chosen);
       return success('Your changes completed successfully.');
     },
   };

@@ -175,8 +175,8 @@ function permissionChange(
   view: AccountView,
   caller: Caller,
   body: z.output<typeof permissionsBody>,
-): Partial<Permissions> {
-  if (body.action === 'remove_restrictions') return { access: [] };
+): Partial<Permissions> & { isPublic?: boolean } {
+  if (body.action === 'remove_restrictions') return { access: [], isPublic: true };
   if (body.action === 'make_private') return { access: [view.account], manage: [view.account] };
   const access = body['access_ids[]'] ?? body.access_ids ?? body.access;
   const manage = body['manage_ids[]'] ?? body.manage_ids ?? body.manage;

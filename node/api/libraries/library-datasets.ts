@@ -1,9 +1,11 @@
 /** /api/libraries/datasets/{id}: one dataset of a library, as its page in the client shows and changes it. */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { DatasetChange } from '../../data/datasets/datasets.js';
 import type { DatasetFacts } from '../../data/datasets/facts.js';
 import type { Libraries, LibraryDataset } from '../../data/libraries/libraries.js';
+import { restrictionOf } from '../../data/sharing/restrictions.js';
 import { originalText } from '../../formats/markup/inert-text.js';
 import { requireCaller } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
@@ -62,7 +64,7 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
   });
 
   const permissions = ({ view }: LibraryDataset, { record }: DatasetFacts) => ({
-    access_dataset_roles: namedRoles(accounts, view, record.access),
+    access_dataset_roles: namedRoles(accounts, view, restrictionOf(view, record)),
     modify_item_roles: namedRoles(accounts, view, record.modify),
     manage_dataset_roles: namedRoles(accounts, view, record.manage),
   });

@@ -89,7 +89,7 @@ export function datasetDetailed(
       })),
     misc_blurb: inertText(facts.staysAt ? `stays at ${facts.staysAt}` : (content?.blurb ?? blurbOf(facts))),
     misc_info: inertText(facts.info),
-    peek: content ? peekHtml(content.peek, facts) : null,
+    peek: content ? peekHtml(facts.purged ? '' : content.peek, facts) : null,
     permissions: { access: record.access ?? [], manage: record.manage?.length ? record.manage : [owner] },
     rerunnable: facts.job !== undefined && !isUpload(facts.job),
     resubmitted: false,

@@ -6,7 +6,9 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 import { page } from '../../data/histories/query.js';
+import { referencesIn } from '../../data/sharing/references.js';
 import type { SavedVisualization } from '../../data/visualizations/saved.js';
+import { savedErrors } from '../../data/visualizations/saved.js';
 import { originalText } from '../../formats/markup/inert-text.js';
 import { genomeBuilds } from '../datasets/genomes.js';
 import { requireAccount } from '../http/auth.js';
@@ -58,9 +60,9 @@ const editBody = z.object({
   annotation: z.string().overwrite(originalText).max(65_535).nullish(),
 });
 
-type Uses = 'visualizations' | 'savedVisualizations';
+type Uses = 'visualizations' | 'savedVisualizations' | 'histories';
 
-export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVisualizations: saved }) => {
+export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVisualizations: saved, histories }) => {
   const pluginOf = (name: string) => {
     const plugin = visualizations.get(name);
     return plugin && pluginAnswer(plugin, visualizations.logo(name));
@@ -77,7 +79,15 @@ export const visualizationRoutes: Routes<Uses> = (app, { visualizations, savedVi
       ...(annotation == null ? {} : { annotation }),
       ...(tags === undefined ? {} : { tags }),
     };
-    return (await saved.create(account, given, saved.get(view, record.id).revisions.at(-1)?.config ?? {})).record.id;
+    const config = saved.get(view, record.id).revisions.at(-1)?.config ?? {};
+    // Sharing the copy would open whatever it names, so its author must not plant guessed ids of the importer's data.
+    const own = requireAccount(request).view;
+    const known = histories.items.visibleTo({ view, admin: false, request: request.id }, own);
+    for (const id of referencesIn(JSON.stringify(config))) {
+      const kinds = ['dataset', 'collection', 'job', 'history', 'workflow', 'page', 'visualization'] as const;
+      if (kinds.some((kind) => own.get(kind, id) && !known.get(kind, id))) throw savedErrors('names-private-data');
+    }
+    return (await saved.create(account, given, config)).record.id;
   };
 
   app.get('/api/visualizations', async (request, reply) => {

@@ -14,7 +14,7 @@ import {
   type Shown,
 } from '../../../protocol/account/records.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
-import { isReferenced } from './references.js';
+import { referencedIds } from './references.js';
 import { isGrant, restrictionOf } from './restrictions.js';
 
 export type ItemKind = 'dataset' | 'collection' | 'job' | 'invocation';
@@ -25,6 +25,8 @@ export interface Reader {
   admin: boolean;
   /** The `linkKey` of each sharing link that the reader's session has presented. */
   links?: ReadonlySet<string> | undefined;
+  /** Set if this object serves a single request. Costly intermediate results are then computed only once. */
+  request?: string;
 }
 
 /** The node's own part in access decisions: what no account log holds. */
@@ -70,6 +72,29 @@ export function mayRead(
   return Boolean(record.importable && (reader.links?.has(linkKey(record)) || community.isReadById?.(owner)));
 }
 
+/** As `mayRead`. In addition, a readable page of the owner that embeds `embedded` counts as the record's link. */
+export function mayReadShown(
+  reader: Reader,
+  view: AccountView,
+  record: Shown & { id: string },
+  community: Community,
+  embedded = record.id,
+): boolean {
+  if (mayRead(reader, view.account, record, community)) return true;
+  if (!record.importable || !isReferenced(reader, view, embedded, community)) return false;
+  return mayRead({ ...reader, links: new Set([linkKey(record)]) }, view.account, record, community);
+}
+
+const referencesOfRequests = new WeakMap<Reader, { view: AccountView; ids: ReadonlySet<string> }>();
+
+function isReferenced(reader: Reader, view: AccountView, id: string, community: Community): boolean {
+  const known = referencesOfRequests.get(reader);
+  if (known?.view === view) return known.ids.has(id);
+  const ids = referencedIds(view, (shown) => mayRead(reader, view.account, shown, community));
+  if (reader.request !== undefined) referencesOfRequests.set(reader, { view, ids });
+  return ids.has(id);
+}
+
 /** Whether the reader may read a dataset, collection, job or invocation in its owner's `view`. */
 export function mayReadItem(
   reader: Reader,
@@ -81,29 +106,33 @@ export function mayReadItem(
   const record = view.get(kind, id);
   if (record === undefined || !isServed(view, id)) return false;
   if (reader.admin || reader.view?.account === view.account) return true;
-  const isReadable = (shown: Shown | undefined) =>
-    shown !== undefined && mayRead(reader, view.account, shown, community);
-  const hasPathTo = (dataset: DatasetRecord) =>
-    isReadable(view.get('history', dataset.history)) ||
-    libraryAround(view, dataset.history) !== undefined ||
-    isGrant(view, dataset) ||
-    mayManage(reader, view, dataset, community) ||
-    community.isReadById?.(view.account) ||
-    isReferenced(view, dataset.id, isReadable);
-  const isOpen = (datasetId: string, hasPath = false) => {
+  const isReadable = (historyId: string, embedded?: string) => {
+    const history = view.get('history', historyId);
+    return history !== undefined && mayReadShown(reader, view, history, community, embedded);
+  };
+  const hasPathTo = (dataset: DatasetRecord) => {
+    if (community.isReadById?.(view.account) || mayManage(reader, view, dataset, community)) return true;
+    if (libraryAround(view, dataset.history)) {
+      // Those who may restore a deleted library dataset still see it.
+      return !isDeletedInLibrary(view, dataset) || mayManage(reader, view, { manage: dataset.modify }, community);
+    }
+    if (view.get('history', dataset.history)?.deleted) return false;
+    if (isGrant(view, dataset) || isReadable(dataset.history)) return true;
+    return [dataset.id, id].some((embedded) => isReferenced(reader, view, embedded, community));
+  };
+  const isOpen = (datasetId: string) => {
     const dataset = view.get('dataset', datasetId);
-    return dataset !== undefined && passes(reader, view, dataset, community) && (hasPath || hasPathTo(dataset));
+    return dataset !== undefined && passes(reader, view, dataset, community) && hasPathTo(dataset);
   };
   switch (kind) {
     case 'dataset':
       return isOpen(id);
     case 'collection':
-      return isReadable(view.get('history', record.history));
+      return isReadable(record.history) || isReadable(record.history, id);
     case 'job': {
       // A job's parameters and console output can reveal any of its outputs.
       const outputs = Object.values(view.get('job', id)?.outputs ?? {});
-      const isEmbedded = isReferenced(view, id, isReadable);
-      return outputs.length > 0 && outputs.every((output) => isOpen(output, isEmbedded));
+      return outputs.length > 0 && outputs.every(isOpen);
     }
     case 'invocation':
       // An invocation reveals its workflow, which is shared separately.
@@ -124,6 +153,16 @@ export function mayReadDataset(
 export function isServed(view: AccountView, id: string): boolean {
   if (!isPurged(view)) return true;
   return Boolean(view.get('library', id) ?? libraryAround(view, view.get('dataset', id)?.history ?? id));
+}
+
+function isDeletedInLibrary(view: AccountView, { deleted, history }: DatasetRecord): boolean {
+  const folders = new Set([history]);
+  for (const id of folders) {
+    const folder = view.get('libraryFolder', id);
+    if (folder?.deleted) return true;
+    if (folder?.parent !== undefined) folders.add(folder.parent);
+  }
+  return deleted ?? false;
 }
 
 /** Whether the restrictions of a dataset and of its library admit the reader. */

@@ -92,10 +92,9 @@ export function* ownCopySteps(
   const changes = new Map<string, RestrictionChange>();
   for (const dataset of datasets) {
     if (changes.has(dataset.id)) continue;
-    const before = [...restrictionOf(view, dataset)];
     const original = originalOf(view, dataset);
     for (const copy of [original, ...descendants(view, original.id, () => true)]) {
-      const change = { dataset: copy.id, before, access };
+      const change = { dataset: copy.id, access };
       yield chosen.has(copy.id) || changes.has(copy.id) ? undefined : followingDraft(view, copy, change);
       changes.set(copy.id, change);
     }
@@ -103,10 +102,10 @@ export function* ownCopySteps(
   return [...changes.values()];
 }
 
-/** A copy that had the same roles follows the change. A copy with roles of its own keeps them and adds the new ones. */
-function followingDraft(view: AccountView, copy: DatasetRecord, { before, access }: RestrictionChange) {
+/** A copy only gains roles. Removing one could undo a restriction that somebody chose for that copy. */
+function followingDraft(view: AccountView, copy: DatasetRecord, { access }: RestrictionChange) {
   const own = restrictionOf(view, copy);
-  const next = isSameRoles(own, before) ? access : [...new Set([...own, ...access])];
+  const next = [...new Set([...own, ...access])];
   return isSameRoles(own, next) ? undefined : restrictionDraft(copy.id, next);
 }
 

@@ -2,7 +2,7 @@
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
-import { type Community, type ItemKind, mayRead, mayReadDataset, mayReadItem, type Reader } from './access.js';
+import { type Community, type ItemKind, mayReadDataset, mayReadItem, mayReadShown, type Reader } from './access.js';
 import { jobAccessErrors } from './job-access-error.js';
 import { noteRead, type Owners } from './owners.js';
 
@@ -41,7 +41,7 @@ export class ItemAccess {
   /** Whether the reader may read the history that contains an item. */
   mayReadAround(reader: Reader, view: AccountView, { history }: { history: string }): boolean {
     const record = view.get('history', history);
-    return record !== undefined && mayRead(reader, view.account, record, this.community);
+    return record !== undefined && mayReadShown(reader, view, record, this.community);
   }
 
   mayRead(reader: Reader, view: AccountView, dataset: DatasetRecord): boolean {
@@ -51,10 +51,17 @@ export class ItemAccess {
   /** The owner's records that the reader may read, for answers that follow references to inputs or originals. */
   visibleTo(reader: Reader, view: AccountView): Pick<AccountView, 'account' | 'get'> {
     if (reader.admin || reader.view?.account === view.account) return view;
-    const isVisible = (kind: string, id: string) =>
+    const decide = (kind: string, id: string) =>
       kind === 'dataset' || kind === 'collection' || kind === 'job'
         ? mayReadItem(reader, view, kind, id, this.community)
         : kind === 'history' && this.mayReadAround(reader, view, { history: id });
+    // Many inputs can come from one job, and deciding on a job reads all of its outputs.
+    const decided = new Map<string, boolean>();
+    const isVisible = (kind: string, id: string) => {
+      const answer = decided.get(kind + id) ?? decide(kind, id);
+      decided.set(kind + id, answer);
+      return answer;
+    };
     return { account: view.account, get: (kind, id) => (isVisible(kind, id) ? view.get(kind, id) : undefined) };
   }
 

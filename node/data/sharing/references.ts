@@ -2,43 +2,51 @@
  * Finds the items that an owner shares indirectly: the elements of a history's collections, which may be in other histories,
  * and the ids in a page or a saved visualization. Only her own records count, so naming another user's id grants nothing.
  */
-import type { AccountView, HistoryRecord, Shown } from '../../../protocol/account/records.js';
+import type { AccountView, CollectionRecord, Shown } from '../../../protocol/account/records.js';
 import { collectionsIn } from '../collections/places.js';
 import { itemsIn } from '../histories/item-walk.js';
 
-const ENTITY_ID = /\b[0-9a-f]{16}\b/g;
+/** An id counts as a directive's argument, a JSON field, a link or an HTML embed, but not in running text. */
+const REFERENCE = /(?:id["']?\s{0,9}[=:]\s{0,9}["']?|datasets\/|(?:Association|History|Workflow)-)([0-9a-f]{16})\b/g;
 
 /** A view replaces a record when the record or, for a history, any item changes. So an entry here is never stale. */
-const idsByRecord = new WeakMap<object, ReadonlySet<string>>();
+const idsByRecord = new WeakMap<object, readonly string[]>();
 
-export function isReferenced(view: AccountView, id: string, isReadable: (shown: Shown) => boolean): boolean {
-  const has = (record: object, ids: () => Iterable<string> | null) => {
-    const known = idsByRecord.get(record) ?? new Set(ids());
-    idsByRecord.set(record, known);
-    return known.has(id);
+export function referencesIn(text: string): string[] {
+  return Array.from(text.matchAll(REFERENCE), ([, id]) => id as string);
+}
+
+/** The ids that the readable histories, pages and visualizations of an owner refer to. */
+export function referencedIds(view: AccountView, isReadable: (shown: Shown) => boolean): ReadonlySet<string> {
+  const found = new Set<string>();
+  const add = (record: object, list: () => string[]) => {
+    const ids = idsByRecord.get(record) ?? list();
+    idsByRecord.set(record, ids);
+    for (const id of ids) found.add(id);
   };
-  for (const history of view.list('history')) {
-    if (isReadable(history) && has(history, () => elementsOf(view, history))) return true;
-  }
   // Revisions are listed oldest first, so each map keeps the current one.
   const pages = [...view.list('page')].filter(isReadable);
   const texts = new Map(pages.length > 0 ? Array.from(view.list('pageRevision'), (one) => [one.page, one]) : []);
-  for (const page of pages) {
-    const revision = texts.get(page.id);
-    if (revision && has(revision, () => (revision.text ?? []).join('').match(ENTITY_ID))) return true;
+  for (const revision of pages.flatMap(({ id }) => texts.get(id) ?? [])) {
+    add(revision, () => referencesIn((revision.text ?? []).join('')));
   }
   const saved = [...view.list('visualization')].filter(isReadable);
-  if (saved.length === 0) return false;
-  const configs = new Map(Array.from(view.list('visualizationRevision'), (one) => [one.visualization, one]));
-  return saved.some((visualization) => {
-    const revision = configs.get(visualization.id);
-    return revision !== undefined && has(revision, () => JSON.stringify(revision.config).match(ENTITY_ID));
-  });
+  const configs = new Map(
+    saved.length > 0 ? Array.from(view.list('visualizationRevision'), (one) => [one.visualization, one]) : [],
+  );
+  for (const revision of saved.flatMap(({ id }) => configs.get(id) ?? [])) {
+    add(revision, () => referencesIn(JSON.stringify(revision.config)));
+  }
+  for (const embedded of [...found].flatMap((id) => view.get('collection', id) ?? [])) {
+    add(embedded, () => elementsOf(view, embedded));
+  }
+  for (const history of view.list('history')) {
+    if (!isReadable(history)) continue;
+    add(history, () => [...itemsIn(view, history.id, 'collection')].flatMap((outer) => elementsOf(view, outer)));
+  }
+  return found;
 }
 
-function* elementsOf(view: AccountView, history: HistoryRecord): Iterable<string> {
-  for (const outer of itemsIn(view, history.id, 'collection')) {
-    if (outer.deleted) continue;
-    for (const { elements } of collectionsIn(view, outer)) for (const { id } of elements) yield id;
-  }
+function elementsOf(view: AccountView, outer: CollectionRecord): string[] {
+  return outer.deleted ? [] : [...collectionsIn(view, outer)].flatMap(({ elements }) => elements.map(({ id }) => id));
 }

@@ -33,7 +33,7 @@ export function isGrant(view: AccountView, { access, grants, history: id }: Data
   if (grants !== 'unknown') return false;
   // 0.2.0 did not record why roles changed. A change counts as the owner's unless sharing the history could have caused it.
   if (access.length > 0) return !access.some((role) => view.get('role', role));
-  return history?.importable === undefined && history?.published === undefined;
+  return history?.importable === undefined && history?.published === undefined && !history?.wasShared;
 }
 
 export function isSameRoles(a: readonly string[], b: readonly string[]): boolean {

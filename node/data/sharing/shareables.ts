@@ -13,7 +13,7 @@ import {
 } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { historyErrors } from '../histories/errors.js';
-import { type Community, linkKey, mayRead, type Reader, userOf } from './access.js';
+import { type Community, linkKey, mayRead, mayReadShown, type Reader, userOf } from './access.js';
 import { noteRead, type Owned, Owners, type OwnersDeps } from './owners.js';
 import { freeSlugFor, isSlug, slugsBeside } from './slugs.js';
 
@@ -65,7 +65,7 @@ export class ShownThings<K extends ShownKind> {
     if (reader.view && mine) return { account: reader.view.account, view: reader.view, record: mine };
     const found = await this.owners.find(this.kind, id);
     if (found === undefined) throw this.errors.notFound(id);
-    if (!mayRead(reader, found.account, found.record, this.deps.community)) throw this.errors.notAccessible();
+    if (!mayReadShown(reader, found.view, found.record, this.deps.community)) throw this.errors.notAccessible();
     noteRead(this.deps.community, reader, found.view, this.kind, id);
     return found;
   }

@@ -151,7 +151,8 @@ export class Sharing {
   }
 
   /**
-   * Changes a dataset's permissions; its copies follow the restriction. `access` is a grant unless `grants` is false.
+   * Changes a dataset's permissions. An empty `access` opens it to everybody only with `isPublic`, because forms and scripts
+   * send back the empty list that they received.
    * Errors: `datasets/not-found`, `datasets/not-manageable`, `datasets/library-copy-open`, and `log/not-home` when the owner's
    * home is another node.
    */
@@ -159,7 +160,7 @@ export class Sharing {
     reader: Reader,
     owner: AccountView,
     id: string,
-    { grants = true, ...change }: Partial<Permissions> & { modify?: string[]; grants?: boolean },
+    { isPublic = false, ...change }: Partial<Permissions> & { modify?: string[]; isPublic?: boolean },
   ): Promise<Permissions> {
     const { community } = this.deps;
     let changes: RestrictionChange[] = [];
@@ -169,7 +170,11 @@ export class Sharing {
         const record = now.get('dataset', id);
         if (record === undefined) throw datasetErrors('not-found', { id });
         if (!mayManage(reader, now, record, community)) throw datasetErrors('not-manageable');
-        if (change.access) changes = yield* ownCopySteps(now, [record], change.access);
+        const { access = [] } = change;
+        // The right to manage one dataset does not extend to its copies.
+        const managesCopies = reader.admin || reader.view?.account === now.account;
+        if (access.length > 0 && managesCopies) changes = yield* ownCopySteps(now, [record], access);
+        const grants = isPublic || access.length > 0;
         yield { type: 'dataset.updated', payload: { id, ...change, ...(change.access ? { grants } : {}) } };
       },
     });

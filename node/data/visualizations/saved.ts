@@ -21,6 +21,11 @@ export const savedErrors = defineErrors('saved-visualizations', {
     mend: 'If you were sent a link to it, open that link first. Otherwise ask its owner to share it.',
   },
   'not-owner': { kind: 'not-owner', say: 'You do not own this visualization.', mend: 'Save a copy and change that.' },
+  'names-private-data': {
+    kind: 'forbidden',
+    say: 'This visualization refers to data of yours that its author may not read, and sharing a copy would reveal that data.',
+    mend: 'Create your own visualization, or share the data with the author first.',
+  },
   'no-title': {
     kind: 'bad-request',
     say: 'A visualization needs a title.',

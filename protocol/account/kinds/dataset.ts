@@ -83,8 +83,12 @@ export interface DatasetRecord extends Folded, Created {
 }
 
 /** Every change of `access` sets `grants` too, so that a merge never pairs the values of two different changes. */
-function withGrants<P extends { access?: unknown; grants?: boolean | undefined }>(payload: P) {
-  return payload.access === undefined ? payload : { ...payload, grants: payload.grants ?? 'unknown' };
+function withGrants<P extends { access?: string[] | undefined; manage?: unknown; grants?: boolean | undefined }>(
+  payload: P,
+) {
+  if (payload.access === undefined || payload.grants !== undefined) return payload;
+  // Saving the untouched permissions form of 0.2.0 wrote an empty list together with `manage`.
+  return { ...payload, grants: payload.access.length === 0 && payload.manage !== undefined ? false : 'unknown' };
 }
 
 export const dataset = defineKind<DatasetRecord, Created>()({

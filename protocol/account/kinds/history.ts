@@ -20,7 +20,7 @@ const fields = {
 const created = z.object({ id: entityId, createdAt: time, ...fields, name });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
-export interface HistoryRecord extends Folded, Created, Pick<Shown, 'sharedWith'> {
+export interface HistoryRecord extends Folded, Created, Pick<Shown, 'sharedWith' | 'wasShared'> {
   purged: boolean;
 }
 

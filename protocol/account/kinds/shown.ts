@@ -17,6 +17,8 @@ export interface Shown {
   slug?: string | null | undefined;
   /** Accounts that may read it → the same id. Versions before 0.3.0 stored the user's address. */
   sharedWith: { [account: string]: string };
+  /** True once it has been shared with a user, even if that was undone. */
+  wasShared?: boolean;
 }
 
 export function shownTo({ deleted, purged, published, sharedWith }: Shown): string[] {
@@ -28,7 +30,7 @@ export function sharedEntry(kind: string, thing: ThingKind) {
   return entry({
     said: 'who may read it, by account; null takes that right away',
     schema: z.object({ id: entityId, with: z.record(entityId, z.string().max(255).nullable()) }),
-    patches: ({ id, with: sharedWith }): Patch[] => [{ kind, id, keys: { sharedWith } }],
+    patches: ({ id, with: sharedWith }): Patch[] => [{ kind, id, keys: { sharedWith }, once: ['wasShared'] }],
     thing,
     blobs: 'none',
   });

@@ -78,6 +78,27 @@ describe('a reference', () => {
     expect(await status(bob, dataset)).toBe(403);
   });
 
+  it('in a published page counts as the link of an embedded history, but an id in running text does not', async () => {
+    const { ana, bob, url, history, dataset } = await setUp();
+    await ana.put(`${url}/enable_link_access`);
+    const text = { title: 'Results', content_format: 'markdown', content: `See ${history} and ${dataset}.` };
+    const page = `/api/pages/${(await ana.post('/api/pages', text)).body.id}`;
+    await ana.put(`${page}/publish`);
+    expect([(await bob.get(url)).status, await status(bob, dataset)]).toEqual([403, 403]);
+    await ana.put(page, { content: `history_link(history_id=${history})` });
+    expect([(await bob.get(url)).status, await status(bob, dataset)]).toEqual([200, 200]);
+  });
+
+  it('cannot be planted in a visualization that the dataset’s owner imports', async () => {
+    const { ana, bob, url, dataset } = await setUp();
+    const { id } = (await bob.post('/api/visualizations', { title: 'A', type: 'igv', config: { dataset_id: dataset } }))
+      .body;
+    await bob.put(`/api/visualizations/${id}/publish`);
+    expect((await ana.post(`/api/visualizations?import_id=${id}`)).status).toBe(403);
+    await ana.put(`${url}/publish`);
+    expect((await ana.post(`/api/visualizations?import_id=${id}`)).status).toBe(200);
+  });
+
   it('in a shared collection opens an element that is in another history', async () => {
     const { ana, bob, dataset } = await setUp();
     const shared = await newHistory(ana, 'Shared');
@@ -120,6 +141,15 @@ describe('roles', () => {
     expect(await status(bob, dataset)).toBe(403);
   });
 
+  it('that 0.2.0 cleared by its form or by sharing with a user open nothing', async () => {
+    const { ana, bob, anonymous, url, dataset, storeOld } = await setUp();
+    await storeOld({ id: dataset, access: [], manage: [ana.account] });
+    expect(await status(anonymous, dataset)).toBe(403);
+    await storeOld({ id: dataset, access: [] });
+    for (const user_ids of [[bob.account], []]) await ana.put(`${url}/share_with_users`, { user_ids });
+    expect(await status(anonymous, dataset)).toBe(403);
+  });
+
   it('that 0.2.0 stored still admit readers, unless a sharing link may have set them', async () => {
     const { ana, bob, anonymous, role, url, dataset, storeOld } = await setUp();
     await storeOld({ id: dataset, access: [role] });
@@ -153,13 +183,30 @@ describe('a restriction', () => {
     expect(await statuses(bob, [first, second, inLibrary, imported])).toEqual([403, 403, 403, 200]);
     expect((await ana.get(`/api/datasets/${first}`)).body.permissions.access).toEqual([ana.account]);
     await permit(ana, dataset, { action: 'remove_restrictions' });
-    expect(await statuses(bob, [first, second, inLibrary])).toEqual([200, 200, 200]);
+    expect(await statuses(bob, [dataset, first, second, inLibrary])).toEqual([200, 403, 403, 403]);
   });
 
   it('that 0.2.0 stored reaches the owner’s earlier copies', async () => {
     const { ana, bob, dataset, first, second, storeOld } = await withCopies();
     await storeOld({ id: dataset, access: [ana.account] });
     expect(await statuses(bob, [first, second])).toEqual([403, 403]);
+  });
+
+  it('by a manager of a copy leaves its original open', async () => {
+    const { ana, bob, anonymous, role, first, second } = await withCopies();
+    await permit(ana, second, { manage_ids: [role] });
+    await permit(bob, second, { action: 'make_private' });
+    expect(await statuses(anonymous, [first, second])).toEqual([200, 403]);
+  });
+
+  it('is not needed to close deleted or purged data', async () => {
+    const { ana, bob, root, url, dataset, first, inLibrary } = await withCopies();
+    await permit(ana, dataset, { action: 'remove_restrictions' });
+    await ana.delete(url);
+    await root.delete(`/api/libraries/datasets/${inLibrary}`);
+    expect(await statuses(bob, [dataset, inLibrary])).toEqual([403, 403]);
+    await ana.delete(`/api/datasets/${first}?purge=true`);
+    expect((await bob.get(`/api/datasets/${first}`)).body.peek).not.toContain('ACGT');
   });
 
   it('of an imported copy leaves the library’s dataset open', async () => {
