@@ -80,8 +80,8 @@ export interface Source {
 
 /** The reads of 10,000 paired samples. A rule may double the rows. */
 const ROWS_MAX = 20_000;
-/** Steps of all regular expressions together. A usual match on a file name takes about ten. */
-const STEPS = { base: 100_000, perRow: 150, max: 2_000_000 };
+/** Steps of all regular expressions together. A pattern with several groups takes about 200 on a file name. */
+const STEPS = { base: 100_000, perMatch: 5000, max: 5_000_000 };
 /** Copying this many cells costs as much as handling one row. */
 const CELLS_PER_OPERATION = 32;
 /** Rules that cost more than one operation for a row. */
@@ -95,7 +95,8 @@ const RULE_COSTS: Partial<Record<Rule['type'], number>> = {
 /** Errors: `operations/impossible`, `input/over-limit`. */
 export function applyRules<T extends Source>({ rules }: Pick<RuleSet, 'rules'>, given: readonly T[]): Row<T>[] {
   checkPatterns(rules, 'The rule set');
-  const effort = new Effort(Math.min(STEPS.base + STEPS.perRow * given.length, STEPS.max));
+  const matches = given.length * rules.filter((one) => 'expression' in one).length;
+  const effort = new Effort(Math.min(STEPS.base + STEPS.perMatch * matches, STEPS.max));
   const budget = new Budget('rules', 'The rule set');
   let rows: Row<T>[] = given.map((source) => ({ cells: [], source }));
   for (const [index, one] of rules.entries()) {
