@@ -79,7 +79,8 @@ export class DataManagers {
     for (const { source } of changes.moves) {
       if (await leadsOutside(run, dirname(source))) throw notOfJob(source);
     }
-    const isPassing = await this.passing(work.isolation && [run, ...work.isolation.blobs]);
+    const linked = work.links?.map(({ target }) => target) ?? [];
+    const isPassing = await this.passing(work.isolation && [run, ...work.isolation.blobs, ...linked]);
     // Two jobs may move files of the same names.
     await this.turns.take('tables', async () => {
       for (const move of changes.moves) await moveFiles(move, isPassing);
@@ -95,6 +96,7 @@ export class DataManagers {
   /**
    * In the data folder only reference data lasts: runs are removed, and datasets can be purged. The node copies such a file when a
    * link points to it, so for an isolated job the returned function throws unless the file is among the `visible` paths.
+   * Those are also copied from the shared folder and from file sources, which are hidden from later jobs.
    */
   private async passing(visible: readonly string[] | undefined): Promise<(file: string) => boolean> {
     const both = async (path: string) => [resolve(path), await realpath(path).catch(() => resolve(path))];
@@ -102,9 +104,11 @@ export class DataManagers {
     const [all, lasting] = [await both(dataFolder), [...(await both(toolData)), ...(await both(folder))]];
     const allowed = visible && (await Promise.all(visible.map(both))).flat();
     return (file) => {
-      const isPassing = all.some((one) => !outside(one, file)) && lasting.every((one) => outside(one, file));
-      if (isPassing && allowed?.every((one) => outside(one, file))) throw notOfJob(file);
-      return isPassing;
+      const isIn = (paths: string[]) => paths.some((one) => !outside(one, file));
+      if (isIn(lasting)) return false;
+      if (allowed === undefined) return isIn(all);
+      if (isIn(all) && !isIn(allowed)) throw notOfJob(file);
+      return isIn(allowed);
     };
   }
 }

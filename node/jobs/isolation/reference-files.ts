@@ -3,7 +3,7 @@
  * writable one, and the job must get them read-only in both cases.
  */
 import { readdir } from 'node:fs/promises';
-import { basename, dirname, isAbsolute, join } from 'node:path';
+import { basename, dirname, isAbsolute, join, parse } from 'node:path';
 import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
 import type { PreparedCommand } from '../../toolbox/tool.js';
 
@@ -33,9 +33,16 @@ function mentionedIn(text: string, paths: readonly string[]): string[] {
   return paths.filter((path) => beginnings.has(firstWord(path)) && text.includes(path));
 }
 
-/** A table often names only the common prefix of the files of an index. */
+/** A table often names only the common prefix of the files of an index. Tools also look for `hg38.dict` beside `hg38.fa`. */
 async function withIndexFiles(path: string): Promise<string[]> {
   const folder = dirname(path);
   const names = await readdir(folder).catch(() => []);
-  return [path, ...names.filter((name) => name.startsWith(`${basename(path)}.`)).map((name) => join(folder, name))];
+  const base = basename(path);
+  const stem = parse(base.replace(/\.gz$/, '')).name;
+  return [
+    path,
+    ...names
+      .filter((name) => name.startsWith(`${stem}.`) || name.startsWith(`${base}_`))
+      .map((name) => join(folder, name)),
+  ];
 }

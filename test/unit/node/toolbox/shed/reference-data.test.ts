@@ -54,7 +54,7 @@ describe('a data manager', () => {
     const spec = {
       job: 'j',
       folder: at('node/jobs/j-1'),
-      work: { kind: 'command', command: { dataManager }, outputs, isolation },
+      work: { kind: 'command', command: { dataManager }, outputs, isolation, links: [{ target: at('source/linked') }] },
     };
     return managers().fillTables(spec as RunSpec, { state, outputs: [] } as unknown as RunResult);
   };
@@ -116,6 +116,18 @@ describe('a data manager', () => {
       true,
       false,
     ]);
+  });
+
+  it('that ran isolated gets copies of its inputs in the shared folder and in file sources', async () => {
+    write(`${EXTRA}/g.fa`, 'ACGT');
+    const targets = ['shared/blob', 'source/linked', 'shared/other', 'source/other'];
+    for (const [index, path] of targets.entries()) {
+      write(path, 'text');
+      symlinkSync(at(path), at(`${EXTRA}/${index}`));
+    }
+    await ended({ toy_genomes: [line] }, declared, 'ok', { blobs: [at('shared/blob')] });
+    const copied = targets.filter((_, index) => lstatSync(at(`node/tool-data/managed/g/seq/${index}`)).isFile());
+    expect(copied).toEqual(['shared/blob', 'source/linked']);
   });
 
   it('runs only for an administrator, at the node that accepted it, and is never lent', async () => {

@@ -1,0 +1,50 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import type { NodeCore } from '../../../../node/app/core.js';
+import { isolationOptionsOf } from '../../../../node/app/isolation-options.js';
+import { JobIsolation, type JobNeeds } from '../../../../node/jobs/isolation/job-isolation.js';
+import type { Bubblewrap } from '../../../../node/jobs/run-spec.js';
+import { silentLogger } from '../../../../protocol/runtime/logging/logger.js';
+import { ManualClock } from '../../../support/manual-clock.js';
+import { scratchFolder } from '../../../support/processes.js';
+
+const scratch = scratchFolder('job-isolation-');
+const at = (path: string) => join(scratch.path, path);
+afterAll(() => scratch.remove());
+
+/** Returns a function that gives the last rule for a path, for a data manager that uses `reference`. */
+async function accessOfJob(sources: string[], reference: string, more = {}) {
+  for (const name of ['node', ...sources]) mkdirSync(at(name), { recursive: true });
+  const options = {
+    'jobs.isolation': 'auto',
+    'jobs.readable': [],
+    'jobs.writable': [],
+    'jobs.hidden': [],
+    'uploads.fileSources': sources.map((name) => ({ folder: at(name) })),
+    ...more,
+  };
+  const folder = { path: at('node'), file: (name: string) => at(`node/${name}`) };
+  const executor = { isolationSupport: () => ({}) as Bubblewrap };
+  const isolation = await new JobIsolation(
+    { executor, coordinator: () => undefined, clock: new ManualClock(), log: silentLogger },
+    isolationOptionsOf({ options, folder, runtime: { sources: {} } } as unknown as NodeCore),
+  ).of({
+    tool: { file: at('tools/tool.xml'), dataManager: {} },
+    command: { script: `cat ${at(reference)}`, configFiles: [], environment: {} },
+    blobs: [],
+    linkedFiles: [],
+    tables: [[[at(reference)]]],
+    environment: {},
+  } as unknown as JobNeeds);
+  return (name: string) => isolation?.rules.findLast(({ path }) => path === at(name))?.access;
+}
+
+it('shows the index files beside a reference, and no others', async () => {
+  const shown = ['hg38.fa', 'hg38.fa.fai', 'hg38.dict', 'hg38.fa_index'];
+  const names = [...shown, 'hg380.fa', 'patients.tsv'];
+  mkdirSync(at('genomes'));
+  for (const name of names) writeFileSync(at(`genomes/${name}`), '');
+  const access = await accessOfJob(['genomes'], 'genomes/hg38.fa');
+  expect(names.filter((name) => access(`genomes/${name}`) === 'read')).toEqual(shown);
+});
