@@ -29,7 +29,6 @@ export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobI
   ];
   const hidden = [
     options['storage.sharedFolder'],
-    options['uploads.fileSources'].flatMap((source) => ('folder' in source ? source.folder : [])),
     outsideSocketFolder(folder.path),
     runtime.sources.file,
     // Routing rules may give passwords to some tools.
@@ -42,6 +41,7 @@ export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobI
     mode: options['jobs.isolation'],
     dataFolder: folder.path,
     managedFolder,
+    fileSources: options['uploads.fileSources'].flatMap((source) => ('folder' in source ? source.folder : [])),
     defaults: {
       read: read.flatMap((paths) => paths ?? []),
       write: ['/tmp', '/var/tmp', '/dev/shm', tmpdir()],

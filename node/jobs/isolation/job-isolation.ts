@@ -8,7 +8,7 @@ import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
 import type { PreparedCommand, Tool } from '../../toolbox/tool.js';
 import type { Executor, Isolation, IsolationProblem, PathRule } from '../run-spec.js';
 import { acceleratorDevices, linkedParts, runningFoldersOf, siblingFolders } from './machine-paths.js';
-import { referenceFiles, type TableRows } from './reference-files.js';
+import { referenceFiles, type TableRows, withIndexFiles } from './reference-files.js';
 
 type PathsByAccess = Record<PathRule['access'], readonly string[]>;
 
@@ -17,6 +17,8 @@ export interface JobIsolationOptions {
   dataFolder: string;
   /** The reference data that data managers may write. */
   managedFolder: string;
+  /** These are hidden, unless a job needs the same folder for another purpose. */
+  fileSources: readonly string[];
   defaults: PathsByAccess;
   /** The administrator's paths, which override the defaults. */
   added: PathsByAccess;
@@ -84,7 +86,7 @@ export class JobIsolation implements Part {
 
   /** Returns undefined when the job runs without isolation, and throws when it must not. */
   async of(job: JobNeeds): Promise<Isolation | undefined> {
-    const { mode, dataFolder, managedFolder, defaults, added } = this.options;
+    const { mode, dataFolder, managedFolder, fileSources, defaults, added } = this.options;
     const bubblewrap = this.deps.executor.isolationSupport?.();
     if (mode === 'off' || bubblewrap === undefined) return undefined;
     if ('cause' in bubblewrap) {
@@ -92,11 +94,15 @@ export class JobIsolation implements Part {
       throw new Error(`This node runs only isolated jobs, but ${bubblewrap.cause}. Tell its administrator.`);
     }
     await this.searchIfDue();
-    const references = await referenceFiles(job.tables, job.command);
+    const references = referenceFiles(job.tables, job.command);
+    const indexFiles = (await Promise.all(references.map(withIndexFiles))).flat();
     const scratch = ['TMPDIR', 'TMP', 'TEMP'].flatMap((name) => job.environment[name] ?? []).filter(isAbsolute);
     const toolFolder = isAbsolute(job.tool.file) ? [dirname(job.tool.file)] : [];
     // For one path, a later line overrides an earlier one.
     const rules = [
+      // These paths are guessed from names, so they must not reveal a whole file source.
+      rulesFor('read', indexFiles),
+      rulesFor('hidden', fileSources),
       rulesFor('read', defaults.read, toolFolder, references, job.linkedFiles),
       rulesFor('write', defaults.write, this.devices, scratch, job.tool.dataManager ? [managedFolder] : []),
       rulesFor('hidden', defaults.hidden, [...this.foundFolders], backupTargets(dataFolder)),

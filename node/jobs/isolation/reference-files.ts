@@ -12,11 +12,11 @@ const PATH_WORD = /\/[^\s'",;:]+/g;
 export type TableRows = DataTable['rows'];
 
 /** Returns the paths in `tables` that the command, its files or its variables mention. */
-export async function referenceFiles(tables: readonly TableRows[], command: PreparedCommand): Promise<string[]> {
+export function referenceFiles(tables: readonly TableRows[], command: PreparedCommand): string[] {
   const paths = [...new Set(tables.flat(2).filter(isAbsolute))];
   if (paths.length === 0) return [];
   const texts = [command.script, ...command.configFiles.map(({ text }) => text), ...Object.values(command.environment)];
-  return (await Promise.all(mentionedIn(texts.join('\n'), paths).map(withIndexFiles))).flat();
+  return mentionedIn(texts.join('\n'), paths);
 }
 
 /**
@@ -34,7 +34,7 @@ function mentionedIn(text: string, paths: readonly string[]): string[] {
 }
 
 /** A table often names only the common prefix of the files of an index. Tools also look for `hg38.dict` beside `hg38.fa`. */
-async function withIndexFiles(path: string): Promise<string[]> {
+export async function withIndexFiles(path: string): Promise<string[]> {
   const folder = dirname(path);
   const names = await readdir(folder).catch(() => []);
   const base = basename(path);

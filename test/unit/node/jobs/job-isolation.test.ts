@@ -48,3 +48,13 @@ it('shows the index files beside a reference, and no others', async () => {
   const access = await accessOfJob(['genomes'], 'genomes/hg38.fa');
   expect(names.filter((name) => access(`genomes/${name}`) === 'read')).toEqual(shown);
 });
+
+it('shows a file source that is also a folder of the job, unless it holds secrets', async () => {
+  const sources = ['tools', 'index', 'managed', 'index_private', 'shared'];
+  const access = await accessOfJob(sources, 'index', {
+    'tools.dataManagerFolder': at('managed'),
+    'tools.folders': [at('shared')],
+    'storage.sharedFolder': at('shared'),
+  });
+  expect(sources.map(access)).toEqual(['read', 'read', 'write', 'hidden', 'hidden']);
+});
