@@ -1,6 +1,6 @@
 /** Derives from a node's options which paths its jobs may read and write. Called by job-services.ts. */
 import { tmpdir } from 'node:os';
-import { isAbsolute } from 'node:path';
+import { basename, isAbsolute, join } from 'node:path';
 import { outsideSocketFolder } from '../../protocol/runtime/control.js';
 import { packageRoot } from '../../protocol/runtime/package.js';
 import type { JobIsolationOptions } from '../jobs/isolation/job-isolation.js';
@@ -11,11 +11,12 @@ import type { NodeCore } from './core.js';
 
 export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobIsolationOptions {
   const managedFolder = options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed);
+  const programFolders = jobPath().split(':').filter(isAbsolute);
   // Most of the machine is read-only anyway. These are listed because they may lie in a hidden or a writable folder.
   const read = [
     packageRoot(),
     process.execPath,
-    jobPath().split(':').filter(isAbsolute),
+    programFolders,
     folder.file(TOOL_FOLDERS.installed),
     folder.file(TOOL_FOLDERS.tables),
     managedFolder,
@@ -42,6 +43,7 @@ export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobI
     dataFolder: folder.path,
     managedFolder,
     fileSources: options['uploads.fileSources'].flatMap((source) => ('folder' in source ? source.folder : [])),
+    libraryFolders: programFolders.flatMap(librariesBeside),
     defaults: {
       read: read.flatMap((paths) => paths ?? []),
       write: ['/tmp', '/var/tmp', '/dev/shm', tmpdir()],
@@ -49,6 +51,11 @@ export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobI
     },
     added: { read: options['jobs.readable'], write: options['jobs.writable'], hidden: options['jobs.hidden'] },
   };
+}
+
+function librariesBeside(programFolder: string): string[] {
+  if (basename(programFolder) !== 'bin') return [];
+  return ['lib', 'lib64', 'libexec', 'share'].map((name) => join(programFolder, '..', name));
 }
 
 /** Every option or nested key whose name ends in "File" counts as a secret, so a new one is hidden without being listed. */

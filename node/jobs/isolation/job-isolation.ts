@@ -19,6 +19,8 @@ export interface JobIsolationOptions {
   managedFolder: string;
   /** These are hidden, unless a job needs the same folder for another purpose. */
   fileSources: readonly string[];
+  /** The folders from which programs on the PATH probably load their libraries and data. */
+  libraryFolders: readonly string[];
   defaults: PathsByAccess;
   /** The administrator's paths, which override the defaults. */
   added: PathsByAccess;
@@ -86,7 +88,7 @@ export class JobIsolation implements Part {
 
   /** Returns undefined when the job runs without isolation, and throws when it must not. */
   async of(job: JobNeeds): Promise<Isolation | undefined> {
-    const { mode, dataFolder, managedFolder, fileSources, defaults, added } = this.options;
+    const { mode, dataFolder, managedFolder, fileSources, libraryFolders, defaults, added } = this.options;
     const bubblewrap = this.deps.executor.isolationSupport?.();
     if (mode === 'off' || bubblewrap === undefined) return undefined;
     if ('cause' in bubblewrap) {
@@ -101,7 +103,7 @@ export class JobIsolation implements Part {
     // For one path, a later line overrides an earlier one.
     const rules = [
       // These paths are guessed from names, so they must not reveal a whole file source.
-      rulesFor('read', indexFiles),
+      rulesFor('read', indexFiles, libraryFolders),
       rulesFor('hidden', fileSources),
       rulesFor('read', defaults.read, toolFolder, references, job.linkedFiles),
       rulesFor('write', defaults.write, this.devices, scratch, job.tool.dataManager ? [managedFolder] : []),

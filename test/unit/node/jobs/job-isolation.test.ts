@@ -1,6 +1,6 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, it } from 'vitest';
+import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../../node/app/core.js';
 import { isolationOptionsOf } from '../../../../node/app/isolation-options.js';
 import { JobIsolation, type JobNeeds } from '../../../../node/jobs/isolation/job-isolation.js';
@@ -57,4 +57,12 @@ it('shows a file source that is also a folder of the job, unless it holds secret
     'storage.sharedFolder': at('shared'),
   });
   expect(sources.map(access)).toEqual(['read', 'read', 'write', 'hidden', 'hidden']);
+});
+
+it('shows the libraries of an environment on the PATH', async () => {
+  vi.stubEnv('PATH', `${at('source/env/bin')}:${at('bin')}`);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  const access = await accessOfJob(['source', 'share'], 'index');
+  for (const name of ['bin', 'lib', 'lib64', 'libexec', 'share']) expect(access(`source/env/${name}`)).toBe('read');
+  expect(['source/env', 'share'].map(access)).toEqual([undefined, 'hidden']);
 });
