@@ -99,7 +99,7 @@ export async function storeGiven(
     if (said && !fields.store_content_uri) return storeFrom(said);
     const file = files.get('archive_file') ?? (await other(deps, account, fields, signal));
     files.set('archive_file', file);
-    await options.share?.reserve('document');
+    await options.share?.reserve('archive');
     const store = await readStore(file.path, deps.blobs, {
       ...options,
       bytesMax: deps.options['uploads.sizeMaxBytes'],

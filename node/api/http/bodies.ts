@@ -47,7 +47,7 @@ export class BodyReader {
         const chunk: Buffer = typeof data === 'string' ? Buffer.from(data) : data;
         this.bytes += chunk.length;
         this.budget.check('bytes', this.bytes);
-        if (this.bytes > SMALL_BODY_BYTES) await share.reserve('body');
+        if (this.bytes > SMALL_BODY_BYTES) await share.reserve(this.request.isMultipart() ? 'multipart' : 'body');
         chunks.push(chunk);
       }
     } catch (cause) {

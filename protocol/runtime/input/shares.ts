@@ -12,8 +12,11 @@ import { startDeadline } from '../waiting/deadline.js';
 import { Limit } from '../waiting/limit.js';
 import { inputErrors } from './limits.js';
 
-/** A request that needs several kinds takes them in this order. */
-const SLOTS = { body: 2, document: 1, export: 2 } as const;
+/**
+ * A request that needs several kinds takes them in this order. Multipart forms and archives have their own kinds, because their
+ * files can take hours.
+ */
+const SLOTS = { body: 2, multipart: 2, archive: 1, document: 1, export: 2 } as const;
 export type SlotKind = keyof typeof SLOTS;
 
 const QUANTUM_MS = 50;
@@ -140,6 +143,8 @@ function newCaller(name: string): CallerState {
   const queues = {
     turn: new Limit(1, QUEUE),
     body: new Limit(SLOTS.body, QUEUE),
+    multipart: new Limit(SLOTS.multipart, QUEUE),
+    archive: new Limit(SLOTS.archive, QUEUE),
     document: new Limit(SLOTS.document, QUEUE),
     export: new Limit(SLOTS.export, QUEUE),
   };

@@ -1,7 +1,9 @@
-import { afterEach, expect, it } from 'vitest';
+import { afterEach, expect, it, vi } from 'vitest';
+import { Shares } from '../../../../protocol/runtime/input/shares.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
+afterEach(() => vi.restoreAllMocks());
 
 const line = { metadata: { dbkey: 'hg38' }, extension: 'txt', visible: true };
 
@@ -121,4 +123,29 @@ it('an administrator makes libraries of a store, with their folders and datasets
   expect(made).toMatchObject([{ name: 'shelf', description: 'of books', model_class: 'Library' }]);
   const contents = (await ana.get(`/api/libraries/${made[0]?.id}/contents`)).body as unknown as { name: string }[];
   expect(contents.map(({ name }) => name).sort()).toEqual(['/', '/inner', '/inner/lower', '/upper']);
+});
+
+it('a workflow is saved while multipart forms and an archive import hold their slots', async () => {
+  const { ana, server, history, paste, exported } = await world();
+  await paste('one\n');
+  const { uri } = await exported(`/api/histories/${history}`);
+  // Shares that never close stand for transfers that are still running.
+  const { open } = Shares.prototype;
+  vi.spyOn(Shares.prototype, 'open').mockImplementation(function (this: Shares, name) {
+    return { ...open.call(this, name), close: () => {} };
+  });
+  const padding = 'x'.repeat(70_000);
+  for (const fields of [{ name: 'empty' }, { archive_source: uri }]) {
+    const payload = new FormData();
+    for (const [name, value] of Object.entries({ ...fields, padding })) payload.set(name, value);
+    const answer = await server.app.inject({
+      method: 'POST',
+      url: '/api/histories',
+      headers: { 'x-api-key': ana.key },
+      payload,
+    });
+    expect(answer.statusCode, answer.body).toBe(200);
+  }
+  const workflow = { a_galaxy_workflow: 'true', 'format-version': '0.1', name: 'saved', steps: {} };
+  expect(await ana.post('/api/workflows', { workflow, padding })).toMatchObject({ status: 200 });
 });
