@@ -8,6 +8,7 @@ import { refuseDeep } from '../protocol/runtime/json-bounds.js';
 import { JSON_DEPTH_MAX } from './api/http/validation.js';
 import { type LevelBase, levelDrafts, levelFrom, type Member } from './data/collections/collection-drafts.js';
 import { historyErrors } from './data/histories/errors.js';
+import { historyMemberSteps, type StoreMember } from './data/model-store/export.js';
 import { type Into, lazyStoreDrafts } from './data/model-store/import.js';
 import type { ReadStore } from './data/model-store/read.js';
 import { isShared } from './data/sharing/access.js';
@@ -83,4 +84,9 @@ export function storeDrafts(store: ReadStore, into: Into): Draft[] {
 export function shallow(value: unknown, what = 'The JSON of the request'): unknown {
   refuseDeep(value, what, JSON_DEPTH_MAX);
   return value;
+}
+
+export function historyMembers(...given: Parameters<typeof historyMemberSteps>): StoreMember[] {
+  const steps = historyMemberSteps(...given);
+  for (let next = steps.next(); ; next = steps.next()) if (next.done) return next.value;
 }

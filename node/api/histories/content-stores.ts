@@ -3,7 +3,8 @@
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { historyMembers } from '../../data/model-store/export.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import { historyMemberSteps } from '../../data/model-store/export.js';
 import { exportName, type Wanted } from '../../data/model-store/exports.js';
 import { closedSignal } from '../datasets/display.js';
 import { requireAccount, requireHistory } from '../http/auth.js';
@@ -13,7 +14,7 @@ import { shareOf } from '../http/request-share.js';
 import { entityIdParam, parse, whole } from '../http/validation.js';
 import { answerItem } from './contents.js';
 import { type ImportUses, storeBody, storeNamed } from './history-import.js';
-import { archiveAsked, prepared, refuseWriting, sendArchive } from './store-download.js';
+import { archiveAsked, prepared, refuseWriting, reserveExport, sendArchive } from './store-download.js';
 
 type Uses = ImportUses | 'datasets' | 'collections' | 'datatypes';
 type Item = Wanted & { of: 'item' };
@@ -74,18 +75,21 @@ export const contentStoreRoutes: Routes<Uses> = (app, deps) => {
 };
 
 /** Errors: those of `Datasets.get` and `Collections.get`. */
-export function sendItem(
+export async function sendItem(
   deps: Pick<ApiDeps, 'histories' | 'datasets' | 'collections' | 'datatypes' | 'clock'>,
   reply: FastifyReply,
   view: AccountView,
   wanted: Item,
-): unknown {
+): Promise<unknown> {
   const { histories, datasets, collections } = deps;
   const item = wanted.kind === 'dataset' ? datasets.get(view, wanted.id) : collections.get(view, wanted.id);
   const history = histories.own(view, item.record.history);
   // What is asked for by its id is wanted, however its history shows it.
   const options = { includeFiles: wanted.includeFiles, includeDeleted: true, includeHidden: true };
-  const members = historyMembers(view, history, [item], (id) => datasets.get(view, id), options);
+  if (wanted.kind === 'collection') await reserveExport(reply, view, history.id);
+  const members = await new Slices('exporting a history item').run(
+    historyMemberSteps(view, history, [item], (id) => datasets.get(view, id), options),
+  );
   const { name } = item.record;
   const description = `The Galaxy ${wanted.kind} "${name}"`;
   return sendArchive(deps, reply, view, { name, description, format: wanted.format, members });

@@ -9,12 +9,11 @@ import { historyMemberSteps } from '../../data/model-store/export.js';
 import { exportName, type Wanted, wantedBy } from '../../data/model-store/exports.js';
 import { requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
-import { shareOf } from '../http/request-share.js';
 import { entityIdParam, flag, parse } from '../http/validation.js';
 import { type InvocationArchiveUses, sendInvocation } from '../workflows/invocation-archives.js';
 import { sendCollection } from './archives.js';
 import { sendItem } from './content-stores.js';
-import { archiveAsked, prepared, refuseWriting, sendArchive } from './store-download.js';
+import { archiveAsked, prepared, refuseWriting, reserveExport, sendArchive } from './store-download.js';
 
 const exportBody = z.object({
   gzip: flag.nullish(),
@@ -108,8 +107,6 @@ function exportOf(history: string, asked: z.output<typeof exportBody>): object {
   };
 }
 
-const SMALL_HISTORY_ITEMS = 1000;
-
 async function send(
   deps: Pick<ApiDeps, InvocationArchiveUses>,
   request: FastifyRequest,
@@ -122,8 +119,7 @@ async function send(
   if (wanted.of === 'invocation') return sendInvocation(deps, reply, view, wanted);
   if (wanted.of === 'item') return sendItem(deps, reply, view, wanted);
   const history = histories.own(view, wanted.history);
-  // The lists of the archive stay in memory until they are sent.
-  if (view.nextHid(history.id) > SMALL_HISTORY_ITEMS) await shareOf(request).reserve('export');
+  await reserveExport(reply, view, history.id);
   const items = (await datasets.allItems(view, history.id)).sort((a, b) => a.hid - b.hid);
   const members = await new Slices('exporting a history').run(
     historyMemberSteps(view, history, items, (id) => datasets.get(view, id), wanted),

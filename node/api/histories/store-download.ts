@@ -13,6 +13,7 @@ import { type TarMember, tarOf } from '../../formats/archives/tar.js';
 import { zipOf } from '../../formats/archives/zip-writer.js';
 import { attachment, closedSignal } from '../datasets/display.js';
 import type { ApiDeps } from '../http/context.js';
+import { shareOf } from '../http/request-share.js';
 import { flag, parse } from '../http/validation.js';
 
 /** By the names that Galaxy has for them. */
@@ -56,6 +57,13 @@ export function refuseWriting(body: unknown): never {
 /** The request is what is asked about later; `ignored` says that the task behind it is not. */
 export function prepared(id: string): components['schemas']['AsyncFile'] {
   return { storage_request_id: id, task: { id, ignored: true, name: null, queue: null } };
+}
+
+const SMALL_HISTORY_ITEMS = 1000;
+
+/** The lists of an archive stay in memory until they are sent, so an export from a large history takes a slot. */
+export async function reserveExport({ request }: FastifyReply, view: AccountView, history: string): Promise<void> {
+  if (view.nextHid(history) > SMALL_HISTORY_ITEMS) await shareOf(request).reserve('export');
 }
 
 export function crateRoot(

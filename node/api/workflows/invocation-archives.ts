@@ -3,7 +3,8 @@
 import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
-import { historyMembers } from '../../data/model-store/export.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import { historyMemberSteps } from '../../data/model-store/export.js';
 import { exportName, type InvocationFormat, type Wanted } from '../../data/model-store/exports.js';
 import { Crate } from '../../data/model-store/ro-crate.js';
 import { isWanted, runLines, thingsIn, workflowMembers } from '../../workflows/invocations/archive.js';
@@ -17,6 +18,7 @@ import {
   exportOptions,
   prepared,
   refuseWriting,
+  reserveExport,
   sendStore,
   storeChoices,
 } from '../histories/store-download.js';
@@ -78,12 +80,12 @@ export const invocationArchiveRoutes: Routes<InvocationArchiveUses | ImportUses 
 };
 
 /** Errors: `invocations/not-found`. */
-export function sendInvocation(
+export async function sendInvocation(
   deps: Pick<ApiDeps, InvocationArchiveUses>,
   reply: FastifyReply,
   view: AccountView,
   wanted: Wanted & { of: 'invocation' },
-): unknown {
+): Promise<unknown> {
   const { invocations, histories, datasets, collections, toolbox } = deps;
   const invocation = invocations.get(view, wanted.invocation);
   const { definition, record } = invocation;
@@ -92,6 +94,7 @@ export function sendInvocation(
     reply.type('application/json').header('content-disposition', attachment(`${definition.name}.bco.json`));
     return reply.send(biocomputeObject(invocation, { ...deps, site: deps.siteUrl() }));
   }
+  await reserveExport(reply, view, record.history);
   const items = thingsIn(invocation).flatMap((thing) => {
     if (view.get(thing.kind, thing.id) === undefined) return [];
     const item = thing.kind === 'dataset' ? datasets.get(view, thing.id) : collections.get(view, thing.id);
@@ -101,7 +104,9 @@ export function sendInvocation(
   const options = { includeDeleted: true, includeHidden: true, includeFiles: wanted.includeFiles };
   const history = histories.own(view, record.history);
   const facts = (id: string) => datasets.get(view, id);
-  const things = historyMembers(view, history, items, facts, options, runLines(invocation));
+  const things = await new Slices('exporting an invocation').run(
+    historyMemberSteps(view, history, items, facts, options, runLines(invocation)),
+  );
   const [workflow, format2] = workflowMembers(invocation);
   const members = [...things, format2];
   if (format !== 'zip') {

@@ -34,11 +34,6 @@ export interface RunLines {
   invocation(has: (id: string) => boolean): JsonObject;
 }
 
-export function historyMembers(...given: Parameters<typeof historyMemberSteps>): StoreMember[] {
-  const steps = historyMemberSteps(...given);
-  for (let next = steps.next(); ; next = steps.next()) if (next.done) return next.value;
-}
-
 /** Yields after each item, for `Slices.run`. */
 export function* historyMemberSteps(
   view: AccountView,

@@ -1,6 +1,7 @@
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import type { WorkflowDefinition } from '../../../../node/workflows/definition.js';
 import { readGa, writeGa } from '../../../../node/workflows/ga.js';
+import { Slices } from '../../../../protocol/runtime/slices.js';
 import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 import { step, toolStep, workflow } from '../../../fixtures/node/workflows/invocations/workflows.js';
 import { textsInZip } from '../../../support/zip.js';
@@ -210,4 +211,11 @@ it('imported it is an invocation again, with its workflow, jobs and outputs, and
   expect((await anna.post('/api/invocations/from_store', store)).status).toBe(403);
   const without = await emil.post('/api/invocations/from_store', { history_id: history, store_dict: { datasets: [] } });
   expect(without).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining('invocation') } });
+});
+
+it('an invocation is exported in slices', async () => {
+  const run = vi.spyOn(Slices.prototype, 'run');
+  onTestFinished(() => run.mockRestore());
+  await download('tgz');
+  expect(run).toHaveBeenCalled();
 });

@@ -1,5 +1,6 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { Shares } from '../../../../protocol/runtime/input/shares.js';
+import { Slices } from '../../../../protocol/runtime/slices.js';
 import { closeTestApis, openTestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
 
 afterEach(closeTestApis);
@@ -148,4 +149,12 @@ it('a workflow is saved while multipart forms and an archive import hold their s
   }
   const workflow = { a_galaxy_workflow: 'true', 'format-version': '0.1', name: 'saved', steps: {} };
   expect(await ana.post('/api/workflows', { workflow, padding })).toMatchObject({ status: 200 });
+});
+
+it('an item is exported in slices', async () => {
+  const { history, paste, exported } = await world();
+  const dataset = await paste('one\n');
+  const run = vi.spyOn(Slices.prototype, 'run');
+  await exported(`/api/histories/${history}/contents/datasets/${dataset}`);
+  expect(run).toHaveBeenCalled();
 });
