@@ -186,12 +186,16 @@ export async function globbed(
   )
     return pattern;
   let paths = [''];
+  let outside: string | undefined;
   for (const part of pattern.split('/').filter((one) => one !== '' && one !== '.')) {
     const fits = glob(part);
     const next: string[] = [];
     for (const path of paths) {
-      if (await leadsOutside(folder, join(working, path))) continue;
       const names = await readdir(join(working, path)).catch(noFolder);
+      if (names.length > 0 && (await leadsOutside(folder, join(working, path)))) {
+        outside ??= path;
+        continue;
+      }
       for (const name of names.sort()) {
         if (fits(name) && (!name.startsWith('.') || part.startsWith('.')))
           next.push(path === '' ? name : `${path}/${name}`);
@@ -207,7 +211,8 @@ export async function globbed(
     const names = path.split('/');
     return names.length === parts.length && names.every((name, index) => parts[index]?.(name));
   });
-  return [...paths, ...taken].sort()[0];
+  // Without another match the link itself is returned, so that taking it fails instead of leaving an empty output.
+  return [...paths, ...taken].sort()[0] ?? outside;
 }
 
 export function notThere(error: NodeJS.ErrnoException): undefined {
