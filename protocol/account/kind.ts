@@ -96,6 +96,8 @@ export interface KindDefinition<
    * entry creates it, or changes it by the rules `once` and `best`. Its creation may not have arrived.
    */
   needs?(record: Partial<R>, outcomeOf: (job: string) => MadeFiles | undefined): NamedBlob[];
+  /** Derives fields from the lists that were written in parts. The record's creation may not have arrived. */
+  fromParts?(record: Partial<R>): Partial<R>;
   /** Never there: it carries the type of the records. */
   readonly record?: R;
 }

@@ -6,7 +6,7 @@
 
 import { type JsonObject, type JsonValue, type Stamp, timeOf } from '../account/entry.js';
 import { UNNAMEABLE } from '../account/json.js';
-import { defaultsOf } from '../account/kinds.js';
+import { defaultsOf, kindOf } from '../account/kinds.js';
 import type { Patch, StoredRecord } from '../account/patch.js';
 import { canonicalJson } from './canonical.js';
 import { parseHybridTime } from './hybrid-clock.js';
@@ -140,6 +140,7 @@ export function asFarAsKnown(record: StoredRecord): JsonObject {
     plain[field] = [...(Array.isArray(before) ? before : []), ...items];
     plain[`${field}Rank`] = rank;
   }
+  if (hasParts) Object.assign(plain, kindOf(record.kind)?.fromParts?.(plain));
   plain.id = record.id;
   plain.applied = record.applied;
   plain.writtenAt = writtenAt(record);

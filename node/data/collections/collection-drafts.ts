@@ -1,13 +1,16 @@
 /** The entries that say what is in a collection, however deep: one that a user or a job makes, and a copy. Pure. */
 
+import { draftOf, type EntryPayload } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
-import { portions } from '../datasets/portions.js';
+import { jsonBytes } from '../datasets/outcome-size.js';
+import { ENTRY_BYTES, portions } from '../datasets/portions.js';
 import { NESTING_MAX, placesIn } from './places.js';
 
 /** As many as the schemas of entries.ts take. */
 const ELEMENTS_PER_PART = 1000;
+const ROWS_PER_PART = 1000;
 /** Elements that are known when their collection is made: whatever a job says later stands above them. */
 const AT_CREATION = { epoch: 0, attempt: 0 };
 
@@ -31,6 +34,17 @@ export interface LevelBase {
   createdAt: number;
   job?: string;
   collectionType: string;
+}
+
+/** The `collection.created` entry, followed by the rows of a sample sheet that is too large for it. */
+export function creationDrafts(created: EntryPayload<'collection.created'>): Draft[] {
+  const { id, sheet } = created;
+  if (sheet === undefined || jsonBytes(sheet) <= ENTRY_BYTES) return [draftOf('collection.created', created)];
+  const rows = Object.entries(sheet.rows).map(([identifier, values]) => ({ identifier, values }));
+  return [
+    draftOf('collection.created', { ...created, sheet: { ...sheet, rows: {} }, rowCount: rows.length }),
+    ...portions(rows, ROWS_PER_PART).map((portion, part) => draftOf('collection.rows', { id, part, rows: portion })),
+  ];
 }
 
 /** The elements, in entries small enough for the log, and the collections among them. */

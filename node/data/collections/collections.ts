@@ -1,6 +1,6 @@
 /** Lists and pairs of datasets, and such of lists and pairs. An inner one is a record of its own, with the hid of the outer. */
 
-import { draftOf, type EntryPayload, type SampleSheet } from '../../../protocol/account/entries.js';
+import type { EntryPayload, SampleSheet } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -22,9 +22,18 @@ import {
 import { readElements } from '../datasets/long-lists.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
-import { type Level, levelSteps } from './collection-drafts.js';
+import { creationDrafts, type Level, levelSteps } from './collection-drafts.js';
 import { elementsOf, type NewElement, type PlainElement, plainElements } from './new-collection.js';
-import { collectionsIn, datasetsIn, eachPlace, findPlace, NESTING_MAX, type Place, placesIn } from './places.js';
+import {
+  collectionsIn,
+  datasetsIn,
+  eachPlace,
+  findPlace,
+  missingRows,
+  NESTING_MAX,
+  type Place,
+  placesIn,
+} from './places.js';
 
 export interface CollectionsDeps {
   log: Pick<AccountLog, 'append'>;
@@ -147,7 +156,11 @@ export class Collections {
   /** With copies of its datasets unless they are to be shared. Errors: as `create`. */
   copy(account: string, source: string, options: { history: string; copyElements: boolean }): Promise<CollectionFacts> {
     return this.make(account, options.history, (now, id) => {
-      const { name, collectionType: type, tags, sheet } = existing(now, source);
+      const record = existing(now, source);
+      if (missingRows(record) > 0) {
+        throw datasetErrors('bad-collection', { reason: 'some rows of the original have not reached this node yet' });
+      }
+      const { name, collectionType: type, tags, sheet } = record;
       const elements = elementsOf(now, source);
       return this.steps(now, id, {
         ...options,
@@ -204,7 +217,7 @@ export class Collections {
       return level;
     }
     const members = yield* levelOf(plainElements(now, type, wanted.elements));
-    yield draftOf('collection.created', {
+    yield* creationDrafts({
       id,
       history,
       hid,

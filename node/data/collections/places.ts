@@ -103,6 +103,12 @@ export type Population = { is: 'ok' } | { is: 'new' } | { is: 'failed'; reason: 
  */
 export function populationOf(view: AccountView, record: CollectionRecord): Population {
   let failed: Population | undefined;
+  if (missingRows(record) > 0) {
+    failed = {
+      is: 'failed',
+      reason: `${missingRows(record)} of its ${record.rowCount} rows have not reached this node yet.`,
+    };
+  }
   for (const one of collectionsIn(view, record)) {
     const missing = missingIn(view, one);
     if (missing > 0) {
@@ -127,6 +133,11 @@ export function populationOf(view: AccountView, record: CollectionRecord): Popul
     };
   }
   return failed ?? { is: 'ok' };
+}
+
+/** How many rows of a large sample sheet are in entries that have not arrived. */
+export function missingRows({ rowCount = 0, rows = [] }: CollectionRecord): number {
+  return rowCount - rows.length;
 }
 
 /** Collections all of whose elements have records: those stay. */

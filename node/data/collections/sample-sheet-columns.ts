@@ -16,7 +16,7 @@ export type SheetCell = SampleSheet['rows'][string][number];
 
 const PATTERN_CHARS_MAX = 2000;
 /** For all values of a sheet. */
-const STEPS_MAX = 500_000;
+const STEPS = { base: 500_000, perRow: 150, max: 2_000_000 };
 
 const common = {
   message: z.string().max(4096).nullish(),
@@ -70,12 +70,13 @@ export function columnCheck(
   effort = sheetEffort(),
 ): CheckCell {
   const rules = (validators ?? []).flatMap((one) => ruleOf(one as ColumnValidator, effort));
+  const allowed = restrictions && new Set(restrictions);
   return (value) => {
     if (value === null) return optional ? undefined : 'is missing';
     if (type === 'element_identifier') {
       if (typeof value !== 'string' || !identifiers.has(value)) return 'names no element';
     } else if (!isOfType(value, type)) return `must be of type ${type}`;
-    if (restrictions && !restrictions.includes(value)) return 'is none of the values that are allowed';
+    if (allowed && !allowed.has(value)) return 'is none of the values that are allowed';
     for (const rule of rules) {
       const problem = rule(value);
       if (problem !== undefined) return `is refused: ${problem.replace(/\.$/, '')}`;
@@ -84,8 +85,8 @@ export function columnCheck(
   };
 }
 
-export function sheetEffort(): Effort {
-  return new Effort(STEPS_MAX);
+export function sheetEffort(rows = 0): Effort {
+  return new Effort(Math.min(STEPS.base + STEPS.perRow * rows, STEPS.max));
 }
 
 function isOfType(value: SheetCell, type: Exclude<SheetColumn['type'], 'element_identifier'>): boolean {

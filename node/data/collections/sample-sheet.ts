@@ -2,10 +2,14 @@
 import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { isSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
+import { jsonBytes } from '../datasets/outcome-size.js';
+import { ENTRY_BYTES } from '../datasets/portions.js';
 import { columnCheck, sheetEffort } from './sample-sheet-columns.js';
 
-/** All of it stands in one entry of the log, beside what else that says. */
-const BYTES_MAX = 48 * 1024;
+/** The columns and rows as JSON. They are loaded and stored as one record. */
+const SHEET_BYTES_MAX = 4 * 1024 ** 2;
+/** Rows times validators. A sheet that fits in one entry cannot reach this limit. */
+const VALIDATIONS_MAX = 500_000;
 
 /** `identifiers`: of the elements; undefined while nobody knows them. Error: `datasets/bad-collection`. */
 export function checkedSheet(
@@ -21,10 +25,14 @@ export function checkedSheet(
   const names = new Set(identifiers ?? Object.keys(rows ?? {}));
   // The size is checked first, because it bounds the work of the validators.
   const sheet = { columns, rows: Object.fromEntries(Object.entries(rows ?? {}).filter(([name]) => names.has(name))) };
-  const bytes = Buffer.byteLength(JSON.stringify(sheet));
-  if (bytes > BYTES_MAX)
-    throw refuse(`its rows are ${bytes} bytes long, and at most ${BYTES_MAX} are kept with a collection`);
-  const effort = sheetEffort();
+  checkSize('its rows', sheet, SHEET_BYTES_MAX);
+  // Neither the columns nor a single row can be split over entries.
+  checkSize('its column definitions', { columns, rows: {} }, ENTRY_BYTES);
+  const validations = names.size * columns.flatMap(({ validators }) => validators ?? []).length;
+  if (validations > VALIDATIONS_MAX) {
+    throw refuse(`its rows need ${validations} checks by validators, and at most ${VALIDATIONS_MAX} are made`);
+  }
+  const effort = sheetEffort(names.size);
   const checks = columns.map((column) => columnCheck(column, names, effort));
   for (const name of names) {
     const row = Object.hasOwn(rows ?? {}, name) ? rows?.[name] : undefined;
@@ -32,12 +40,18 @@ export function checkedSheet(
     if (row.length !== columns.length) {
       throw refuse(`the row of "${name}" has ${row.length} values, and there are ${columns.length} columns`);
     }
+    checkSize(`the values of "${name}"`, row, ENTRY_BYTES);
     for (const [index, check] of checks.entries()) {
       const problem = check(row[index] ?? null);
       if (problem) throw refuse(`"${columns[index]?.name}" of "${name}" ${problem}`);
     }
   }
   return sheet;
+}
+
+function checkSize(what: string, value: object, max: number): void {
+  const bytes = jsonBytes(value);
+  if (bytes > max) throw refuse(`${what} are ${bytes} bytes long, and at most ${max} are kept with a collection`);
 }
 
 function refuse(reason: string) {

@@ -1,6 +1,6 @@
 /** Long lists in the log: told in parts, each small enough for an entry. */
 
-const ENTRY_BYTES = 48 * 1024;
+export const ENTRY_BYTES = 48 * 1024;
 
 /** In order, at most `itemsMax` each and small enough for an entry, or for `bytesMax` of it. */
 export function portions<T>(items: readonly T[], itemsMax: number, bytesMax = ENTRY_BYTES): T[][] {

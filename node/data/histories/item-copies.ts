@@ -3,10 +3,10 @@
  * one of the same account the job that decides. Pure but for the ids.
  */
 
-import { draftOf } from '../../../protocol/account/entries.js';
 import { type DatasetRecord, hidOf } from '../../../protocol/account/records.js';
 import type { Step } from '../bulk/plan.js';
-import { levelOf, levelSteps } from '../collections/collection-drafts.js';
+import { creationDrafts, levelOf, levelSteps } from '../collections/collection-drafts.js';
+import { missingRows } from '../collections/places.js';
 import { withFileDrafts } from '../datasets/content-files.js';
 import { copyDraft } from '../datasets/copies.js';
 import { type Community, hasAccess } from '../sharing/access.js';
@@ -58,11 +58,11 @@ export function* itemCopies(
     yield;
     if (collection.deleted && !includeDeleted) continue;
     const level = levelOf(source.view, collection, (dataset) => copies.get(dataset));
-    if (level === undefined) continue;
+    if (level === undefined || missingRows(collection) > 0) continue;
     const { name, collectionType } = collection;
     const copy = nextId();
     const base = { history, hid: hidOf(collection), createdAt: at, collectionType };
-    yield draftOf('collection.created', {
+    yield* creationDrafts({
       ...base,
       id: copy,
       name,

@@ -18,7 +18,7 @@ export interface Spreadsheet {
 }
 
 /** What a collection may have, and the line of titles. */
-export const ROWS_MAX = 10_001;
+export const ROWS_MAX = 20_001;
 const COLUMNS_MAX = 256;
 const ZIP = Buffer.from('PK\x03\x04', 'latin1');
 export const XLSX_TYPE = 'application/vnd.openxmlformats-officedocument.spreadsheetml.sheet';

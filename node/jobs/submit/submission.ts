@@ -1,10 +1,16 @@
 /** From what was asked for to log entries: the job and a dataset for each of its outputs. Pure, ids are handed in. */
 
-import { draftOf, type SampleSheet } from '../../../protocol/account/entries.js';
+import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
-import { innerCollectionId, levelDrafts, levelFrom, type Member } from '../../data/collections/collection-drafts.js';
+import {
+  creationDrafts,
+  innerCollectionId,
+  levelDrafts,
+  levelFrom,
+  type Member,
+} from '../../data/collections/collection-drafts.js';
 import { isUpload } from '../../data/datasets/job-state.js';
 import { jsonBytes, OUTCOME_BYTES_MAX } from '../../data/datasets/outcome-size.js';
 import { uuidOf } from '../../formats/uuid.js';
@@ -119,7 +125,7 @@ function collectionDrafts(
 ): Draft[] {
   const { id, ...base } = place;
   const { collectionType } = collection;
-  const created = draftOf('collection.created', {
+  const created = creationDrafts({
     ...base,
     id,
     name: collection.label,
@@ -133,7 +139,7 @@ function collectionDrafts(
     ...(collection.sheet ? { sheet: collection.sheet } : {}),
   });
   const inside = collection.discovered ? [] : levelDrafts(id, levelFrom(members), { ...base, collectionType });
-  return [created, ...inside];
+  return [...created, ...inside];
 }
 
 export interface ImplicitPlan {

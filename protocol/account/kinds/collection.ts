@@ -47,6 +47,8 @@ export const sampleSheet = z.object({
 });
 export type SampleSheet = z.output<typeof sampleSheet>;
 
+const sheetRow = z.object({ identifier: sampleSheet.shape.rows.keyType, values: sampleSheet.shape.rows.valueType });
+
 const created = z.object({
   id: entityId,
   history: entityId,
@@ -62,6 +64,8 @@ const created = z.object({
   /** The collection that it is an element of: it is no item of the history, and its hid is that one's. */
   parent: entityId.optional(),
   sheet: sampleSheet.optional(),
+  /** The number of rows of a sheet whose rows are in `collection.rows` entries. */
+  rowCount: z.number().int().positive().optional(),
   /** Its elements are known when its job has ended. */
   discovered: z.boolean().optional(),
   /** Made of the outputs of many jobs, one for each element of what the tool was run over. */
@@ -74,11 +78,17 @@ export interface CollectionRecord extends Folded, Created {
   deleted?: boolean;
   /** Which run said what is in it. */
   elementsRank?: Rank;
+  /** The rows that have arrived in `collection.rows` entries. Readers find them in `sheet`. */
+  rows?: z.output<typeof sheetRow>[];
 }
 
 export const collection = defineKind<CollectionRecord, Created>()({
   defaults: {},
   isShareable: true,
+  fromParts({ sheet, rows }) {
+    if (sheet === undefined || rows === undefined) return {};
+    return { sheet: { ...sheet, rows: Object.fromEntries(rows.map((row) => [row.identifier, row.values])) } };
+  },
   entries: {
     'collection.created': entry({
       said: 'a list, pair or nested collection; `parent` when it is an element of another',
@@ -93,6 +103,15 @@ export const collection = defineKind<CollectionRecord, Created>()({
       schema: z.object({ id: entityId, ...part, elements: z.array(collectionElement).max(1000) }),
       patches: ({ id, part, epoch, attempt, elements }) => [
         { kind: 'collection', id, best: { [`elements.${part}`]: { rank: [epoch, attempt], value: elements } } },
+      ],
+      thing: 'collection',
+      blobs: 'none',
+    }),
+    'collection.rows': entry({
+      said: 'a part of the rows of a sample sheet that is too large for `collection.created`',
+      schema: z.object({ id: entityId, part: part.part, rows: z.array(sheetRow).max(1000) }),
+      patches: ({ id, part, rows }) => [
+        { kind: 'collection', id, best: { [`rows.${part}`]: { rank: [0, 0], value: rows } } },
       ],
       thing: 'collection',
       blobs: 'none',

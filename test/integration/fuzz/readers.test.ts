@@ -273,7 +273,7 @@ describe('workbooks', () => {
       300,
       async ([cells, changes]) => {
         const rows = (await read(damaged(await xlsx(cells.join('')), changes ?? [])))?.rows ?? [];
-        expect(rows.length).toBeLessThanOrEqual(10_001);
+        expect(rows.length).toBeLessThanOrEqual(20_001);
         expect(rows.some((row) => row.length > 256)).toBe(false);
       },
     );

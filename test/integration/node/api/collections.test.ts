@@ -400,6 +400,50 @@ describe('running a tool over collections', () => {
     expect(fetched.body.output_collections, fetched.text).toMatchObject([{ column_definitions }]);
   });
 
+  it('a sample sheet of 10,000 samples keeps its rows, also in copies', async () => {
+    const { ana, history, paste, make } = await world();
+    const dataset = await paste('1');
+    const names = Array.from({ length: 10_000 }, (_, n) => `sample_${n}`);
+    const column_definitions = [
+      { name: 'dose', type: 'int', optional: false },
+      { name: 'barcode', type: 'string', optional: false, validators: [{ type: 'regex', expression: '^[ACGT]+$' }] },
+      { name: 'note', type: 'string', optional: false },
+    ];
+    const rows = Object.fromEntries(names.map((name, n) => [name, [n, 'GATTACAGATTACA', name.repeat(10)]]));
+    const rowsOf = async (id: string) =>
+      (await ana.get(`/api/dataset_collections/${id}`)).body.elements.map((one: Body) => one.columns);
+    const elements = names.map((name) => hda(name, dataset));
+    const made = await make('sample_sheet', elements, { column_definitions, rows, copy_elements: false });
+    expect(made.status, made.text.slice(0, 500)).toBe(200);
+    const other = (await ana.post('/api/histories', { history_id: history })).body.id;
+    const contents = (await ana.get(`/api/histories/${other}/contents`)).body;
+    const source = { type: 'dataset_collection', source: 'hdca', content: made.body.id, copy_elements: false };
+    const copy = await ana.post(`/api/histories/${history}/contents`, source);
+    for (const { id } of [made.body, contents[1], copy.body]) expect(await rowsOf(id)).toEqual(Object.values(rows));
+
+    const wide = Object.fromEntries(names.map((name) => [name, [1, 'A', 'x'.repeat(500)]]));
+    const refused = await make('sample_sheet', elements, { column_definitions, rows: wide });
+    expect(refused).toMatchObject({ status: 400, text: expect.stringContaining('at most 4194304') });
+  }, 60_000);
+
+  it('a fetched sample sheet keeps rows of nearly 4 MiB', async () => {
+    const { ana, core, history } = await world();
+    const column_definitions = Array.from({ length: 10 }, (_, n) => ({
+      name: `c${n}`,
+      type: 'string',
+      optional: false,
+    }));
+    const rows = Array.from({ length: 100 }, (_, n) => column_definitions.map(() => String(n).padEnd(4000, 'x')));
+    const elements = rows.map((row, n) => ({ name: `s${n}`, src: 'pasted', paste_content: 'a', row }));
+    const target = { destination: { type: 'hdca' }, collection_type: 'sample_sheet', column_definitions, elements };
+    const fetched = await ana.post('/api/tools/fetch', { history_id: history, targets: [target] });
+    expect(fetched.status, fetched.text.slice(0, 500)).toBe(200);
+    // This fixture runs no upload job, so the collection has no elements yet that would show the rows.
+    const view = await core.log.view((await ana.get('/api/users/current')).body.id);
+    const record = view?.get('collection', fetched.body.output_collections[0].id);
+    expect(Object.values(record?.sheet?.rows ?? {})).toEqual(rows);
+  });
+
   it('a sample sheet is refused when its columns are described wrongly, or a value does not pass their validators', async () => {
     const { paste, make } = await world();
     const elements = [hda('a', await paste('1'))];

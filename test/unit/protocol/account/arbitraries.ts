@@ -194,6 +194,11 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
     tags: optional(tags),
   }),
   'collection.elements': fc.record({ id: collection, ...part, elements }),
+  'collection.rows': fc.record({
+    id: collection,
+    part: part.part,
+    rows: fc.array(fc.record({ identifier: name, values: fc.array(name, { maxLength: 2 }) }), { maxLength: 2 }),
+  }),
   'collection.updated': fc.record({
     id: collection,
     name: optional(name),

@@ -163,7 +163,7 @@ it('what is no sheet, damaged, too long or too large when unpacked is refused wi
   await expect(read(book.subarray(0, -40))).rejects.toThrow(/damaged/);
   await expect(read(workbook('<x:row r="1"></x:c>'))).rejects.toThrow(/damaged/);
   await expect(read(zipOf([['a.txt', 'a']]))).rejects.toThrow(/damaged, or no Excel workbook/);
-  await expect(read('a\n'.repeat(10_002))).rejects.toThrow(/more than 10000 rows/);
+  await expect(read('a\n'.repeat(20_002))).rejects.toThrow(/more than 20000 rows/);
   await expect(read(workbook(' '.repeat(33 * 1024 * 1024)))).rejects.toThrow(
     /unpacked workbook exceeds the limit of 32 MiB/,
   );
