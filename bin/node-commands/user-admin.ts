@@ -44,14 +44,20 @@ export function addUserAdminCommands(user: Command, ask: Ask): void {
   dataFlags(user.command('revoke'))
     .description('Revoke all API keys and sessions of a user. The user can sign in again.')
     .argument('<email>', LOGIN)
+    .option('--identities', "also disconnect the user's identities at sign-in providers")
     .addHelpText('after', '\nExample:\n  $ galaxy-node user revoke ada@example.org\n')
-    .action((login: string, flags: CommonFlags) =>
-      run(flags, 'user-revoke', { login }, ({ email, keys, networkSessionsEnded }) => [
-        `Revoked ${counted(keys, 'API key')} and the sessions of ${printable(email)}.`,
-        networkSessionsEnded
-          ? 'The password still works. If it may be stolen, run `galaxy-node user passwd` and then this command again.'
-          : "Sessions at the network's address remain, because the coordinator is older than 0.3.0. `galaxy-node user passwd` ends them.",
-      ]),
+    .action((login: string, flags: CommonFlags & { identities?: boolean }) =>
+      run(
+        flags,
+        'user-revoke',
+        { login, identities: flags.identities ?? false },
+        ({ email, keys, networkSessionsEnded }) => [
+          `Revoked ${counted(keys, 'API key')} and the sessions of ${printable(email)}.`,
+          networkSessionsEnded
+            ? 'The password still works. If it may be stolen, run `galaxy-node user passwd` and then this command again.'
+            : "Sessions at the network's address remain, because the coordinator is older than 0.3.0. `galaxy-node user passwd` ends them.",
+        ],
+      ),
     );
 
   dataFlags(user.command('verify'))

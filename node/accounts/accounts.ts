@@ -259,7 +259,11 @@ export class Accounts implements Part {
     const passwordHash = await this.logins.hash(password);
     await this.deps.directory.update(account, { passwordHash });
     // The address's real owner may be taking the account over, so whoever registered it must lose every way in.
-    if (isUnverified(await this.record(account))) await this.identities.unlink(account);
+    const record = (await this.deps.accountLog.view(account)).get('account', account);
+    if (change.current === undefined && record && isUnverified(record)) {
+      await this.identities.unlink(account);
+      await this.keys.revokeAll(account);
+    }
     await this.append(account, 'account.updated', {
       id: account,
       passwordHash,
@@ -402,6 +406,11 @@ export class Accounts implements Part {
     if (found === undefined) return undefined;
     const isGone = this.isHome(found.account) && (await this.record(found.account)).deleted;
     return isGone ? undefined : { account: found.account, email: found.email };
+  }
+
+  /** Whether a user was erased, or purged according to the log that is held here. */
+  async isRemoved(account: string): Promise<boolean> {
+    return this.deps.isErased?.(account) || isPurged(await this.deps.accountLog.view(account, { inPassing: true }));
   }
 
   /** The present address of a user of any node. While the directory is away, only the logs held here can tell it. */

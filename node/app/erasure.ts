@@ -63,7 +63,7 @@ export function createErasure(core: NodeCore, domain: Domain, isPaused: () => bo
     audit: core.audit,
     clock,
     isInDirectory: async (account) => (await neighbours.directory.byId(account)) !== undefined,
-    refresh: (account) => neighbours.now.otherHomes.refresh(account),
+    refresh: (account) => neighbours.now.otherHomes.refresh(account, 0),
   });
   return { eraser, files, untouched, isPaused, command };
 }

@@ -82,6 +82,8 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
     },
     async 'user-revoke'(args) {
       const account = await writable(args);
+      const { identities } = parseArguments(z.object({ identities: z.boolean().optional() }), args);
+      if (identities) await accounts.identities.unlink(account);
       return { ...(await summary(account)), ...(await accounts.revokeAccess(account)) };
     },
     async 'user-verify'(args) {

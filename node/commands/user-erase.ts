@@ -124,10 +124,14 @@ async function order(deps: UserEraseDeps, account: string, asked: z.output<typeo
   }
   if (!asked.yes) throw eraseErrors('not-confirmed', { login: asked.login, account });
 
-  if (canInherit) await transferLibraries(log, view, heir);
   // Work that the user did before signing in is also in the log of an anonymous account.
   for await (const visitor of visitorsTakenAlongBy(log, view)) {
     if (accounts.isHome(visitor)) await authority.order(visitor);
+  }
+  // The libraries go last and from a fresh copy, because colleagues may still be adding to them.
+  if (canInherit) {
+    await deps.refresh(account);
+    await transferLibraries(log, await log.view(account), heir);
   }
   await authority.order(account);
   await deps.audit.record({ type: 'account', action: 'erased', owner: account, via: 'command' });

@@ -126,12 +126,13 @@ export class Mail implements Part {
 
   /** Drops the unsent letters to and from an address. */
   erase(address: string): Promise<void> {
-    return deleteRows(this.deps.store, NODE_NAMESPACE.mail, {}, (id, value) => {
-      const { to, replyTo } = letter.safeParse(JSON.parse(value)).data ?? {};
-      const matches = [to, replyTo].some((one) => one?.toLowerCase() === address.toLowerCase());
-      if (matches) this.waiting.delete(id);
-      return matches;
-    });
+    const matches = ({ to, replyTo }: Partial<Letter> = {}) =>
+      [to, replyTo].some((one) => one?.toLowerCase() === address.toLowerCase());
+    // Verification mail waits only in memory.
+    for (const [id, item] of this.waiting) if (matches(item.letter)) this.waiting.delete(id);
+    return deleteRows(this.deps.store, NODE_NAMESPACE.mail, {}, (_id, value) =>
+      matches(letter.safeParse(JSON.parse(value)).data),
+    );
   }
 
   private look(): void {

@@ -61,7 +61,7 @@ export class Entrance {
       openId: OpenId;
       identities: Identities;
       accounts: Pick<Accounts, 'isHome' | 'signedIn' | 'record' | 'byLogin' | 'signUp'> &
-        Partial<Pick<Accounts, 'admission' | 'revokeAccess'>>;
+        Partial<Pick<Accounts, 'admission' | 'revokeAccess' | 'changePassword'>>;
       /** Every node of the network opens what one has sealed: the browser may come back to another. */
       sealer: Pick<Sealer, 'seal' | 'open'>;
       elsewhere: () => EntranceElsewhere;
@@ -143,7 +143,7 @@ export class Entrance {
 
   /**
    * Links the first identity of a user who may not use her password any more, if the provider has verified her address.
-   * Her keys and sessions are revoked, because somebody else may have registered that address. Undefined if passwords work.
+   * Her password, keys and sessions are revoked, because somebody else may have registered that address. Undefined if passwords work.
    */
   private async migrate({ account, email }: DirectoryAccount, claims: Claims): Promise<Entered | undefined> {
     const { accounts, identities, clock } = this.deps;
@@ -151,6 +151,7 @@ export class Entrance {
     const isProven = claims.emailVerified && claims.email.toLowerCase() === email.toLowerCase();
     if (!isProven || (await identities.hasAny(account))) throw accountErrors('identity-not-linked');
     if ((await accounts.record(account)).deleted) throw accountErrors('deleted');
+    await accounts.changePassword?.(account, { password: randomHex(this.deps.random, 32) });
     await accounts.revokeAccess?.(account);
     await accounts.admission.setVerified(account);
     await identities.link(account, claims);

@@ -201,10 +201,11 @@ export function nameOfRole(accounts: ApiDeps['accounts'], view: AccountView, id:
   return accounts.roles.get(id)?.name ?? view.get('role', id)?.name ?? view.get('account', id)?.email ?? 'A user';
 }
 
-/** Replaces the ids that `findPeople` stored by the users' present addresses. */
+/** Replaces the ids that `findPeople` stored by the users' present addresses, and leaves out purged users. */
 async function withAddresses(accounts: ApiDeps['accounts'], status: ReturnType<typeof sharingStatus>) {
   const users = [];
   for (const { id, email } of status.users_shared_with ?? []) {
+    if (await accounts.isRemoved(id)) continue;
     users.push({ id, email: (email === id && (await accounts.addressOf(id))) || email });
   }
   return { ...status, users_shared_with: users };

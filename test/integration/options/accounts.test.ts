@@ -171,10 +171,23 @@ it('admits only by the provider, and connects an existing account by its verifie
   expect([await idOf(user), await keyStatus(key), await statusOf(pia)]).toEqual([id, 401, 403]);
   expect((await byProvider({ ...claims, sub: 'namesake', email_verified: true })).status).toBe(403);
   expect((await send(user, 'DELETE', '/authnz/uni/disconnect')).status).toBe(403);
+  // Whoever registered the address first may know the old password.
+  await setOption('accounts.providerOnly', false);
+  expect(await baseauthStatus('pia')).toBe(401);
+  await setOption('accounts.providerOnly', true);
 
   const { url } = (await command('user-link', { login: 'pia' })) as { url: string };
   await send(pia, 'POST', '/user/change_password', { token: url.split('token=')[1], password: 'a new password' });
   expect(await idOf(pia)).toBe(id);
+});
+
+it('disconnects identities only when a revocation asks for it', async () => {
+  const claims = { sub: 'ida', email: 'ida@example.org' };
+  await byProvider(claims);
+  for (const identities of [false, true]) {
+    await command('user-revoke', { login: claims.email, identities });
+    expect((await (await byProvider(claims)).user.whoAmI()).email).toBe(identities ? undefined : claims.email);
+  }
 });
 
 it('restricts a file source to its group, also for a dataset that was deferred earlier', async () => {

@@ -244,3 +244,10 @@ it('the audit log has the reads of other users’ data, but not the owner’s re
     { actor: root.account, owner: ana.account, kind: 'dataset', id: dataset },
   ]);
 });
+
+it('a purged user’s address leaves other users’ sharing lists', async () => {
+  const { ana, bob, root, url } = await setUp();
+  expect((await ana.put(`${url}/share_with_users`, { user_ids: [bob.account] })).text).toContain('bob@example.org');
+  for (const purge of [false, true]) await root.delete(`/api/users/${bob.account}`, { purge });
+  expect((await ana.get(`${url}/sharing`)).body).toMatchObject({ users_shared_with: [] });
+});
