@@ -200,3 +200,13 @@ it('the client’s forms say who reads one dataset, what a history will hold, an
   const foreign = await ana.put(form, { DATASET_ACCESS: [bob.account] });
   expect(foreign).toMatchObject({ status: 400, body: { err_code: 400008 } });
 });
+
+it('omits a purged user from the sharing list', async () => {
+  const { ana, bob, url, user } = await withHistory();
+  const admin = await user('root', { admin: true });
+  await ana.put(`${url}/share_with_users`, { user_ids: [bob.account] });
+  await admin.delete(`/api/users/${bob.account}`);
+  expect((await ana.get(`${url}/sharing`)).body).toMatchObject({ users_shared_with: [{ id: bob.account }] });
+  await admin.delete(`/api/users/${bob.account}?purge=true`);
+  expect((await ana.get(`${url}/sharing`)).body).toMatchObject({ users_shared_with: [] });
+});

@@ -111,3 +111,10 @@ it('is not begun with options that cannot work', async () => {
   await expect(carrierOf(options({ 'mail.user': 'node' }))).rejects.toThrow('mail.passwordFile');
   expect(await carrierOf(options({ 'mail.server': null }))).toBeUndefined();
 });
+
+it('drops letters to an erased address that wait in memory only', async () => {
+  const sender = await begin({ carry: () => new Promise(() => {}) });
+  for (let n = 0; n < LETTERS_MAX; n += 1) await sender.send(letter(`${n}`), { persist: false });
+  await sender.erase('Ada@example.org');
+  await expect(sender.send(letter())).resolves.toBeUndefined();
+});
