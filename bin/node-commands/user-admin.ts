@@ -50,7 +50,7 @@ export function addUserAdminCommands(user: Command, ask: Ask): void {
       run(
         flags,
         'user-revoke',
-        { login, identities: flags.identities ?? false },
+        { login, ...(flags.identities ? { identities: true } : {}) },
         ({ email, keys, networkSessionsEnded }) => [
           `Revoked ${counted(keys, 'API key')} and the sessions of ${printable(email)}.`,
           networkSessionsEnded
