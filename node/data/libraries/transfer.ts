@@ -41,6 +41,8 @@ export function* libraryTransfer(from: AccountView, to: string): Iterable<Draft[
       // The copy's `access` includes restrictions that the dataset inherits from its original.
       const permissions = permissionsOf({ ...dataset, access: copied.access as string[] | undefined });
       const payload: JsonObject = { ...copied, uuid: dataset.uuid, ...permissions };
+      // A colleague who restricts her original must still reach this copy.
+      if (dataset.copiedFrom !== undefined) payload.copiedFrom = dataset.copiedFrom;
       if (dataset.message !== undefined) payload.message = dataset.message;
       yield [...withFileDrafts([{ type: copy.type, payload }])];
     }
