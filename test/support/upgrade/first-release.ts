@@ -1,6 +1,7 @@
 /**
  * A built copy of version 0.1.0, taken from this clone's history and kept in .cache. It runs on today's node_modules, which
  * is faithful as long as every package that it names is pinned as it was; building refuses otherwise.
+ * `@fastify/formbody` is a development dependency only for this reason.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, symlinkSync } from 'node:fs';
