@@ -29,7 +29,7 @@ export interface MarkedPage {
   clicks?: string[];
   /** The fields whose markers must appear before the page counts as visited. */
   shows: string[];
-  /** Who opens the page. The default is the administrator. */
+  /** The user who opens the page. The default is the administrator. */
   viewer?: Viewer;
 }
 

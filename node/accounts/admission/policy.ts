@@ -23,7 +23,7 @@ export const NO_RULES: AdmissionRules = {
   'mail.server': null,
 };
 
-/** Who supplied an e-mail address. A `verifying-provider` also stated that it has verified the address. */
+/** The source of an e-mail address. A `verifying-provider` also stated that it has verified the address. */
 export type AddressSource = 'user' | 'provider' | 'verifying-provider' | 'admin';
 
 export type AdmissionRequest =

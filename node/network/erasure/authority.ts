@@ -1,4 +1,4 @@
-/** Who decides about erasures: the coordinator in a network (peers/erasure-client.ts), and otherwise the node itself. */
+/** The authority for erasures: the coordinator in a network (peers/erasure-client.ts), and otherwise the node itself. */
 import type { HolderStatus } from '../../../protocol/calls/erasure.js';
 import type { ErasedFiles } from '../../../protocol/erasure/erased-files.js';
 import type { ErasureHolder } from '../../../protocol/erasure/eraser.js';

@@ -1,4 +1,4 @@
-/** Who may order an erasure, asked of a real coordinator. */
+/** Tests the authorisation of erasure orders against a real coordinator. */
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { erasureCalls } from '../../../protocol/calls/erasure.js';
 import { countersignErasure, signErasureOrder } from '../../../protocol/trust/erasure.js';

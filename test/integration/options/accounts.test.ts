@@ -1,4 +1,4 @@
-/** Who gets an account, restricted file sources, revocation and the audit log, at a real node whose options change. */
+/** Tests sign-up rules, restricted file sources, revocation and the audit log at a real node whose options change. */
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
@@ -171,7 +171,7 @@ it('admits only by the provider, and connects an existing account by its verifie
   expect([await idOf(user), await keyStatus(key), await statusOf(pia)]).toEqual([id, 401, 403]);
   expect((await byProvider({ ...claims, sub: 'namesake', email_verified: true })).status).toBe(403);
   expect((await send(user, 'DELETE', '/authnz/uni/disconnect')).status).toBe(403);
-  // Whoever registered the address first may know the old password.
+  // The old password must stop working, because a stranger may have registered the address.
   await setOption('accounts.providerOnly', false);
   expect(await baseauthStatus('pia')).toBe(401);
   await setOption('accounts.providerOnly', true);
