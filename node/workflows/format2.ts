@@ -131,7 +131,20 @@ function inputStep(fields: Fields, key: string | undefined, id: number): Fields 
 }
 
 function step(given: Fields, key: string | undefined, id: number, places: Places, graph: Graph, depth: number): Fields {
-  const { id: _id, in: taken, out, state, tool_state, run, doc, connect, runtime_inputs, label, ...rest } = given;
+  const {
+    id: _id,
+    in: taken,
+    outputs,
+    out = outputs,
+    state,
+    tool_state,
+    run,
+    doc,
+    connect,
+    runtime_inputs,
+    label,
+    ...rest
+  } = given;
   const name = label ?? labelFrom(key);
   const say = `step ${id + 1}${name ? ` ("${scalarText(name)}")` : ''}`;
   const connections = new Map<string, Source[]>();

@@ -64,7 +64,8 @@ const outputs = z.union([
 const action = z.looseObject({
   action_type: text,
   output_name: words,
-  action_arguments: z.record(z.string(), z.unknown()).nullish(),
+  // gxformat2 writes `true` for an action without arguments.
+  action_arguments: z.union([z.record(z.string(), z.unknown()), z.literal(true).transform(() => ({}))]).nullish(),
 });
 const actions = z.union([z.array(action), z.record(z.string(), action).transform((named) => Object.values(named))]);
 

@@ -26,6 +26,15 @@ export async function installBodies(app: FastifyInstance, fileBytesMax: number):
   // Galaxy's clients often send the JSON type without a body.
   addParser('application/json', (text, reader) => (text.trim() === '' ? undefined : reader.json(text)));
   addParser('application/x-www-form-urlencoded', (text, { budget }) => formFields(text, budget));
+  // Scripts often send JSON without a type. A page of another site can do so too, without a preflight and with the
+  // user's cookie, so only a request with an API key is read in this way.
+  app.addHook('preParsing', (request, _reply, payload, done) => {
+    const { headers, caller } = request;
+    const hasKey = caller?.via === 'api-key' || caller?.via === 'master-key';
+    const hasBody = Number(headers['content-length'] ?? 0) > 0 || headers['transfer-encoding'] !== undefined;
+    if (hasKey && hasBody) headers['content-type'] ??= 'application/json';
+    done(null, payload);
+  });
 }
 
 /** Reads the texts of one request: its whole body, or the fields of its multipart form. */

@@ -20,9 +20,11 @@ export interface FormBody {
 /** The plugin would buffer and parse fields before they are counted. `Uploads.receive` limits the size of a file. */
 const ALL_PARTS_AS_STREAMS = { isPartAFile: () => true, limits: { fileSize: Number.MAX_SAFE_INTEGER } };
 
+/** @param fileKey gives the key of a file in `files`, from the name of its part and its position among the files. */
 export async function readForm(
   request: FastifyRequest,
   uploads: Pick<Uploads, 'receive'> & Partial<Pick<Uploads, 'sizeMaxBytes'>>,
+  fileKey: (name: string, index: number) => string = (name) => name,
 ): Promise<FormBody> {
   const files = new Map<string, UploadedFile>();
   if (!request.isMultipart()) {
@@ -41,8 +43,9 @@ export async function readForm(
       if (filename !== undefined || mimetype === 'application/octet-stream') {
         if (++count.files > FORM_PARTS_MAX) throw apiErrors('too-large', { limit: FILES_LIMIT });
         const file = await uploads.receive(filename ?? '', part.file);
-        await files.get(name)?.release();
-        files.set(name, file);
+        const key = fileKey(name, count.files - 1);
+        await files.get(key)?.release();
+        files.set(key, file);
         continue;
       }
       if (++count.fields > FORM_PARTS_MAX) throw apiErrors('too-large', { limit: fieldsLimit(FORM_PARTS_MAX) });

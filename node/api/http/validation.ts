@@ -1,5 +1,6 @@
 /** What comes in, checked once at the edge. The message names the parameter, as Galaxy's do. */
 import { z } from 'zod';
+import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { check, type Problem } from '../../../protocol/runtime/text/schema-words.js';
 import { apiErrors } from './errors.js';
@@ -65,6 +66,15 @@ export const texts = z
 
 /** Less than an entry of the log may be: there is something around it. */
 export const JSON_DEPTH_MAX = 64;
+
+/** A field that clients send either as a value or as a string that holds its JSON, as a form requires. */
+export function jsonText<S extends z.ZodType>(schema: S) {
+  return z.preprocess((value) => {
+    if (typeof value !== 'string') return value;
+    const parsed = parseNestedJson(value, 'A text of JSON in the request', JSON_DEPTH_MAX);
+    return parsed === undefined ? value : parsed;
+  }, schema);
+}
 
 function valueAt(value: unknown, path: readonly PropertyKey[]): unknown {
   let at = value;

@@ -6,7 +6,6 @@
 
 import { z } from 'zod';
 import { sampleSheet } from '../../../protocol/account/entries.js';
-import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 import { ranksOf } from '../../data/collections/new-collection.js';
 import { checkedSheet } from '../../data/collections/sample-sheet.js';
 import { columnDefinitions } from '../../data/collections/sample-sheet-columns.js';
@@ -16,7 +15,7 @@ import type { ExtraFile, FetchArchive, FetchCollection, FileHash } from '../../j
 import { FETCH_ITEMS_MAX } from '../../jobs/submit/submission.js';
 import type { PlannedItem, PlannedPlace, PlannedSource } from '../../jobs/upload/planned-item.js';
 import { tagTexts } from '../http/tag-texts.js';
-import { flag, parse } from '../http/validation.js';
+import { flag, jsonText, parse } from '../http/validation.js';
 import { nameOf, sourceFields, sourceOf } from './upload-source.js';
 
 export interface PlannedFetch {
@@ -36,15 +35,6 @@ const EXTRA_MAX = 100;
 const DEPTH_MAX = 10;
 /** There must be room for what is to be said of the file. */
 const INFO_CHARS_MAX = 2048;
-
-/** Clients write JSON into form fields. */
-function jsonText<S extends z.ZodType>(schema: S) {
-  return z.preprocess((value) => {
-    if (typeof value !== 'string') return value;
-    const parsed = parseNestedJson(value, 'A text of JSON in the request');
-    return parsed === undefined ? value : parsed;
-  }, schema);
-}
 
 /** Galaxy calls them `items` as well. Each is looked at when it is reached: they may be nested. */
 const list = z.array(z.unknown()).max(FETCH_ITEMS_MAX).nullish();

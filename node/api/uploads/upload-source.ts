@@ -17,7 +17,14 @@ const OWN_HEADERS =
 
 export const sourceFields = {
   src: z.string().max(50),
-  paste_content: z.string().nullish(),
+  // Galaxy writes a number or a boolean as Python prints it.
+  paste_content: z
+    .preprocess(
+      (value) =>
+        typeof value === 'boolean' ? (value ? 'True' : 'False') : typeof value === 'number' ? String(value) : value,
+      z.string(),
+    )
+    .nullish(),
   url: z
     .string()
     .max(16 * 1024 * 1024)

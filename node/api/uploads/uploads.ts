@@ -68,7 +68,7 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
 
   app.post('/api/tools/fetch', async (request) => {
     const caller = requireHistory(request);
-    const { fields, files } = await readForm(request, uploads);
+    const { fields, files } = await readForm(request, uploads, fetchFileKey);
     try {
       const history = await histories.target(caller.view, parse(destination, fields).history_id);
       const targets = await withServerFiles(deps, caller, jsonField(fields.targets, 'targets'));
@@ -83,13 +83,20 @@ export const uploadRoutes: Routes<UploadUses | 'accounts' | 'libraries'> = (app,
         return { ...answer, outputs: [] };
       }
       const submission = { history: history.id, tool: '__DATA_FETCH__', items, collections } as const;
-      return await submitUpload(deps, caller, submission, files);
+      const answer = await submitUpload(deps, caller, submission, files);
+      // Galaxy lists a fetched collection under both keys.
+      return { ...answer, outputs: [...answer.outputs, ...answer.output_collections] };
     } catch (error) {
       await releaseAll(files.values());
       throw error;
     }
   });
 };
+
+/** A part that does not carry its number in its name counts by its position. */
+function fetchFileKey(name: string, index: number): string {
+  return /^files_\d+\|file_data$/.test(name) ? name : `files_${index}|file_data`;
+}
 
 /** What the sender says of the size; whether that is one TUS decides. */
 function lengthOf(request: FastifyRequest): number {
@@ -120,6 +127,12 @@ export async function resolveItems(
       const field = `files_${index}|file_data`;
       let file = files.get(field);
       if (file === undefined) {
+        if (fields[field] === undefined) {
+          throw apiErrors('bad-parameter', {
+            parameter: field,
+            reason: 'is missing: send a file, or the session_id of an upload',
+          });
+        }
         const { session_id: session, name } = parse(uploadReference, jsonField(fields[field], field));
         file = await deps.uploads.claim(caller.account, session, name ?? undefined);
         files.set(field, file);

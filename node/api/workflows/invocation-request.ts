@@ -21,24 +21,24 @@ import { definitionOf, draftsOfVersion } from '../../workflows/versions.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
-import { entityId, flag, parse } from '../http/validation.js';
+import { entityId, flag, jsonText, parse } from '../http/validation.js';
 import { planTargets } from '../uploads/fetch-request.js';
 import { type RemoteThing, remoteThing, targetsOf } from '../uploads/landing-files.js';
 import { resolveItems, submitUpload, type UploadUses } from '../uploads/uploads.js';
 
-const object = z.record(z.string(), z.json());
+const object = jsonText(z.record(z.string(), z.json()).nullable());
 
 const body = z.object({
-  inputs: object.nullish(),
+  inputs: object.optional(),
   inputs_by: z.string().max(200).nullish(),
-  ds_map: object.nullish(),
-  parameters: object.nullish(),
-  step_parameters: object.nullish(),
+  ds_map: object.optional(),
+  parameters: object.optional(),
+  step_parameters: object.optional(),
   parameters_normalized: flag.nullish(),
   history: z.string().max(1024).nullish(),
   history_id: z.string().max(64).nullish(),
   new_history_name: z.string().max(1024).nullish(),
-  replacement_params: object.nullish(),
+  replacement_params: object.optional(),
   use_cached_job: flag.nullish(),
   batch: flag.nullish(),
   require_exact_tool_versions: flag.nullish(),

@@ -13,7 +13,7 @@ import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendFormPage, several } from '../http/form-page.js';
 import { LongList } from '../http/long-json.js';
-import { entityId, entityIdParam, parse } from '../http/validation.js';
+import { entityId, entityIdParam, jsonText, parse } from '../http/validation.js';
 import { extractionJob } from '../serializers/extraction.js';
 import { extractedPage, extractionPage } from './extraction-page.js';
 
@@ -25,9 +25,9 @@ const STEPS_MAX = 3000;
 const SHOWN_MAX = 1000;
 
 const name = z.string().trim().min(1).max(1024);
-const names = z.array(z.string().max(1024)).max(STEPS_MAX).nullish();
-const numbers = z.array(z.coerce.number().int().positive()).max(STEPS_MAX).nullish();
-const ids = z.array(entityId).max(STEPS_MAX).nullish();
+const names = jsonText(z.array(z.string().max(1024)).max(STEPS_MAX).nullable()).optional();
+const numbers = jsonText(z.array(z.coerce.number().int().positive()).max(STEPS_MAX).nullable()).optional();
+const ids = jsonText(z.array(entityId).max(STEPS_MAX).nullable()).optional();
 
 export const byNumbers = z.object({
   workflow_name: name,

@@ -160,7 +160,7 @@ export class Submitter {
   /** The files of an accepted upload belong to its job, which removes them; those of a refused one stay the caller's. */
   async submitFetch(account: string, fetch: FetchSubmission): Promise<SubmittedJob> {
     const count = fetch.items.length;
-    if (count === 0) throw jobErrors('nothing-to-upload');
+    if (count === 0 && !fetch.collections?.length) throw jobErrors('nothing-to-upload');
     if (count > FETCH_ITEMS_MAX) throw jobErrors('too-many-files', { count, max: FETCH_ITEMS_MAX });
     await this.deps.requireRoom?.(account);
     const giveBack = this.deps.queue.reserve(1);

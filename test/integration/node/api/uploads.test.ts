@@ -614,7 +614,7 @@ it('a collection is there with the answer, before anything is in it; a wrong one
   expect(made).toMatchObject({
     status: 200,
     body: {
-      outputs: [],
+      outputs: [{ history_content_type: 'dataset_collection' }],
       output_collections: [
         { ...state, hid: 1, name: 'pairs', collection_type: 'list:paired', output_name: 'collection0' },
       ],
