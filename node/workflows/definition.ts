@@ -47,6 +47,16 @@ export interface StepTool {
   version: string;
   /** A tool that a user wrote. */
   uuid?: string;
+  /** Present if 0.2.0 stored the step: a bundled tool that takes all of this may stand in (stand-ins.ts). */
+  standInFor?: Pick<WorkflowStep, 'state' | 'connections' | 'when'>;
+}
+
+/** Galaxy's name for both ends of a connection that carries no data, and only makes one step wait for another. */
+export const ORDER_ONLY = '__NO_INPUT_OUTPUT_NAME__';
+
+/** The steps of a workflow, each followed by those of its subworkflow. */
+export function allSteps({ steps }: Pick<WorkflowDefinition, 'steps'>): WorkflowStep[] {
+  return steps.flatMap((step) => [step, ...(step.subworkflow ? allSteps(step.subworkflow) : [])]);
 }
 
 export interface Connection {

@@ -3,18 +3,44 @@
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { stringifyUserYaml } from '../formats/yaml.js';
 import { isInput } from './check.js';
-import type { WorkflowDefinition, WorkflowStep } from './definition.js';
+import { type Connection, ORDER_ONLY, type WorkflowDefinition, type WorkflowStep } from './definition.js';
 import { OUTPUT_ACTIONS } from './format2-actions.js';
 import { writeActions } from './ga.js';
+import { inOrder, type Renumbering } from './order.js';
 
-/** Fields that say by number what this format says by name. */
-const NUMBERED = new Set(['name', 'inputs', 'outputs', 'errors', 'workflow_id', 'in']);
+/** Fields that this format writes in its own way, and leftovers of a conversion that it would apply again. */
+const NOT_COPIED = new Set([
+  'name',
+  'inputs',
+  'outputs',
+  'errors',
+  'workflow_id',
+  'in',
+  'state',
+  'out',
+  'runtime_inputs',
+]);
 
 export function format2Text(definition: WorkflowDefinition): string {
   return stringifyUserYaml(toFormat2(definition));
 }
 
-export function toFormat2({
+export function toFormat2(definition: WorkflowDefinition): JsonObject {
+  return writeWorkflow(inputsFirst(definition).definition);
+}
+
+/** Format 2 lists the inputs first, so frames and subworkflow connections must follow the new step numbers. */
+function inputsFirst(definition: WorkflowDefinition): { definition: WorkflowDefinition; indexOf: Renumbering } {
+  const numbered = definition.steps.map((step, key) => {
+    const inner = step.subworkflow && inputsFirst(step.subworkflow);
+    return inner ? { key, step: { ...step, subworkflow: inner.definition }, within: inner.indexOf } : { key, step };
+  });
+  numbered.sort((a, b) => Number(isInput(b.step.type)) - Number(isInput(a.step.type)));
+  const { indexOf, ...ordered } = inOrder(numbered, definition.comments);
+  return { definition: { ...definition, ...ordered }, indexOf };
+}
+
+function writeWorkflow({
   name,
   annotation,
   tags,
@@ -24,7 +50,12 @@ export function toFormat2({
   rest,
   steps,
 }: WorkflowDefinition): JsonObject {
-  const names = steps.map(({ label }, index) => label ?? String(index));
+  // A number cannot be a key, because objects move such keys to the front.
+  const names = steps.map(({ type, label }, index) =>
+    label && !/^\d+$/.test(label) ? label : `_unlabeled_${isInput(type) ? 'input' : 'step'}_${index}`,
+  );
+  const labelled = ({ label }: WorkflowStep, key: string, fields: JsonObject) =>
+    label && label !== key ? { label, ...fields } : fields;
   const { version: _version, ...others } = rest;
   const outputs = steps.flatMap((step, index) =>
     step.outputs.map(({ output, label }, n): [string, JsonObject] => [
@@ -40,27 +71,33 @@ export function toFormat2({
     uuid,
     ...(tags.length > 0 ? { tags } : {}),
     ...others,
-    ...(report === undefined ? {} : { report: { markdown: report } }),
+    ...(report === undefined ? {} : { report: { ...(rest.report as JsonObject | undefined), markdown: report } }),
     inputs: Object.fromEntries(
-      named.flatMap(({ step, name: key }) => (isInput(step.type) ? [[key, writeInput(step)]] : [])),
+      named.flatMap(({ step, name: key }) =>
+        isInput(step.type) ? [[key, labelled(step, key, writeInput(step))]] : [],
+      ),
     ),
     outputs: Object.fromEntries(outputs),
     steps: Object.fromEntries(
-      named.flatMap(({ step, name: key }) => (isInput(step.type) ? [] : [[key, writeStep(step, steps, names)]])),
+      named.flatMap(({ step, name: key }) =>
+        isInput(step.type) ? [] : [[key, labelled(step, key, writeStep(step, steps, names))]],
+      ),
     ),
     ...(comments.length > 0 ? { comments } : {}),
   };
 }
 
 function source({ type }: WorkflowStep, name: string, output: string): string {
-  return isInput(type) ? name : `${name}/${output}`;
+  return isInput(type) || output === ORDER_ONLY ? name : `${name}/${output}`;
 }
 
-function writeInput({ type, state, annotation, position }: WorkflowStep): JsonObject {
+function writeInput({ type, state, annotation, position, uuid }: WorkflowStep): JsonObject {
   const { parameter_type: kind, tag, ...others } = state;
   const types: { [type: string]: JsonValue } = { data_input: 'data', data_collection_input: 'collection' };
+  const name = types[type] ?? (kind === 'text' ? 'string' : (kind ?? 'string'));
   return {
-    type: types[type] ?? (kind === 'text' ? 'string' : (kind ?? 'string')),
+    type: type === 'parameter_input' && state.multiple === true ? [name] : name,
+    uuid,
     ...others,
     ...(tag ? { tag } : {}),
     ...(annotation ? { doc: annotation } : {}),
@@ -68,26 +105,38 @@ function writeInput({ type, state, annotation, position }: WorkflowStep): JsonOb
   };
 }
 
+/** Format 2 has only this name to say which input of a subworkflow is meant. */
+function inputName({ subworkflow }: WorkflowStep, { input, inner }: Connection): string {
+  if (inner === undefined) return input === ORDER_ONLY ? '$step' : input;
+  return subworkflow?.steps[inner]?.label ?? (input.startsWith(`${inner}:`) ? input : String(inner));
+}
+
 function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: readonly string[]): JsonObject {
   const { type, tool, subworkflow, state, annotation, position, when, rest, actions } = step;
-  const taken: { [input: string]: string[] } = {};
-  for (const { input, from } of step.connections) {
+  const taken: { [input: string]: string[] } = Object.create(null);
+  for (const connection of step.connections) {
+    const { from } = connection;
+    const input = inputName(step, connection);
     taken[input] ??= [];
     taken[input].push(source(steps[from.step] as WorkflowStep, names[from.step] as string, from.output));
   }
   const defaults = rest.in as { [input: string]: JsonObject } | undefined;
   const inputs = new Set([...Object.keys(taken), ...Object.keys(defaults ?? {})]);
   const out: { [output: string]: JsonObject } = {};
+  const counts = new Map<string, number>();
+  for (const one of actions) counts.set(one.type + one.output, (counts.get(one.type + one.output) ?? 0) + 1);
   const long = actions.filter(({ type: action, output, arguments: given }) => {
     const short = OUTPUT_ACTIONS.find((one) => one.type === action);
-    if (short && output) out[output] = { ...out[output], [short.name]: short.write(given) };
-    return !short || !output;
+    if (!short || !output || counts.get(action + output) !== 1) return true;
+    out[output] = { ...out[output], [short.name]: short.write(given) };
+    return false;
   });
   return {
     ...(type === 'tool' ? { tool_id: tool?.id || null, tool_version: tool?.version || null } : {}),
     ...(tool?.uuid ? { tool_uuid: tool.uuid } : {}),
     ...(type === 'pause' ? { type } : {}),
     ...(annotation ? { doc: annotation } : {}),
+    uuid: step.uuid,
     in: Object.fromEntries(
       [...inputs].map((input): [string, JsonObject] => {
         const all = taken[input];
@@ -99,9 +148,9 @@ function writeStep(step: WorkflowStep, steps: readonly WorkflowStep[], names: re
     ),
     ...(Object.keys(out).length > 0 ? { out } : {}),
     ...(long.length > 0 ? { post_job_actions: writeActions(long) } : {}),
-    ...(subworkflow ? { run: toFormat2(subworkflow) } : { tool_state: state }),
+    ...(subworkflow ? { run: writeWorkflow(subworkflow) } : { tool_state: state }),
     ...(when === undefined ? {} : { when }),
     ...(position ? { position } : {}),
-    ...Object.fromEntries(Object.entries(rest).filter(([name]) => !NUMBERED.has(name))),
+    ...Object.fromEntries(Object.entries(rest).filter(([name]) => !NOT_COPIED.has(name))),
   };
 }

@@ -4,12 +4,17 @@
  */
 
 import { z } from 'zod';
+import type { JsonObject } from '../../protocol/account/entry.js';
 import { checkJsonValue } from '../../protocol/runtime/input/json.js';
 import { Budget } from '../../protocol/runtime/input/limits.js';
 import { check } from '../../protocol/runtime/text/schema-words.js';
 import { badStep } from './check.js';
+import { ORDER_ONLY } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { OUTPUT_ACTIONS } from './format2-actions.js';
+import { inputFields, isInputType } from './format2-inputs.js';
+import { readState } from './ga.js';
+import { setValue } from './step-defaults.js';
 
 interface Fields {
   [name: string]: unknown;
@@ -18,7 +23,7 @@ interface Fields {
 const DEPTH_MAX = 30;
 
 /** An input or step by its name here. */
-type Places = ReadonlyMap<string, { index: number; isInput: boolean }>;
+type Places = ReadonlyMap<string, number>;
 
 /** The workflows that a step may run by name, and the budget that each such use is charged to. */
 interface Graph {
@@ -26,22 +31,10 @@ interface Graph {
   budget: Budget;
 }
 
-const sourceNames = z.union([z.string(), z.number().transform(String), z.array(z.string())]);
+const sourceNames = z.array(z.union([z.string(), z.number().transform(String)]));
 
-const INPUT_TYPES: { [type: string]: string } = {
-  data: 'data_input',
-  File: 'data_input',
-  data_input: 'data_input',
-  collection: 'data_collection_input',
-  data_collection: 'data_collection_input',
-  data_collection_input: 'data_collection_input',
-};
-const PARAMETER_TYPES: { [type: string]: string } = {
-  string: 'text',
-  int: 'integer',
-  long: 'integer',
-  double: 'float',
-};
+/** Fields of an entry of `out` that only describe the output. */
+const OUTPUT_DESCRIPTION = ['id', 'label', 'doc', 'type'];
 
 export function isFormat2(given: unknown): given is Fields {
   return isObject(given) && (given.class === 'GalaxyWorkflow' || Array.isArray(given.$graph));
@@ -58,32 +51,35 @@ export function fromFormat2(given: Fields, budget = new Budget('workflow', 'The 
 }
 
 function workflow(given: Fields, graph: Graph, depth: number): object {
-  const { class: _class, id: _id, label, name, doc, inputs, outputs, steps, ...rest } = given;
+  const { class: _class, id: _id, label, name, doc, annotation = doc, inputs, outputs, steps, ...rest } = given;
   const asked = listed(inputs, 'type');
   const done = listed(steps, 'tool_id');
   graph.budget.spend('steps', asked.length + done.length);
-  const places = new Map<string, { index: number; isInput: boolean }>();
-  for (const [index, { key }] of [...asked, ...done].entries()) {
-    places.set(key ?? String(index), { index, isInput: index < asked.length });
-  }
+  const all = [...asked, ...done];
+  // A source names a step by its key, else by its label, else by its position.
+  const places = new Map(all.map((_, index) => [String(index), index]));
+  for (const [index, { fields }] of all.entries())
+    if (fields.label != null) places.set(scalarText(fields.label), index);
+  for (const [index, { key }] of all.entries()) if (key !== undefined) places.set(key, index);
   const written: Fields[] = [
     ...asked.map(({ key, fields }, index) => inputStep(fields, key, index)),
     ...done.map(({ key, fields }, index) => step(fields, key, index + asked.length, places, graph, depth)),
   ];
   for (const { key, fields } of listed(outputs, 'outputSource')) {
-    const { outputSource, source = outputSource, label: shown } = fields;
+    const { outputSource, source = outputSource, label: shown, uuid } = fields;
     const who = `the output "${key}"`;
-    const [first] = sources(source, places, who);
+    const [first, second] = sources(source, places, who);
     if (first === undefined) throw workflowErrors('bad-step', { step: who, reason: 'has no source' });
+    if (second) throw workflowErrors('bad-step', { step: who, reason: 'has more than one source' });
     const { id, output_name } = first;
     const marked = written[id] as { workflow_outputs?: object[] };
     marked.workflow_outputs ??= [];
     if (!Array.isArray(marked.workflow_outputs))
       throw badStep(id, undefined, 'has "workflow_outputs" that are not a list');
     const isNamed = key !== undefined && !key.startsWith('_anonymous_output_');
-    marked.workflow_outputs.push({ output_name, label: shown ?? (isNamed ? key : undefined) });
+    marked.workflow_outputs.push({ output_name, label: shown ?? (isNamed ? key : undefined), uuid });
   }
-  return { ...rest, name: name ?? label, annotation: textOf(doc), steps: written };
+  return { ...rest, name: name ?? label, annotation: textOf(annotation), steps: written };
 }
 
 /** Lists with an `id` each, and maps: `short` is the field that a plain text stands for. */
@@ -101,36 +97,24 @@ function listed(given: unknown, short: string): { key: string | undefined; field
 
 function inputStep(fields: Fields, key: string | undefined, id: number): Fields {
   const {
-    type: said,
-    doc,
-    position,
-    label,
     id: _id,
-    optional,
-    format,
-    collection_type,
-    default: value,
-    ...others
-  } = fields;
-  const types = (Array.isArray(said) ? said : [said ?? 'data']).map(scalarText);
-  const [named = 'data'] = types.filter((type) => type !== 'null');
-  const type = named.replace(/\?$/, '');
-  const isOptional = optional === true || types.includes('null') || named.endsWith('?');
-  const common = {
-    id,
-    label: label ?? labelFrom(key),
-    annotation: textOf(doc),
+    label: given,
+    doc,
+    annotation = doc,
     position,
-    type: INPUT_TYPES[type] ?? 'parameter_input',
-  };
-  const state = { ...others, optional: isOptional, ...(value === undefined ? {} : { default: value }) };
-  if (common.type === 'parameter_input') {
-    return { ...common, tool_state: { ...state, parameter_type: PARAMETER_TYPES[type] ?? type } };
-  }
-  return { ...common, tool_state: { ...state, format, ...(collection_type ? { collection_type } : {}) } };
+    uuid,
+    in: defaults,
+    state,
+    tool_state = state,
+    ...accepted
+  } = fields;
+  const label = given ?? labelFrom(key);
+  const typed = inputFields({ ...readState(tool_state), ...accepted }, stepName(id, label));
+  return { id, label, uuid, annotation: textOf(annotation), position, ...typed, ...(defaults ? { in: defaults } : {}) };
 }
 
 function step(given: Fields, key: string | undefined, id: number, places: Places, graph: Graph, depth: number): Fields {
+  if (isInputType(given.type)) return inputStep(given, key, id);
   const {
     id: _id,
     in: taken,
@@ -140,44 +124,59 @@ function step(given: Fields, key: string | undefined, id: number, places: Places
     tool_state,
     run,
     doc,
+    annotation = doc,
     connect,
     runtime_inputs,
     label,
     ...rest
   } = given;
   const name = label ?? labelFrom(key);
-  const say = `step ${id + 1}${name ? ` ("${scalarText(name)}")` : ''}`;
+  const say = stepName(id, name);
   const connections = new Map<string, Source[]>();
   const defaults: Fields = {};
   const link = (input: string, source: unknown) => {
     // The name of a nested parameter repeats the names of all sections around it.
     graph.budget.check('nameLength', input.length);
     graph.budget.spend('characters', input.length);
-    const known = connections.get(input) ?? [];
-    for (const one of sources(source, places, say)) known.push(one);
-    connections.set(input, known);
+    const target = input === '$step' ? ORDER_ONLY : input;
+    const known = connections.get(target) ?? [];
+    for (const one of sources(source, places, say))
+      known.push(target === ORDER_ONLY ? { ...one, output_name: ORDER_ONLY } : one);
+    connections.set(target, known);
   };
   for (const { key: input = '', fields } of listed(taken, 'source')) {
+    const unknown = Object.keys(fields).find((field) => !['id', 'label', 'doc', 'source', 'default'].includes(field));
+    if (unknown !== undefined) {
+      const reason = `has "${unknown.slice(0, 100)}" at its input "${input.slice(0, 200)}", which takes only "source" and "default"`;
+      throw workflowErrors('bad-step', { step: say, reason });
+    }
     if (fields.source != null) link(input, fields.source);
     if (fields.default !== undefined) defaults[input] = { default: fields.default };
   }
   for (const [input, source] of Object.entries(isObject(connect) ? connect : {})) link(input, source);
-  const given_ = state ?? (typeof tool_state === 'string' ? undefined : tool_state);
-  const linked = withLinks(given_ ?? {}, '', link);
+  const written = readState(tool_state);
+  const linked = written && withLinks(state == null || isObject(state) ? { ...written, ...state } : state, '', link);
   if (!isObject(linked)) throw workflowErrors('bad-step', { step: say, reason: 'has a state that is not a mapping' });
   for (const input of Array.isArray(runtime_inputs) ? runtime_inputs : []) {
-    linked[scalarText(input)] = { __class__: 'RuntimeValue' };
+    setValue(linked as JsonObject, scalarText(input), { __class__: 'RuntimeValue' });
   }
-  for (const input of connections.keys()) if (!input.includes('|')) linked[input] ??= { __class__: 'ConnectedValue' };
+  for (const input of connections.keys())
+    if (!input.includes('|') && input !== ORDER_ONLY) linked[input] ??= { __class__: 'ConnectedValue' };
   const common = {
     ...rest,
     id,
     label: name,
-    annotation: textOf(doc),
-    input_connections: Object.fromEntries(connections),
-    tool_state: typeof tool_state === 'string' && state === undefined ? tool_state : linked,
+    annotation: textOf(annotation),
+    input_connections: {
+      ...(isObject(rest.input_connections) ? rest.input_connections : {}),
+      ...Object.fromEntries(connections),
+    },
+    tool_state: linked,
     ...(Object.keys(defaults).length > 0 ? { in: defaults } : {}),
-    post_job_actions: { ...(isObject(rest.post_job_actions) ? rest.post_job_actions : {}), ...actions(out) },
+    post_job_actions: {
+      ...(typeof rest.post_job_actions === 'object' ? rest.post_job_actions : {}),
+      ...actions(out, say),
+    },
   };
   if (run == null) return { ...common, type: rest.type ?? 'tool' };
   if (depth >= DEPTH_MAX)
@@ -188,11 +187,15 @@ function step(given: Fields, key: string | undefined, id: number, places: Places
     const reason = 'imports another file ("@import"), which a server cannot read: put its content under "run"';
     throw workflowErrors('bad-step', { step: say, reason });
   }
-  if (isObject(inner) && inner.class === 'GalaxyUserTool')
+  if (isObject(inner) && (inner.class === 'GalaxyUserTool' || inner.class === 'GalaxyTool'))
     return { ...common, type: 'tool', tool_representation: inner };
   if (!isObject(inner)) {
     const reason = `runs "${scalarText(run).slice(0, 200)}", which is not in this file`;
     throw badStep(id, { label: name === undefined ? undefined : scalarText(name) }, reason);
+  }
+  if ((inner.class ?? 'GalaxyWorkflow') !== 'GalaxyWorkflow') {
+    const reason = `runs something of the unknown class "${scalarText(inner.class).slice(0, 100)}"`;
+    throw workflowErrors('bad-step', { step: say, reason });
   }
   return { ...common, type: 'subworkflow', subworkflow: workflow(inner, graph, depth + 1) };
 }
@@ -204,17 +207,17 @@ interface Source {
 
 /** `step/output`, or `step#output` as it was once; an input alone. */
 function sources(given: unknown, places: Places, who: string): Source[] {
-  const named = check(sourceNames, given);
+  const named = check(sourceNames, [given].flat());
   if (named.problem !== undefined)
     throw workflowErrors('bad-step', { step: who, reason: 'does not say from where it takes its input' });
-  return [named.data].flat().map((text) => {
+  return named.data.map((text) => {
     const whole = text.replace(/^#(main\/)?/, '');
     const known = places.get(whole);
-    if (known) return { id: known.index, output_name: 'output' };
+    if (known !== undefined) return { id: known, output_name: 'output' };
     // A label may hold slashes itself.
     const cut = Math.max(whole.lastIndexOf('/'), whole.lastIndexOf('#'));
     const place = cut > 0 ? places.get(whole.slice(0, cut)) : undefined;
-    if (place) return { id: place.index, output_name: whole.slice(cut + 1) };
+    if (place !== undefined) return { id: place, output_name: whole.slice(cut + 1) };
     throw workflowErrors('bad-step', { step: who, reason: `takes something from "${text}", which is not there` });
   });
 }
@@ -245,11 +248,18 @@ function withLinks(value: unknown, path: string, link: (input: string, source: u
 }
 
 /** What is done with outputs. */
-function actions(out: unknown): Fields {
+function actions(out: unknown, who: string): Fields {
   const found: Fields = {};
   for (const { key: output = '', fields } of listed(out, 'id')) {
     for (const [name, value] of Object.entries(fields)) {
       const action = OUTPUT_ACTIONS.find((one) => one.name === name);
+      if (!action && !OUTPUT_DESCRIPTION.includes(name)) {
+        const known = OUTPUT_ACTIONS.map((one) => one.name).join(', ');
+        throw workflowErrors('bad-step', {
+          step: who,
+          reason: `has the unknown action "${name.slice(0, 100)}"; use ${known}`,
+        });
+      }
       if (!action || value === false || value == null) continue;
       found[`${action.type}${output}`] = {
         action_type: action.type,
@@ -268,7 +278,11 @@ function localName(id: string): string {
 
 /** A number stands where there is no name. */
 function labelFrom(key: string | undefined): string | undefined {
-  return key === undefined || /^(\d+|_unlabeled_step_\d+)$/.test(key) ? undefined : key;
+  return key === undefined || /^(\d+|_unlabeled_(step|input)_\d+)$/.test(key) ? undefined : key;
+}
+
+function stepName(index: number, label: unknown): string {
+  return `step ${index + 1}${label ? ` ("${scalarText(label).slice(0, 200)}")` : ''}`;
 }
 
 function textOf(doc: unknown): string {

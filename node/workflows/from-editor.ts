@@ -1,8 +1,11 @@
 /** What Galaxy's editor sends when it saves: steps with all that it shows of them, of which a file holds only a part. */
+
+import type { JsonObject } from '../../protocol/account/entry.js';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import type { FindWorkflow } from './ga.js';
+import { isDataDefault, stepDefaults } from './step-defaults.js';
 import { definitionOf, versionsOf } from './versions.js';
 
 /** Made anew each time a workflow is opened. */
@@ -14,6 +17,29 @@ export function withoutShown(given: unknown): unknown {
   if (typeof sent?.steps !== 'object' || sent.steps === null) return given;
   const steps = Object.entries(sent.steps).map(([index, step]) => [index, isShown(step) ? kept(step) : step]);
   return { ...sent, steps: Object.fromEntries(steps) };
+}
+
+/** The editor neither shows nor returns some fields of a file, so a save takes them from the version that was opened. */
+export function withUnshown(saved: WorkflowDefinition, before: WorkflowDefinition): WorkflowDefinition {
+  const opened = new Map(before.steps.map((step) => [step.uuid, step]));
+  const steps = saved.steps.map((step) => {
+    const old = opened.get(step.uuid);
+    if (old === undefined || old.type !== step.type) return step;
+    const rest: JsonObject = {};
+    for (const name of old.tool?.id === step.tool?.id ? ['tool_shed_repository', 'tool_representation'] : []) {
+      if (old.rest[name]) rest[name] = old.rest[name];
+    }
+    const defaults = stepDefaults(old).filter(([, value]) => step.subworkflow || isDataDefault(value));
+    if (defaults.length > 0) rest.in = Object.fromEntries(defaults.map(([path, value]) => [path, { default: value }]));
+    const state = isDataDefault(old.state.default) ? { ...step.state, default: old.state.default } : step.state;
+    return { ...step, state, rest: { ...rest, ...step.rest } };
+  });
+  const { release, report } = before.rest;
+  return { ...saved, steps, rest: { ...(release ? { release } : {}), ...(report ? { report } : {}), ...saved.rest } };
+}
+
+export function isFromEditor({ steps }: Record<string, unknown>): boolean {
+  return typeof steps === 'object' && Object.values(steps ?? {}).some(isShown);
 }
 
 /** By the id of a workflow or a version, or by the UUID of one in `before`: the version that was opened. */

@@ -18,11 +18,13 @@ import type {
   WorkflowOutput,
   WorkflowStep,
 } from './definition.js';
+import { ORDER_ONLY } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { inputState } from './input-state.js';
-import { inOrder } from './order.js';
+import { inOrder, type Renumbering } from './order.js';
+import { isDataDefault, withDefaults } from './step-defaults.js';
 
-const DEPTH_MAX = 20;
+export const DEPTH_MAX = 20;
 /** A given UUID is hashed once for each UUID that is derived from it, and it can be any text. */
 const SEED_CHARS_MAX = 100;
 const STEP_TYPES: readonly StepType[] = [
@@ -116,13 +118,14 @@ export type FindWorkflow = (id: string, step: string) => WorkflowDefinition;
 
 /** Errors: `workflows/not-a-workflow`, `workflows/bad-step`. */
 export function readGa(given: unknown, find?: FindWorkflow): WorkflowDefinition {
-  return readLevel(given, { find, steps: 0 }, 0);
+  return readLevel(given, { find, steps: 0, renumbered: new Map() }, 0);
 }
 
 interface Reading {
   find: FindWorkflow | undefined;
   /** So far, nested ones included. */
   steps: number;
+  renumbered: Map<WorkflowDefinition | undefined, Renumbering>;
 }
 
 function readLevel(given: unknown, reading: Reading, depth: number): WorkflowDefinition {
@@ -147,11 +150,14 @@ function readLevel(given: unknown, reading: Reading, depth: number): WorkflowDef
     for (let n = 0; step.uuid === '' || uuids.has(step.uuid); n += 1)
       step.uuid = uuidFrom(`step:${id.slice(0, SEED_CHARS_MAX)}:${index}:${n}`);
     uuids.add(step.uuid);
-    return { key, step };
+    return { key, step, within: reading.renumbered.get(step.subworkflow) };
   });
-  const { steps, comments: moved } = inOrder(read, (comments ?? []) as JsonValue[]);
+  const { steps: ordered, comments: moved, indexOf } = inOrder(read, (comments ?? []) as JsonValue[]);
+  for (const [index, step] of ordered.entries()) if (step.subworkflow) connectInside(step, step.subworkflow, index);
+  const steps = ordered.map(withDefaults);
   checkSteps(steps);
-  return {
+  const { markdown: _markdown, ...reportSettings } = (report ?? {}) as JsonObject;
+  const definition = {
     name: name?.trim() || 'Unnamed workflow',
     annotation: annotation ?? '',
     tags: tags ?? [],
@@ -159,14 +165,20 @@ function readLevel(given: unknown, reading: Reading, depth: number): WorkflowDef
     steps,
     comments: moved,
     ...(report?.markdown ? { report: report.markdown } : {}),
-    rest: without(parsed.data, FIELDS),
+    rest: {
+      ...without(parsed.data, FIELDS),
+      ...(Object.keys(reportSettings).length > 0 ? { report: reportSettings } : {}),
+    },
   };
+  reading.renumbered.set(definition, indexOf);
+  return definition;
 }
 
 function readStep(given: StepFields, index: number, reading: Reading, depth: number): WorkflowStep {
   const type = (given.type ?? 'tool') as StepType;
   if (!STEP_TYPES.includes(type)) throw badStep(index, called(given), `has the unknown type "${type}"`);
   const state = readState(given.tool_state);
+  if (state === undefined) throw badStep(index, called(given), 'has a tool_state that is not a JSON object');
   const step: WorkflowStep = {
     type,
     uuid: given.uuid ?? '',
@@ -216,7 +228,6 @@ function readStep(given: StepFields, index: number, reading: Reading, depth: num
       // It is stored as a copy, so it must pass the limits on steps and depth that apply when the copy is read.
       readLevel(writeGa(step.subworkflow), reading, depth + 1);
     } else throw badStep(index, step, 'holds no workflow');
-    connectInside(step, step.subworkflow, index);
   }
   return step;
 }
@@ -225,19 +236,20 @@ function readStep(given: StepFields, index: number, reading: Reading, depth: num
 function connectInside(step: WorkflowStep, subworkflow: WorkflowDefinition, index: number): void {
   const inputs = innerInputs(subworkflow);
   for (const connection of step.connections) {
-    if (connection.inner !== undefined || connection.input === 'when') continue;
+    if (connection.inner !== undefined || connection.input === ORDER_ONLY) continue;
     const inner = inputs.get(connection.input) ?? inputs.get(connection.input.split(':')[0] as string);
     if (inner !== undefined) connection.inner = inner;
-    else if (step.when === undefined) {
+    else if (step.when === undefined && connection.input !== 'when') {
       throw badStep(index, step, `has a connection to "${connection.input}", which is no input of the workflow in it`);
     }
   }
 }
 
-/** Error: `json/too-deep`. What is no JSON is kept as it is, under the name of no parameter. */
-function readState(given: string | Record<string, unknown> | null | undefined): JsonObject {
+/** Returns undefined for anything but an object, its JSON, or nothing at all. Error: `json/too-deep`. */
+export function readState(given: unknown): JsonObject | undefined {
+  if (given == null || given === '' || given === 'null') return {};
   const state = typeof given === 'string' ? parseJson(given) : given;
-  if (!isObject(state)) return {};
+  if (!isObject(state)) return undefined;
   const own = Object.entries(state).filter(([name]) => !name.startsWith('__'));
   const isTwiceWritten =
     own.length > 0 && own.every(([, value]) => typeof value === 'string' && parseJson(value) !== undefined);
@@ -278,7 +290,7 @@ export function writeGa(definition: WorkflowDefinition): JsonObject {
     'format-version': '0.1',
     name,
     ...rest,
-    ...(report === undefined ? {} : { report: { markdown: report } }),
+    ...(report === undefined ? {} : { report: { ...(rest.report as JsonObject | undefined), markdown: report } }),
     steps: Object.fromEntries(definition.steps.map((step, index) => [index, writeStep(step, index)])),
     tags,
     uuid,
@@ -298,8 +310,10 @@ function writeStep(step: WorkflowStep, id: number): JsonObject {
     name: label ?? subworkflow?.name ?? toolId ?? type,
     outputs: [],
     position,
-    ...(type === 'tool' ? { post_job_actions: writeActions(step.actions) } : {}),
+    ...(type === 'tool' || step.actions.length > 0 ? { post_job_actions: writeActions(step.actions) } : {}),
     ...rest,
+    // Galaxy reads the default of a data input only from here.
+    ...(isInput(type) && isDataDefault(step.state.default) ? { in: { input: { default: step.state.default } } } : {}),
     ...(subworkflow ? { subworkflow: writeGa(subworkflow) } : {}),
     tool_id: toolId,
     ...(tool?.uuid ? { tool_uuid: tool.uuid } : {}),
@@ -330,12 +344,13 @@ function writeConnections(connections: readonly Connection[]): JsonObject {
 }
 
 export function writeActions(actions: readonly PostJobAction[]): JsonObject {
-  return Object.fromEntries(
-    actions.map(({ type, output, arguments: given }) => [
-      `${type}${output}`,
-      { action_type: type, output_name: output, action_arguments: given },
-    ]),
-  );
+  const written = new Map<string, JsonObject>();
+  for (const [index, { type, output, arguments: given }] of actions.entries()) {
+    // An output can have several actions of one type, such as two sets of tags.
+    const key = written.has(type + output) ? `${type}${output}#${index}` : type + output;
+    written.set(key, { action_type: type, output_name: output, action_arguments: given });
+  }
+  return Object.fromEntries(written);
 }
 
 /** By what a file says of a step that could not be read. */

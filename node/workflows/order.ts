@@ -10,13 +10,18 @@ import type { WorkflowStep } from './definition.js';
 export interface Numbered {
   key: number;
   step: WorkflowStep;
+  /** How the steps of its subworkflow were renumbered. */
+  within?: Renumbering | undefined;
 }
+
+/** Gives the new index of a step from the number under which it came. */
+export type Renumbering = (key: number) => number;
 
 /** Errors: `workflows/bad-step`. */
 export function inOrder(
   given: readonly Numbered[],
   comments: readonly JsonValue[],
-): { steps: WorkflowStep[]; comments: JsonValue[] } {
+): { steps: WorkflowStep[]; comments: JsonValue[]; indexOf: Renumbering } {
   const known = new Map(given.map((one, place) => [one.key, { ...one, place }]));
   const moved = new Map<number, number | 'under way'>();
   const steps: WorkflowStep[] = [];
@@ -33,7 +38,13 @@ export function inOrder(
       if (now === undefined) add(source.key, source.place, source.step);
     }
     moved.set(key, steps.length);
-    steps.push(step);
+    const connections = step.connections.map(({ input, from, inner }) => ({
+      input: portName(known.get(key), input),
+      from: { step: from.step, output: portName(known.get(from.step), from.output) },
+      ...(inner === undefined ? {} : { inner: known.get(key)?.within?.(inner) ?? inner }),
+    }));
+    const outputs = step.outputs.map((one) => ({ ...one, output: portName(known.get(key), one.output) }));
+    steps.push({ ...step, connections, outputs });
   };
   for (const [place, { key, step }] of given.entries()) if (!moved.has(key)) add(key, place, step);
   const to = (key: number) => (moved.get(key) as number | undefined) ?? key;
@@ -42,8 +53,21 @@ export function inOrder(
       ...step,
       connections: step.connections.map((one) => ({ ...one, from: { ...one.from, step: to(one.from.step) } })),
     })),
+    indexOf: to,
     comments: comments.map((comment) => withChildren(comment, to)),
   };
+}
+
+/** An unlabelled input or output of a subworkflow has its step's number in its name, as in `3:out_file1`. */
+function portName(owner: Numbered | undefined, name: string): string {
+  const number = /^\d+(?=:|$)/.exec(name)?.[0];
+  if (number === undefined || owner?.within === undefined) return name;
+  const index = owner.within(Number(number));
+  if (index === Number(number)) return name;
+  const isLabel = owner.step.subworkflow?.steps.some(
+    ({ label, outputs }) => label === name || outputs.some((one) => one.label === name),
+  );
+  return isLabel ? name : `${index}${name.slice(number.length)}`;
 }
 
 /** A frame on the canvas names the steps in it. */

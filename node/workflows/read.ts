@@ -3,11 +3,12 @@ import { isDomainError } from '../../protocol/runtime/errors.js';
 import { checkJsonText, checkJsonValue } from '../../protocol/runtime/input/json.js';
 import { Budget } from '../../protocol/runtime/input/limits.js';
 import { parseUserYaml } from '../formats/yaml.js';
+import { isObject } from '../toolbox/parameters/data-reference.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { fromFormat2, isFormat2 } from './format2.js';
 import { withoutShown } from './from-editor.js';
-import { type FindWorkflow, readGa, writeGa } from './ga.js';
+import { DEPTH_MAX, type FindWorkflow, readGa, writeGa } from './ga.js';
 
 const WHAT = 'The workflow';
 
@@ -26,13 +27,46 @@ export function readWorkflow(given: unknown, find?: FindWorkflow, budget = workf
       return found;
     });
   if (isFormat2(value)) return readGa(fromFormat2(value, budget), findCounted);
+  refuseUndeclaredFormat2(value);
   const file = withoutShown(value);
   checkJsonValue(file, budget);
-  return readGa(file, findCounted);
+  return readGa(withSharedSubworkflows(file, budget), findCounted);
 }
 
 export function workflowBudget(): Budget {
   return new Budget('workflow', WHAT);
+}
+
+/** If Format 2 were read as a .ga file, it would lose its inputs, connections and values. */
+function refuseUndeclaredFormat2(file: unknown): void {
+  if (!isObject(file) || file.a_galaxy_workflow) return;
+  const hasSources = (inputs: unknown) =>
+    isObject(inputs) && Object.values(inputs).some((one) => !isObject(one) || 'source' in one);
+  const isFormat2Step = (step: unknown) =>
+    isObject(step) && (step.state || step.run || step.connect || hasSources(step.in));
+  const steps: unknown[] = typeof file.steps === 'object' ? Object.values(file.steps ?? {}) : [];
+  if (file.class === undefined && !steps.some(isFormat2Step)) return;
+  const given = file.class === undefined ? 'missing' : JSON.stringify(file.class).slice(0, 100);
+  throw workflowErrors('not-a-workflow', { reason: `its class is ${given}, and must be exactly "GalaxyWorkflow"` });
+}
+
+/** A .ga file may hold a subworkflow once, under `subworkflows`, and name it in steps as `content_id: "#name"`. */
+function withSharedSubworkflows(file: unknown, budget: Budget): unknown {
+  if (!isObject(file)) return file;
+  const { subworkflows, ...main } = file;
+  if (!isObject(subworkflows)) return file;
+  const shared = new Map<unknown, unknown>(Object.entries(subworkflows).map(([name, one]) => [`#${name}`, one]));
+  const expand = (workflow: unknown, depth: number): unknown => {
+    if (!isObject(workflow) || typeof workflow.steps !== 'object' || depth > DEPTH_MAX) return workflow;
+    const steps = Object.entries(workflow.steps ?? {}).map(([key, step]) => {
+      if (!isObject(step) || step.type !== 'subworkflow') return [key, step];
+      const named = shared.get(step.content_id);
+      checkJsonValue(named, budget);
+      return [key, { ...step, subworkflow: expand(step.subworkflow ?? named, depth + 1) }];
+    });
+    return { ...workflow, steps: Object.fromEntries(steps) };
+  };
+  return expand(main, 0);
 }
 
 function readText(text: string): unknown {

@@ -111,10 +111,12 @@ export function requireAccount(request: FastifyRequest): Owner {
   return requireHistory(request);
 }
 
-/** Whoever has a history here: a user, or a visitor. Errors: `api/sign-in-needed`. */
+/** Whoever has a history here: a user, or a visitor. Errors: `api/sign-in-needed`, `api/user-needed`. */
 export function requireHistory(request: FastifyRequest): Owner {
   const { account, view } = request.caller;
-  if (account === undefined || view === undefined) throw apiErrors('sign-in-needed');
+  if (account === undefined || view === undefined) {
+    throw apiErrors(request.caller.via === 'master-key' ? 'user-needed' : 'sign-in-needed');
+  }
   return { ...request.caller, account, view };
 }
 

@@ -27,6 +27,12 @@ export const apiErrors = defineErrors('api', {
     say: '{parameter} {reason}.',
     mend: '',
   },
+  'missing-parameter': { kind: 'bad-request', say: '{parameter} is missing.', mend: '{advice}' },
+  'user-needed': {
+    kind: 'bad-request',
+    say: 'This request needs a user, and the master key does not belong to one.',
+    mend: "Send a user's API key, or name a user in the header run-as.",
+  },
   'malformed-body': {
     kind: 'bad-request',
     say: 'The body of the request could not be read: {reason}.',
@@ -138,6 +144,7 @@ const GALAXY: Record<ErrorKind, { status: number; code: number; retryAfter?: num
 /** Where Galaxy is finer than our kinds. */
 const BY_CODE: Record<string, { status: number; code: number }> = {
   'api/sign-in-needed': { status: 403, code: 403001 },
+  'api/missing-parameter': { status: 400, code: 400007 },
   'api/cannot-run-as': { status: 403, code: 400001 },
   'api/bad-run-as': { status: 400, code: 400002 },
   'histories/bad-slug': { status: 400, code: 400004 },

@@ -124,7 +124,7 @@ function invoked(invocations: Invocations, view: AccountView, query: ListQuery):
   const { invocation_id: invocation, workflow_id: workflow } = query;
   if (invocation === undefined && workflow === undefined) return undefined;
   const records = invocations
-    .list(view)
+    .list(view, { nested: invocation !== undefined })
     .filter((one) => (invocation ?? one.id) === one.id && (workflow ?? one.workflow) === one.workflow);
   return new Set(records.flatMap(({ id }) => jobsWithin(invocations.get(view, id))));
 }

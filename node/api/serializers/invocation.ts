@@ -132,6 +132,15 @@ export function stepsOf(invocation: Invocation, jobs: Jobs, withJobs: boolean): 
   return invocation.definition.steps.flatMap((_, index) => invocationStep(invocation, index, jobs, withJobs) ?? []);
 }
 
+/** For `legacy_job_state`: a step is listed once for each of its jobs, with the state of that job. */
+export function stepsByJob(invocation: Invocation, jobs: Jobs, withJobs: boolean): InvocationStep[] {
+  return stepsOf(invocation, jobs, true).flatMap((step): InvocationStep[] =>
+    step.jobs.length === 0
+      ? [{ ...step, state: null }]
+      : step.jobs.map((job) => ({ ...step, state: job.state, job_id: job.id, jobs: withJobs ? [job] : [] })),
+  );
+}
+
 export function invocationStep(
   invocation: Invocation,
   index: number,

@@ -55,6 +55,13 @@ function sourceOf(source: string | undefined): { [key: string]: string } | null 
   return { trs_server, trs_tool_id, trs_version_id };
 }
 
+/** Adds the address from which the workflow was imported. */
+export function withSource(definition: WorkflowDefinition, { source }: Workflow['record']): WorkflowDefinition {
+  return source === undefined
+    ? definition
+    : { ...definition, rest: { ...definition.rest, source_metadata: sourceOf(source) } };
+}
+
 export function workflowDetails(
   view: AccountView,
   workflow: Workflow,

@@ -10,7 +10,7 @@ export const PASTED = 'Pasted Entry';
 
 /** What Galaxy takes for the beginning of a URL. */
 const URL_LINE = /^\s*(https?|ftp|s3|gs|drs|file|gxfiles|base64|ssh):\/\/\S+/i;
-const BASE64 = 'base64://';
+export const BASE64 = 'base64://';
 /** What the connection itself decides. */
 const OWN_HEADERS =
   /^(?:host|connection|content-length|transfer-encoding|range|if-range|accept-encoding|upgrade|te|expect)$/i;

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { page } from '../../data/histories/query.js';
 import { type PageText, revisionIn } from '../../data/pages/pages.js';
 import { originalText } from '../../formats/markup/inert-text.js';
+import { reportPage } from '../../workflows/invocations/report.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { selected, shownTo } from '../http/shown-lists.js';
@@ -33,11 +34,11 @@ const fields = {
   content_format: z.enum(['markdown', 'html']).nullish(),
   edit_source: z.string().max(255).nullish(),
 };
-const createBody = z.object({ ...fields, history_id: entityId.nullish() });
+const createBody = z.object({ ...fields, history_id: entityId.nullish(), invocation_id: entityId.nullish() });
 const updateBody = z.object({ ...fields, tags: tagTexts.nullish() });
 const revisionsQuery = z.object({ sort_desc: flag.optional() });
 
-export const pageRoutes: Routes<'pages' | 'histories'> = (app, { pages, histories }) => {
+export const pageRoutes: Routes<'pages' | 'histories' | 'invocations'> = (app, { pages, histories, invocations }) => {
   const readable = (request: FastifyRequest) => pages.shown.readable(request.caller, entityIdParam(request.params));
   const own = async (request: FastifyRequest) => {
     const caller = requireAccount(request);
@@ -57,10 +58,19 @@ export const pageRoutes: Routes<'pages' | 'histories'> = (app, { pages, historie
 
   app.post('/api/pages', async (request) => {
     const { account, view } = requireAccount(request);
-    const { title, slug, annotation, history_id: history, ...rest } = parse(createBody, request.body);
+    const {
+      title,
+      slug,
+      annotation,
+      history_id: history,
+      invocation_id: invocation,
+      ...rest
+    } = parse(createBody, request.body);
     if (history) histories.own(view, history);
     const given = { title: title ?? '', slug, annotation, history: history ?? undefined };
-    const text = { text: rest.content ?? '', format: rest.content_format ?? 'html', source: rest.edit_source };
+    const report = invocation && !rest.content ? reportPage(invocations.get(view, invocation)) : undefined;
+    const format = report === undefined ? (rest.content_format ?? 'html') : 'markdown';
+    const text = { text: report ?? rest.content ?? '', format, source: rest.edit_source };
     return pageDetails(view, await pages.create(account, plain(given), plain(text) as PageText));
   });
 

@@ -28,6 +28,7 @@ import {
   invocationStep,
   invocationSummary,
   stepJobs,
+  stepsByJob,
 } from '../serializers/invocation.js';
 import { jobMetrics } from '../serializers/job.js';
 import { galaxyTime } from '../serializers/time.js';
@@ -49,7 +50,11 @@ const listQuery = z.object({
   step_details: flag.nullish(),
 });
 type ListQuery = z.output<typeof listQuery>;
-const showQuery = z.object({ step_details: flag.nullish(), view: z.enum(['collection', 'element']).nullish() });
+const showQuery = z.object({
+  step_details: flag.nullish(),
+  legacy_job_state: flag.nullish(),
+  view: z.enum(['collection', 'element']).nullish(),
+});
 const reviewBody = z.object({ action: flag });
 
 type Uses = RequestUses | 'jobs' | 'invocations' | 'accounts' | 'datatypes' | 'siteUrl';
@@ -113,10 +118,11 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
     const one = `${path}/:invocation`;
 
     app.get(one, async (request) => {
-      const { step_details: withJobs, view } = parse(showQuery, request.query);
+      const { step_details: withJobs, view, legacy_job_state: isByJob } = parse(showQuery, request.query);
       const invocation = await found(request);
       if (view === 'collection') return invocationSummary(invocation.view, invocation.record);
-      return invocationDetails(invocation, jobs, { withJobs: withJobs ?? false });
+      const details = invocationDetails(invocation, jobs, { withJobs: withJobs ?? false });
+      return isByJob ? { ...details, steps: stepsByJob(invocation, jobs, withJobs ?? false) } : details;
     });
 
     app.delete(one, async (request) => {

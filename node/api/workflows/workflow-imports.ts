@@ -7,6 +7,7 @@ import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import { refusePrivate } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
 import { installHint } from '../../toolbox/shed/names.js';
+import type { WorkflowDefinition } from '../../workflows/definition.js';
 import { findIn } from '../../workflows/from-editor.js';
 import { replacedVersions } from '../../workflows/missing.js';
 import { readWorkflow, workflowBudget } from '../../workflows/read.js';
@@ -15,13 +16,14 @@ import { missingTools } from '../../workflows/step-model.js';
 import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
 import type { Workflow } from '../../workflows/workflows.js';
 import { closedSignal } from '../datasets/display.js';
-import { requireAccount } from '../http/auth.js';
+import { requireAccount, requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { type FormBody, jsonField, readForm, releaseAll } from '../http/form-body.js';
 import { shareOf } from '../http/request-share.js';
 import { entityId, flag, parse } from '../http/validation.js';
 import { workflowSummary } from '../serializers/workflow.js';
+import { BASE64 } from '../uploads/upload-source.js';
 import { byNumbers, extractByNumbers } from './workflow-extraction.js';
 import { stepModelDeps, type WorkflowUses, withVersion } from './workflows.js';
 
@@ -37,7 +39,12 @@ const WAYS = [
 ] as const;
 const FETCH_MS = 60_000;
 
-const marks = z.looseObject({ publish: flag.nullish(), importable: flag.nullish(), hidden: flag.nullish() });
+const marks = z.looseObject({
+  publish: flag.nullish(),
+  importable: flag.nullish(),
+  hidden: flag.nullish(),
+  import_tools: flag.nullish(),
+});
 const registered = z.object({
   trs_url: z.string().max(4096).nullish(),
   trs_server: z.string().max(255).nullish(),
@@ -98,9 +105,14 @@ async function make(
   const ways = WAYS.filter((way) => fields[way] || files.has(way));
   const [way] = ways;
   if (way === undefined) {
-    throw apiErrors('bad-parameter', { parameter: 'workflow', reason: `is missing: send one of ${WAYS.join(', ')}` });
+    throw apiErrors('missing-parameter', { parameter: 'workflow', advice: `Send one of ${WAYS.join(', ')}.` });
+  }
+  // The client's import form has a field for a URL and one for a file, and the file wins.
+  if (ways.length > 1 && ways.join() !== 'archive_source,archive_file') {
+    throw apiErrors('bad-parameter', { parameter: ways.join(' and '), reason: 'cannot be combined: send one of them' });
   }
   if (way === 'from_path') {
+    requireAdmin(request);
     throw apiErrors('bad-parameter', { parameter: 'from_path', reason: 'names a file of the server: send it instead' });
   }
   if (way === 'from_history_id') {
@@ -118,6 +130,10 @@ async function make(
   workflowBudget().check('bytes', file?.size ?? 0);
   await shareOf(request).reserve('document');
   if (file) return imported(deps, request, await add(deps, request, await readFile(file.path, 'utf8'), fields));
+  if (typeof fields.archive_source === 'string' && fields.archive_source.startsWith(BASE64)) {
+    const text = Buffer.from(fields.archive_source.slice(BASE64.length), 'base64').toString('utf8');
+    return imported(deps, request, await add(deps, request, text, fields));
+  }
   const url = parse(z.string().max(4096), fields.archive_source);
   if (url === 'trs_tool') {
     const { text, source } = await registeredText(deps, parse(registered, fields), signal);
@@ -198,7 +214,8 @@ async function add(
   fields: Record<string, unknown>,
 ): Promise<Workflow> {
   const { account, view } = requireAccount(request);
-  const { publish, importable, hidden } = parse(marks, fields);
+  const { publish, importable, hidden, import_tools: installsTools } = parse(marks, fields);
+  if (installsTools) requireAdmin(request);
   if (publish && importable === false) {
     throw apiErrors('bad-parameter', { parameter: 'importable', reason: 'must be true for a published workflow' });
   }
@@ -222,7 +239,22 @@ async function copy(deps: Pick<ApiDeps, Uses>, request: FastifyRequest, id: stri
   const { account } = requireAccount(request);
   const { view, record } = await deps.workflows.readable(request.caller, id);
   const { definition } = deps.workflows.definition(view, record.id);
-  return deps.workflows.create(account, { ...definition, name: `imported: ${definition.name}` });
+  // The subworkflows of the copy are its own: they must not refer to versions in the account of the original.
+  const detached = ({ steps }: WorkflowDefinition): WorkflowDefinition['steps'] =>
+    steps.map((step) => {
+      if (step.subworkflow === undefined || view.account === account) return step;
+      const { workflow_id: _origin, ...rest } = step.rest;
+      return {
+        ...step,
+        rest,
+        subworkflow: { ...step.subworkflow, uuid: deps.workflows.newUuid(), steps: detached(step.subworkflow) },
+      };
+    });
+  return deps.workflows.create(account, {
+    ...definition,
+    steps: detached(definition),
+    name: `imported: ${definition.name}`,
+  });
 }
 
 function summary(request: FastifyRequest, workflow: Workflow) {

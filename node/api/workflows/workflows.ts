@@ -9,8 +9,9 @@ import { originalText } from '../../formats/markup/inert-text.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
 import { lineageOf } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
+import { forExport } from '../../workflows/exported.js';
 import { format2Text, toFormat2 } from '../../workflows/format2-write.js';
-import { findIn, newestOf } from '../../workflows/from-editor.js';
+import { findIn, isFromEditor, newestOf, withUnshown } from '../../workflows/from-editor.js';
 import { writeGa } from '../../workflows/ga.js';
 import { missingRepositories } from '../../workflows/missing.js';
 import { pictureOf } from '../../workflows/picture.js';
@@ -27,7 +28,7 @@ import { sendText } from '../http/text.js';
 import { entityId, flag, parse, whole } from '../http/validation.js';
 import { invocationState } from '../serializers/invocation.js';
 import { galaxyTime } from '../serializers/time.js';
-import { changedAt, editorWorkflow, workflowDetails, workflowSummary } from '../serializers/workflow.js';
+import { changedAt, editorWorkflow, withSource, workflowDetails, workflowSummary } from '../serializers/workflow.js';
 import { previewWorkflow, runnableWorkflow } from '../serializers/workflow-run.js';
 
 export type WorkflowUses =
@@ -147,7 +148,7 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
     const { version } = parse(showQuery, request.query);
     const { view, workflow, found, isInner } = await asked(deps, request, version);
     // One that is only a step of another is asked for by the same id again.
-    return { ...workflowDetails(view, workflow, found), ...(isInner ? { id: workflowId(request) } : {}) };
+    return { ...workflowDetails(view, workflow, found), ...(isInner ? { id: workflowId(request), hidden: true } : {}) };
   });
 
   // How often the caller ran it, by how that went.
@@ -180,7 +181,10 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
     const { definition } = found;
     switch (query.style ?? 'export') {
       case 'editor':
-        return editorWorkflow(found, stepModelDeps(deps, request.caller));
+        return editorWorkflow(
+          { ...found, definition: withSource(definition, record) },
+          stepModelDeps(deps, request.caller),
+        );
       case 'instance':
       case 'legacy':
         return workflowDetails(view, workflow, found);
@@ -201,7 +205,10 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
           reply.header('content-disposition', `attachment; filename="Galaxy-Workflow-${name}.ga"`);
           reply.type('application/galaxy-archive');
         } else reply.type('application/json; charset=utf-8');
-        return reply.send(JSON.stringify({ ...writeGa(definition), version: found.version }, null, 4));
+        const file = writeGa(
+          forExport(withSource(definition, record), { toolbox: deps.toolbox, ownTool: () => undefined }),
+        );
+        return reply.send(JSON.stringify({ ...file, version: found.version }, null, 4));
       }
     }
   };
@@ -222,11 +229,12 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
     const { account, view, id } = await ownWorkflow(deps, request);
     const { workflow, ...beside } = parse(changeBody, request.body);
     const sent = parse(changeBody, { ...beside, ...workflow });
-    const known = Object.keys(changeBody.shape).concat('steps');
-    if (!known.some((name) => Object.hasOwn(sent, name))) {
+    const hasContent = ['steps', 'comments', 'yaml_content', '$graph'].some((name) => sent[name] !== undefined);
+    const isEmpty = workflow && Object.keys(workflow).length === 0;
+    if (!hasContent && !isEmpty && !Object.keys(changeBody.shape).some((name) => Object.hasOwn(sent, name))) {
       throw apiErrors('bad-parameter', { parameter: 'workflow', reason: 'is missing: send what is to change' });
     }
-    const definition = sent.steps === undefined ? undefined : saved(deps, view, id, sent);
+    const definition = hasContent ? saved(deps, view, id, sent) : undefined;
     const changed = await workflows.update(account, id, changeOf(sent), definition);
     return workflowDetails(view, changed, workflows.definition(view, id));
   });
@@ -339,10 +347,13 @@ function saved(
   deps: Pick<ApiDeps, 'workflows' | 'toolbox'>,
   view: AccountView,
   id: string,
-  sent: object,
+  sent: Record<string, unknown>,
 ): WorkflowDefinition {
   const { definition: before } = deps.workflows.definition(view, id);
-  const definition = readWorkflow({ name: before.name, ...sent, uuid: undefined }, findIn(view, before));
+  // Comments may be sent without the steps.
+  const kept = sent.steps === undefined ? writeGa(before) : { name: before.name };
+  const read = readWorkflow({ ...kept, ...sent, uuid: undefined }, findIn(view, before));
+  const definition = isFromEditor(sent) ? withUnshown(read, before) : read;
   return { ...definition, steps: definition.steps.map((step) => withVersion(deps, step)) };
 }
 

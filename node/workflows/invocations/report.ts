@@ -3,14 +3,15 @@
  * of "this invocation" and of its outputs by label gets the ids that the client shows things by. Pure.
  */
 import type { InvocationInput } from '../../../protocol/account/records.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { isInput } from '../check.js';
 import type { WorkflowStep } from '../definition.js';
+import { versionsOf } from '../versions.js';
 import { type Invocation, jobsIn, outputOf } from './progress.js';
 
 type Kind = 'input' | 'output' | 'step';
 
-const DEFAULT_REPORT = `# Workflow Execution Report
-
-## Workflow Inputs
+const DEFAULT_REPORT = `## Workflow Inputs
 \`\`\`galaxy
 invocation_inputs()
 \`\`\`
@@ -27,13 +28,24 @@ workflow_display()
 `;
 
 export function reportOf(invocation: Invocation): string {
-  const { report } = invocation.definition;
-  const markdown = report?.trim() ? report : DEFAULT_REPORT;
+  const { view, record, definition } = invocation;
+  const { report, rest } = definition;
+  const stored = view.get('workflow', record.workflow);
+  const workflow = (record.parent ? undefined : stored?.name) ?? definition.name;
+  const title =
+    isObject(rest.report) && typeof rest.report.title === 'string'
+      ? rest.report.title
+      : `Workflow Execution Report: ${workflow}`;
+  // Without the number of an older version, the client would show steps that were not run.
+  const older = stored ? versionsOf(view, stored.id).slice(0, -1) : [];
+  const version = older.findIndex(({ id }) => id === record.version);
+  const markdown = report?.trim() ? report : `# ${title}\n\n${DEFAULT_REPORT}`;
   // The patterns also match without their closing bracket. Otherwise each unclosed one would scan the rest of the text.
   const named = (text: string) =>
     text.replace(/\b(\w+)\(([^)]*)(\)?)/g, (whole, name: string, given: string, end: string) => {
       if (end === '') return whole;
-      return `${name}(${argumentsFor(invocation, name, given.trim())})`;
+      const isVersioned = version >= 0 && /^workflow_(display|image)$/.test(name) && !given.includes('workflow_');
+      return `${name}(${argumentsFor(invocation, name, given.trim())}${isVersioned ? `, workflow_checkpoint=${version}` : ''})`;
     });
   return markdown
     .replace(
@@ -43,6 +55,29 @@ export function reportOf(invocation: Invocation): string {
     .replace(/(\$\{galaxy )([^}]*)(\}?)/g, (whole, start: string, text: string, end: string) =>
       end === '' ? whole : start + named(text) + end,
     );
+}
+
+/**
+ * The report as the text of a page. Its readers cannot read the invocation, so the lists of inputs and outputs are
+ * written out, where they first occur, as the items that they contain.
+ */
+export function reportPage(invocation: Invocation): string {
+  const section = (kind: 'input' | 'output') =>
+    invocation.definition.steps
+      .flatMap((step, index) => {
+        const inputs = isInput(step.type) ? [{ output: 'output', label: step.label }] : [];
+        return (kind === 'input' ? inputs : step.outputs).flatMap(({ output, label }) => {
+          const made = outputOf(invocation, index, output);
+          if (!label || made.is !== 'known') return [];
+          if (made.value.kind === 'value') return `#### ${label}\n\n    ${JSON.stringify(made.value.value)}\n`;
+          const item = made.value.kind === 'dataset' ? 'history_dataset' : 'history_dataset_collection';
+          return `#### ${label}\n\`\`\`galaxy\n${item}_display(${item}_id=${made.value.id})\n\`\`\`\n`;
+        });
+      })
+      .join('\n');
+  return reportOf(invocation)
+    .replace(/```galaxy\s+invocation_inputs\(invocation_id=\w+\)\s*```/, () => section('input'))
+    .replace(/```galaxy\s+invocation_outputs\(invocation_id=\w+\)\s*```/, () => section('output'));
 }
 
 /** How a call names something of the invocation: `output="mapped"`, `step='map'`, `input=reads`. */

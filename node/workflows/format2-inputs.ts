@@ -1,0 +1,58 @@
+/** The inputs of a Format 2 workflow, as steps of a .ga file. */
+import { workflowErrors } from './errors.js';
+import { PARAMETER_TYPES } from './input-state.js';
+
+const DATA_TYPES = new Map([
+  ...['data', 'File', 'data_input', 'input'].map((name) => [name, 'data_input'] as const),
+  ...['collection', 'data_collection', 'data_collection_input', 'input_collection'].map(
+    (name) => [name, 'data_collection_input'] as const,
+  ),
+]);
+const VALUE_TYPES = new Map<string, string>([
+  ...PARAMETER_TYPES.map((name) => [name, name] as const),
+  ['string', 'text'],
+  ['int', 'integer'],
+  ['long', 'integer'],
+  ['double', 'float'],
+]);
+/** These name their kind of value in `parameter_type`. */
+const PARAMETER_STEPS = ['parameter', 'parameter_input'];
+
+/** Older files list their inputs among the steps. */
+export function isInputType(type: unknown): boolean {
+  return typeof type === 'string' && (DATA_TYPES.has(type) || PARAMETER_STEPS.includes(type));
+}
+
+/**
+ * @param fields are those that say what the input accepts.
+ * @param step names the input in errors.
+ * @throws `workflows/bad-step`
+ */
+export function inputFields(fields: Record<string, unknown>, step: string): { type: string; tool_state: object } {
+  const { type: given, min, max, ...state } = fields;
+  const refuse = (reason: string) => workflowErrors('bad-step', { step, reason });
+  const names: unknown[] = [given ?? 'data'].flat();
+  const [named, ...more] = names.filter((name) => name !== 'null' && name !== null);
+  if (typeof named !== 'string' || more.length > 0) throw refuse('must have exactly one type');
+  if (names.length > 1 || named.endsWith('?')) state.optional = true;
+  const isList = (Array.isArray(given) && names.length === 1) || /\[\]\??$/.test(named);
+  const name = named.replace(/(\[\])?\??$/, '');
+  const type = DATA_TYPES.get(name);
+  if (type !== undefined) {
+    if (isList) throw refuse('is a list of datasets, which is written as "type: collection"');
+    return { type, tool_state: state };
+  }
+  const kind = PARAMETER_STEPS.includes(name) ? (state.parameter_type ?? 'text') : name;
+  state.parameter_type = typeof kind === 'string' && VALUE_TYPES.get(kind);
+  if (!state.parameter_type) {
+    throw refuse(`has the unknown type "${named.slice(0, 100)}"; use data, collection, ${PARAMETER_TYPES.join(', ')}`);
+  }
+  if (isList) state.multiple = true;
+  if (min != null || max != null) {
+    state.validators = [
+      state.validators ?? [],
+      { type: 'in_range', min: min ?? null, max: max ?? null, negate: false },
+    ].flat();
+  }
+  return { type: 'parameter_input', tool_state: state };
+}

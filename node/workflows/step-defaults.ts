@@ -1,0 +1,58 @@
+/** Defaults that a workflow file gives under the `in` of a step. They take precedence over the step's state. */
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import { isObject } from '../toolbox/parameters/data-reference.js';
+import { innerInputs, isInput } from './check.js';
+import type { WorkflowStep } from './definition.js';
+
+/** Whether a default names data that must be fetched when the workflow is invoked. */
+export function isDataDefault(value: JsonValue | undefined): value is JsonObject {
+  return isObject(value) && (value.class === 'File' || value.class === 'Collection');
+}
+
+/** Each default with the path of its parameter. */
+export function stepDefaults({ rest }: Pick<WorkflowStep, 'rest'>): [string, JsonValue][] {
+  return Object.entries(isObject(rest.in) ? rest.in : {}).flatMap(([path, given]): [string, JsonValue][] =>
+    isObject(given) && given.default !== undefined ? [[path, given.default]] : [],
+  );
+}
+
+/**
+ * Moves the defaults into the states, so that forms, checks and jobs all see the same values. Only a tool's default
+ * data stays under `in`, because a tool's state cannot hold it.
+ */
+export function withDefaults(step: WorkflowStep): WorkflowStep {
+  const defaults = stepDefaults(step);
+  if (defaults.length === 0) return step;
+  const { in: _in, ...rest } = step.rest;
+  const withDefault = (input: WorkflowStep, value: JsonValue) => ({
+    ...input,
+    state: { ...input.state, default: value },
+  });
+  if (isInput(step.type)) return withDefault({ ...step, rest }, defaults[0]?.[1] ?? null);
+  if (step.subworkflow) {
+    const inputs = innerInputs(step.subworkflow);
+    const values = new Map(defaults.map(([name, value]) => [inputs.get(name), value]));
+    const steps = step.subworkflow.steps.map((inner, index) =>
+      values.has(index) ? withDefault(inner, values.get(index) ?? null) : inner,
+    );
+    return { ...step, subworkflow: { ...step.subworkflow, steps } };
+  }
+  const state = structuredClone(step.state);
+  for (const [path, value] of defaults) if (!isDataDefault(value)) setValue(state, path, value);
+  return { ...step, state };
+}
+
+/** Sets a parameter in a nested state. If the state lacks its group, the value is stored under its whole path. */
+export function setValue(state: JsonObject, path: string, value: JsonValue): void {
+  const names = path.split('|');
+  const last = names.pop() as string;
+  const own = (group: JsonValue | undefined, name: string) =>
+    isObject(group) && Object.hasOwn(group, name) ? group[name] : undefined;
+  const group = names.reduce<JsonValue | undefined>((outer, name) => {
+    const cut = name.lastIndexOf('_');
+    const instances = own(outer, name.slice(0, cut));
+    return own(outer, name) ?? (Array.isArray(instances) ? instances[Number(name.slice(cut + 1))] : undefined);
+  }, state);
+  if (!isObject(group)) state[path] = value;
+  else if (last !== '__proto__') group[last] = value;
+}
