@@ -1,5 +1,9 @@
 /** Exports that only programs written against earlier releases use. No source file imports this one. */
 
+import { levelsAround, type PartOf, partTaken } from './workflows/invocations/parts.js';
+import { connectionsOf, type Invocation } from './workflows/invocations/progress.js';
+import { parameterFinder } from './workflows/step-parameters.js';
+import type { ToolParameter } from './toolbox/tool.js';
 import { type Content, type ContentFile, mainFile } from '../protocol/account/entries.js';
 import type { Draft } from '../protocol/account/entry.js';
 import type { AccountView, HistoryRecord } from '../protocol/account/records.js';
@@ -89,4 +93,20 @@ export function shallow(value: unknown, what = 'The JSON of the request'): unkno
 export function historyMembers(...given: Parameters<typeof historyMemberSteps>): StoreMember[] {
   const steps = historyMemberSteps(...given);
   for (let next = steps.next(); ; next = steps.next()) if (next.done) return next.value;
+}
+
+export function partsFor(invocation: Invocation, step: number): PartOf {
+  const levels = levelsAround(invocation);
+  const sources = connectionsOf(invocation.definition, step);
+  return (path, parameter, id) => {
+    const type = invocation.view.get('collection', id)?.collectionType;
+    const around = Math.max(0, ...(sources.get(path) ?? []).map((from) => levels[from.step] ?? 0));
+    return type === undefined ? undefined : partTaken(parameter, type, around);
+  };
+}
+
+
+/** The first parameter at a path, in any case of a conditional. */
+export function parameterAt(inputs: readonly ToolParameter[], path: string): ToolParameter | undefined {
+  return parameterFinder(inputs)(path)[0];
 }

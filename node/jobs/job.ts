@@ -5,6 +5,7 @@
  * new → waiting (inputs not ready) → queued → running → ok | error | deleted | failed | stopped
  *                                  ↘ paused (an input failed)
  */
+import type { EmptyList } from '../toolbox/tool.js';
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../protocol/account/entry.js';
 import type { JobStateSource } from '../data/datasets/job-state.js';
@@ -112,6 +113,7 @@ export interface ImplicitCollection {
   hidden: boolean;
   /** One for each submission, in order; undefined where the job has no such output. */
   identifiers: (string[] | undefined)[];
+  emptyLists?: EmptyList[];
   tags?: string[];
 }
 

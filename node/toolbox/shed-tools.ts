@@ -68,8 +68,8 @@ export function byShortId(versions: ReadonlyMap<string, LoadedTool[]>): Map<stri
 
 /**
  * The tools that an id may mean, the best first. An address means that repository's tool, then the same repository's in
- * another Tool Shed, then a wrapper of that id from a folder; never a tool of another owner. A short id means a wrapper
- * from a folder, and then one from a Tool Shed.
+ * another Tool Shed, then a wrapper of that id from a folder; never a bundled tool or one of another owner. A short id
+ * means a wrapper from a folder, and then one from a Tool Shed.
  */
 export function meantBy(
   id: string,
@@ -81,7 +81,7 @@ export function meantBy(
   const [, owner, name, short] = /^[^/]+\/repos\/([^/]+)\/([^/]+)\/([^/]+)$/.exec(lineage) ?? [];
   if (short === undefined) return [...own, ...(ofSheds.get(id) ?? [])];
   const mirrored = ofSheds.get(short)?.filter(({ repository: one }) => one?.owner === owner && one?.name === name);
-  return [...own, ...(mirrored ?? []), ...(versions.get(short) ?? [])];
+  return [...own, ...(mirrored ?? []), ...(versions.get(short) ?? []).filter(({ bundled }) => !bundled)];
 }
 
 /** What all versions of a tool have in common. */

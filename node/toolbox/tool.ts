@@ -4,6 +4,7 @@
  * and without access to files.
  */
 
+import type { Effort } from './cheetah/pattern.js';
 import type { Content } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../protocol/account/records.js';
@@ -182,6 +183,8 @@ export interface Tool {
   dataManager?: DataManager;
   /** Only a tool from a Tool Shed has it, and its id is then its whole address there. `shed` is a host. */
   repository?: { shed: string; owner: string; name: string; revision: string };
+  /** Set for the tools that come with this product. */
+  bundled?: true;
   /** Written by somebody whom the node does not trust: its processes run confined (jobs/run-spec.ts), or it is refused. */
   confine?: 'sandbox';
   /** The wrapper's text, for GET /api/tools/{id}/raw_tool_source. */
@@ -233,6 +236,8 @@ export interface ToolContext {
   ownBuilds?(): { key: string; name: string }[];
   /** The file with the lengths of the chromosomes of one. */
   ownLengths?(build: string): string | undefined;
+  /** In a workflow, a failed or deleted input pauses its own job, and the jobs of the other elements run. */
+  pausesOnFailedInputs?: boolean;
   /** Whose job it is. */
   user?: { id: string; email: string; name: string };
   historyId: string;
@@ -268,8 +273,23 @@ export interface MapOver {
   collectionType: string;
   /** For each job the identifiers from the outermost list to its own. */
   identifiers: string[][];
+  emptyLists?: EmptyList[];
   /** With the shape that the outputs would have by it alone, where it goes along with the others. */
   over: { path: string; id: string; shape?: { collectionType: string; identifiers: string[][] } }[];
+}
+
+/** A workflow expands each job of a step separately. */
+export interface ExpandOptions {
+  /** The budget for patterns and expressions, shared by several calls. */
+  effort?: Effort;
+  /** Returns the job beside its errors, with null for each invalid value. */
+  keepsInvalid?: boolean;
+}
+
+/** An inner list without elements. It makes no job, but keeps its place in the outputs: before the job `before`. */
+export interface EmptyList {
+  identifiers: string[];
+  before: number;
 }
 
 export interface Expansion {
@@ -384,7 +404,7 @@ export interface Toolbox {
   problems(): ToolProblem[];
   reload(): Promise<void>;
   /** Galaxy's legacy (`queries_0|input2`) and structured forms, batch and `{values: [...]}` included. */
-  expand(tool: Tool, inputs: JsonObject, context: ToolContext): Expansion;
+  expand(tool: Tool, inputs: JsonObject, context: ToolContext, options?: ExpandOptions): Expansion;
   outputPlan(tool: Tool, job: ExpandedJob, context: ToolContext): OutputPlan;
   /** The datasets of `outputPlan`. */
   plan(tool: Tool, job: ExpandedJob, context: ToolContext): PlannedOutput[];

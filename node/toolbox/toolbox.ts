@@ -163,7 +163,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       }
     },
     tests: (tool) => loaded(tool).tests,
-    expand: (tool, inputs, context) => expand(loaded(tool).inputs, inputs, context, converterFor),
+    expand: (tool, inputs, context, more) => expand(loaded(tool).inputs, inputs, context, converterFor, more),
     outputPlan,
     plan: (...job) => outputPlan(...job).outputs,
     planCollections: (...job) => outputPlan(...job).collections,
@@ -266,6 +266,7 @@ async function loadStock(
         if (verdict.kind === 'problem') note(verdict.problem);
         if (verdict.kind !== 'tool') continue;
         const tool = toolFrom(verdict.head, sources, bodies);
+        if (folder === BUNDLED_TOOLS) tool.bundled = true;
         try {
           if (tool.managesData) tool.dataManager = dataManagerOf(tool.managesData, boundary);
           if (repository) Object.assign(tool, fromRepository(tool, repository));

@@ -1,6 +1,6 @@
 /** What must hold of a workflow before it is kept, whichever format it came in. Who breaks it is told the step's name. */
 import { INPUT_LIMITS } from '../../protocol/runtime/input/limits.js';
-import type { WorkflowDefinition, WorkflowStep } from './definition.js';
+import { ORDER_ONLY, type WorkflowDefinition, type WorkflowStep } from './definition.js';
 import { workflowErrors } from './errors.js';
 
 /** In one workflow with all that are nested in it. */
@@ -69,7 +69,7 @@ export function checkSteps(steps: readonly WorkflowStep[]): void {
     for (const { input, from } of step.connections) {
       const source = steps[from.step];
       const given = outputs[from.step];
-      if (given === undefined || given.has(from.output)) continue;
+      if (given === undefined || given.has(from.output) || from.output === ORDER_ONLY) continue;
       const name = nameOfStep(from.step, source);
       throw badStep(
         index,

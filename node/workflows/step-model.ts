@@ -2,6 +2,8 @@
  * A step as Galaxy's editor shows it: what it is called here, its form, and what can be connected. What the toolbox knows
  * stands above what the file said, and where the toolbox has nothing the step is kept as it came, with an error.
  */
+import { standIn } from './stand-ins.js';
+import { parameterFinder, unplacedValues } from './step-parameters.js';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';
@@ -122,9 +124,9 @@ export function toolOfStep(
   if (own) return { tool: own };
   const wanted = named.version || toolAddress(named.id)?.version;
   const exact = wanted ? toolbox.tool(named.id, wanted) : toolbox.tool(named.id);
-  if (exact) return { tool: exact };
-  const tool = toolbox.tool(named.id);
-  if (tool === undefined) return { tool };
+  const installed = exact ?? toolbox.tool(named.id);
+  const tool = standIn(named, installed, toolbox) ?? installed;
+  if (tool === undefined || !wanted || tool === exact || tool.version === wanted) return { tool };
   const change = `${shortToolId(named.id)}: version ${tool.version} is used, because version ${wanted} is not installed here.`;
   return { tool, change };
 }
@@ -139,7 +141,11 @@ function toolModel(step: Described, deps: StepModelDeps): StepModel {
   const connected = new Set(step.connections.map(({ input }) => input));
   const { form, state, inputs } = toolStepForm(deps.toolbox, tool, deps.context, step.state, connected);
   const outputs = toolOutputs(tool, state, deps);
-  return { name: tool.name, tool, state, form, inputs, outputs, errors: undefined, changes: change ? [change] : [] };
+  // Saving from the editor drops the values that this version lacks, so the user must hear of them first.
+  const lost = change ? unplacedValues(step.state, parameterFinder(tool.inputs, step.state)) : [];
+  const warning = lost.length > 0 ? ` It has no parameter for the stored values ${lost.slice(0, 100).join(', ')}.` : '';
+  const changes = change ? [change + warning] : [];
+  return { name: tool.name, tool, state, form, inputs, outputs, errors: undefined, changes };
 }
 
 /** Those that the parameters leave, as far as it can be said without data. */

@@ -2,6 +2,7 @@
  * Versions of a workflow in its owner's log: Galaxy's `.ga`, compressed, in parts, because an entry is short. A version is
  * never changed, so what was read of one is kept as long as its record is.
  */
+import { markStandIns, standInPositions } from './stand-ins.js';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { Draft } from '../../protocol/account/entry.js';
 import { WORKFLOW_UUIDS_MAX } from '../../protocol/account/kinds/workflow.js';
@@ -28,6 +29,7 @@ export function definitionOf(view: AccountView, version: string): WorkflowDefini
   if (known) return known;
   const bytes = gunzipSync(Buffer.from(parts.join(''), 'base64'), { maxOutputLength: WORKFLOW_BYTES_MAX });
   const definition = readGa(JSON.parse(bytes.toString('utf8')));
+  markStandIns(definition, record.standIns);
   read.set(parts, definition);
   return definition;
 }
@@ -71,6 +73,7 @@ export function newestVersions(view: AccountView): ReadonlyMap<string, string> {
 export function draftsOfVersion(
   { id, workflow, createdAt }: { id: string; workflow: string; createdAt: number },
   definition: WorkflowDefinition,
+  previous?: WorkflowDefinition,
 ): Draft[] {
   const json = Buffer.from(JSON.stringify(writeGa(definition)), 'utf8');
   if (json.length > WORKFLOW_BYTES_MAX) {
@@ -95,6 +98,7 @@ export function draftsOfVersion(
         createdAt,
         steps: definition.steps.length,
         parts: parts.length,
+        standIns: standInPositions(definition, previous),
         ...(isNamed ? { uuids } : {}),
       },
     },

@@ -178,6 +178,8 @@ export class Workflows {
       const { record, versions } = this.get(now, id);
       const revised = definition ?? renamed(now, { record, versions }, change.name);
       if (revised && versions.length >= VERSIONS_MAX) throw workflowErrors('too-many', { max: VERSIONS_MAX });
+      const last = versions.at(-1);
+      const previous = revised && last && last.standIns?.length !== 0 ? definitionOf(now, last.id) : undefined;
       const { published, importable, slug, ...rest } = change;
       const said = Object.entries(rest).filter(([, value]) => value !== undefined);
       const fields: JsonObject = {
@@ -186,7 +188,7 @@ export class Workflows {
       };
       return [
         ...(Object.keys(fields).length > 0 ? [{ type: 'workflow.updated', payload: { ...fields, id } }] : []),
-        ...(revised ? draftsOfVersion(version, revised) : []),
+        ...(revised ? draftsOfVersion(version, revised, previous) : []),
       ];
     });
     return this.get(view, id);

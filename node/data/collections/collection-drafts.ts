@@ -27,6 +27,13 @@ export interface Member extends Item {
   identifiers: readonly string[];
 }
 
+const EMPTY_LIST = 'empty list';
+
+/** The member for an inner list without elements. */
+export function emptyList({ identifiers }: Pick<Member, 'identifiers'>): Member {
+  return { identifiers, kind: 'collection', id: EMPTY_LIST };
+}
+
 /** What a collection and those in it have in common, but for their own part of the type. */
 export interface LevelBase {
   history: string;
@@ -97,6 +104,10 @@ export function levelFrom(members: readonly Member[]): Level {
   const items = new Map<string, Item>();
   for (const { identifiers, kind, id } of members) {
     const [identifier = '', ...rest] = identifiers;
+    if (rest.length === 0 && id === EMPTY_LIST) {
+      lists.set(identifier, []);
+      continue;
+    }
     if (rest.length === 0) {
       items.set(identifier, { kind, id });
       continue;

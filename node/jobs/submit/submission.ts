@@ -6,6 +6,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import {
   creationDrafts,
+  emptyList,
   innerCollectionId,
   levelDrafts,
   levelFrom,
@@ -169,7 +170,7 @@ export function planImplicit(
     const id = first?.output(`implicit/${output}`) ?? '';
     ids[output] = id;
     const place = { id, history, hid: hid + index, createdAt: now };
-    const members = identifiers.flatMap((names, number): Member[] => {
+    const ofJobs = identifiers.map((names, number): Member[] => {
       const job = jobs[number];
       if (names === undefined || job === undefined) return [];
       const parent = names.slice(0, -1).reduce(innerCollectionId, id);
@@ -178,6 +179,8 @@ export function planImplicit(
       const member = isCollection ? job.output(`collection/${output}`) : job.output(output);
       return [{ identifiers: names, id: member, kind: isCollection ? 'collection' : 'dataset' }];
     });
+    const empty = implicit[index]?.emptyLists ?? [];
+    const members = [...ofJobs, []].flatMap((made, number) => [...empty.filter(({ before }) => before === number).map(emptyList), ...made]);
     const collection = { name: output, label, collectionType, hidden, discovered: false, isImplicit: true };
     drafts.push(...collectionDrafts({ ...collection, ...tagged(tags, own) }, place, members, undefined));
   }

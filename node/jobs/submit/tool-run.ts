@@ -131,13 +131,14 @@ function implicitOf(
     const job = jobs[index];
     let labels: ReadonlyMap<string, string> | undefined;
     for (const { name, hidden, inner } of items) {
-      const { collectionType, identifiers } = shapeOf(tool, name, mapOver);
+      const { collectionType, identifiers, emptyLists } = shapeOf(tool, name, mapOver);
       const type = collectionType + inner;
       let one = found.get(name);
       if (one === undefined) {
         labels ??= job ? labelsOver(toolbox, tool, job, mapOver.over, context) : new Map();
         const label = labels.get(name) ?? name;
         one = { output: name, label, collectionType: type, hidden, identifiers: submissions.map(() => undefined) };
+        if (emptyLists) one.emptyLists = emptyLists;
         found.set(name, one);
       }
       one.identifiers[index] = identifiers[index];
@@ -151,7 +152,7 @@ function shapeOf(
   tool: Tool,
   output: string,
   mapOver: MapOver,
-): { collectionType: string; identifiers: readonly string[][] } {
+): Omit<MapOver, 'over'> {
   const source = (tool.outputs ?? []).find(({ name }) => name === output)?.defaultIdentifierSource;
   if (source === undefined) return mapOver;
   const wanted = source.replaceAll('.', '|');

@@ -5,7 +5,7 @@
  */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedParameter } from '../loaded.js';
-import type { MapOver, ToolContext, ToolElement } from '../tool.js';
+import type { EmptyList, MapOver, ToolCollection, ToolContext, ToolElement, ToolParameter } from '../tool.js';
 import { batchOf, type Reference, readReferences, referenceState } from './data-reference.js';
 import { collectionOf } from './scope.js';
 
@@ -19,7 +19,7 @@ export interface Axis {
   values: JsonValue[];
   linked: boolean;
   /** When the values are the places of one collection. */
-  shape?: { id: string; collectionType: string; identifiers: string[][] };
+  shape?: { id: string } & Places['shape'];
 }
 
 export type Combined =
@@ -72,21 +72,17 @@ function mapped(
 ): Axis | undefined {
   const collection = collectionOf(reference, context);
   if (!collection) return undefined;
-  const part = partTaken(parameter, collection.collectionType, reference.mapOver, batch);
-  if (part === undefined) return undefined;
-  const depth = ranks(collection.collectionType) - ranks(part);
-  if (depth <= 0) return undefined;
-  const places = placesAt(collection.tree ?? collection.elements, depth, []);
-  return {
-    path,
-    values: places.map(({ element, identifiers }) => partState(element, identifiers.at(-1) ?? '')),
-    linked: true,
-    shape: {
-      id: collection.id,
-      collectionType: collection.collectionType.split(':').slice(0, depth).join(':'),
-      identifiers: places.map(({ identifiers }) => identifiers),
-    },
-  };
+  const levels = mappedLevels(parameter, collection.collectionType, reference.mapOver, batch);
+  if (levels === 0) return undefined;
+  const { places, shape } = placesOf(collection, levels);
+  const values = places.map(({ element }) => partState(element, element.identifier));
+  return { path, values, linked: true, shape: { id: collection.id, ...shape } };
+}
+
+/** The number of outer levels of a collection type to map over. `wanted` is the type that one job is to get. */
+export function mappedLevels(parameter: ToolParameter, type: string, wanted?: string, batch = false): number {
+  const part = partTaken(parameter, type, wanted, batch);
+  return part === undefined ? 0 : Math.max(0, ranks(type) - ranks(part));
 }
 
 function ranks(type: string): number {
@@ -95,7 +91,7 @@ function ranks(type: string): number {
 
 /** The kind of collection that a job gets of this one; '' for a dataset, undefined for all of it. */
 function partTaken(
-  parameter: LoadedParameter,
+  parameter: ToolParameter,
   type: string,
   wanted: string | undefined,
   batch: boolean,
@@ -113,17 +109,32 @@ function partTaken(
   return type.includes(':') ? type.slice(type.lastIndexOf(':') + 1) : '';
 }
 
-interface Place {
-  element: ToolElement;
-  identifiers: string[];
+export interface Places {
+  /** `positions` count from the outermost list to the element's own. */
+  places: { element: ToolElement; positions: number[] }[];
+  shape: Omit<MapOver, 'over'>;
 }
 
-function placesAt(elements: readonly ToolElement[], depth: number, above: readonly string[]): Place[] {
-  return elements.flatMap((element) => {
-    const identifiers = [...above, element.identifier];
-    if (depth === 1 || 'dataset' in element) return [{ element, identifiers }];
-    return placesAt(element.elements, depth - 1, identifiers);
-  });
+/** The elements at a depth of a collection, and the shape of a collection with one output for each. */
+export function placesOf(collection: ToolCollection, levels: number): Places {
+  const places: Places['places'] = [];
+  const identifiers: string[][] = [];
+  const emptyLists: EmptyList[] = [];
+  const visit = (elements: readonly ToolElement[], names: string[], above: number[]) => {
+    if (elements.length === 0 && names.length > 0) emptyLists.push({ identifiers: names, before: places.length });
+    for (const [position, element] of elements.entries()) {
+      const positions = [...above, position];
+      if (positions.length < levels && 'elements' in element) {
+        visit(element.elements, [...names, element.identifier], positions);
+        continue;
+      }
+      places.push({ element, positions });
+      identifiers.push([...names, element.identifier]);
+    }
+  };
+  visit(collection.tree ?? collection.elements, [], []);
+  const collectionType = collection.collectionType.split(':').slice(0, levels).join(':');
+  return { places, shape: { collectionType, identifiers, ...(emptyLists.length > 0 ? { emptyLists } : {}) } };
 }
 
 function partState(element: ToolElement, elementIdentifier: string): JsonValue {
@@ -183,6 +194,7 @@ function shapeOf(axes: readonly Axis[], linked: readonly Axis[], free: readonly 
   return {
     collectionType: shapes.map(({ collectionType }) => collectionType).join(':'),
     identifiers,
+    ...(shapes.length === 1 && shapes[0]?.emptyLists ? { emptyLists: shapes[0].emptyLists } : {}),
     over: axes.flatMap(({ path, shape, linked: isLinked }) => {
       if (!shape) return [];
       return [{ path, id: shape.id, ...(isLinked && free.length === 0 ? { shape } : {}) }];

@@ -7,7 +7,7 @@ import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Effort } from '../cheetah/pattern.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedParameter } from '../loaded.js';
-import type { ExpandedJob, Expansion, ToolContext } from '../tool.js';
+import type { ExpandedJob, ExpandOptions, Expansion, ToolContext } from '../tool.js';
 import { isObject, parseJson, type Reference, readReferences, referenceState } from './data-reference.js';
 import { type FoundDataset, wrongWith } from './dataset-check.js';
 import { optionSource } from './dynamic-options.js';
@@ -107,9 +107,10 @@ export function expand(
   inputs: JsonObject,
   context: ToolContext,
   converterFor: FindConverter = NO_CONVERTERS,
+  { effort = requestEffort(), keepsInvalid = false }: ExpandOptions = {},
 ): Expansion {
   const given = givenOf(inputs);
-  const asked: Asked = { context, effort: requestEffort(), converterFor };
+  const asked: Asked = { context, effort, converterFor };
   const axes: Axis[] = [];
   const first = new Resolver(asked, (path, parameter, raw) => {
     const axis = axisOf(path, parameter, raw, context);
@@ -124,7 +125,9 @@ export function expand(
     if (shape) delete first.errors[path];
     else first.errors[path] = 'Nothing was chosen to run over.';
   }
-  if (Object.keys(first.errors).length > 0) return { jobs: [], errors: first.errors };
+  if (Object.keys(first.errors).length > 0) {
+    return { jobs: keepsInvalid ? [{ state, inputs: first.inputs }] : [], errors: first.errors };
+  }
   if (axes.length === 0) return { jobs: [{ state, inputs: first.inputs }], errors: {} };
   const combined = combine(axes);
   if ('wrong' in combined) return { jobs: [], errors: { [combined.path]: combined.wrong } };

@@ -2,11 +2,25 @@
  * What a step does with the outputs of its jobs: named, tagged, hidden, given another type. All of it is known before the
  * job runs, so it goes into the submission and is there from the start. Pure.
  */
+import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { tagText } from '../../data/datasets/tag-text.js';
 import type { ImplicitCollection, Submission } from '../../jobs/job.js';
 import { nameTags } from '../../jobs/submit/name-tags.js';
-import type { PostJobAction } from '../definition.js';
+import type { PostJobAction, WorkflowStep } from '../definition.js';
+
+/** The actions that a step may have. Galaxy accepts the last two, and does nothing for them. */
+export const ACTION_TYPES: ReadonlySet<string> = new Set(['RenameDatasetAction','HideDatasetAction','ChangeDatatypeAction','TagDatasetAction','RemoveTagDatasetAction','ColumnSetAction','EmailAction','DeleteIntermediatesAction','ValidateOutputsAction','DeleteDatasetAction','SetMetadataAction']);
+
+/** The actions of a step, followed by those that the request adds for this invocation alone. */
+export function actionsOf(step: Pick<WorkflowStep, 'actions'>, requested: JsonObject = {}): PostJobAction[] {
+  const given = requested.__POST_JOB_ACTIONS__ ?? {};
+  const added = (typeof given === 'object' ? Object.values(given) : [given]).map((one): PostJobAction => {
+    const { action_type: type, output_name: output, action_arguments: values } = isObject(one) ? one : ({} as JsonObject);
+    return { type: String(type), output: String(output ?? ''), arguments: isObject(values) ? values : {} };
+  });
+  return [...step.actions, ...added];
+}
 
 export interface NamesFor {
   /** For `${name}`. */
@@ -22,6 +36,7 @@ interface Output {
   tags?: string[];
   extension?: string;
   metadata?: JsonObject;
+  element?: { collection: string } | undefined;
 }
 
 interface Planned {
@@ -76,7 +91,8 @@ function withOwnTags({ submissions, implicit }: Planned): Planned {
 }
 
 function act<T extends Output>(output: T, action: PostJobAction, names: NamesFor): T {
-  if (action.output !== '' && action.output !== output.name) return output;
+  const isInherited = action.type === 'ChangeDatatypeAction' && action.output === output.element?.collection;
+  if (action.output !== '' && action.output !== output.name && !isInherited) return output;
   const given = action.arguments;
   switch (action.type) {
     case 'RenameDatasetAction': {
@@ -86,7 +102,7 @@ function act<T extends Output>(output: T, action: PostJobAction, names: NamesFor
     case 'HideDatasetAction':
       return { ...output, hidden: true };
     case 'ChangeDatatypeAction':
-      return typeof given.newtype === 'string' ? { ...output, extension: given.newtype } : output;
+      return typeof given.newtype === 'string' && given.newtype !== '' ? { ...output, extension: given.newtype } : output;
     case 'TagDatasetAction':
       return { ...output, tags: [...new Set([...(output.tags ?? []), ...tagsIn(given, names)])] };
     case 'RemoveTagDatasetAction': {
@@ -107,7 +123,7 @@ function tagsIn(given: JsonObject, { replacements }: NamesFor): string[] {
 
 function columnsIn(given: JsonObject): JsonObject {
   const columns = Object.entries(given).flatMap(([name, value]) => {
-    const number = Number(value);
+    const number = Number(String(value).replace(/^c/, ''));
     return /Col$/.test(name) && Number.isInteger(number) && number > 0 ? [[name, number]] : [];
   });
   return Object.fromEntries(columns) as JsonObject;

@@ -1,10 +1,14 @@
 /** What can be done with a step now. Pure: the log's view in, a word with its reason out. */
 
+import { inputDatasets } from '../../jobs/dispatch/readiness.js';
+import { operationOf } from '../../jobs/collection-ops/operations.js';
+import { type Connection, ORDER_ONLY } from '../definition.js';
+import { VALUE_TYPE } from './known-ends.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { InvocationInput } from '../../../protocol/account/records.js';
+import type { AccountView, DatasetRecord, InvocationInput } from '../../../protocol/account/records.js';
 import { contentOf } from '../../../protocol/account/records.js';
 import { datasetsIn, jobsMaking, populationOf } from '../../data/collections/places.js';
-import { connectionsOf, type Invocation, innerOf, jobsOf, type Message, outputOf } from './progress.js';
+import { connectionsOf, type Invocation, innerOf, jobsOf, jobsWithin, type Message, outputOf } from './progress.js';
 
 /** By the path of the parameter. */
 export type Connected = Map<string, InvocationInput[]>;
@@ -29,7 +33,11 @@ export function nextOf(invocation: Invocation, step: number, takesValue: (path: 
       break;
     case 'subworkflow': {
       const ended = innerOf(invocation, step)?.record.ended;
-      if (ended?.state === 'scheduled') return { is: 'done' };
+      if (ended?.state === 'scheduled') {
+        const [missing] = missingOutputs(innerOf(invocation, step) as Invocation);
+        if (missing === undefined) return { is: 'done' };
+        return { is: 'failed', message: { ...missing, reason: 'output_not_found', dependent_workflow_step_id: step } };
+      }
       if (ended) return { is: ended.state, message: within(step, ended.messages?.[0]) };
       if (innerOf(invocation, step) !== undefined) return { is: 'waiting', jobs: [] };
       break;
@@ -51,11 +59,15 @@ export function nextOf(invocation: Invocation, step: number, takesValue: (path: 
   for (const [path, sources] of connectionsOf(definition, step)) {
     const values: InvocationInput[] = [];
     for (const { step: source, output } of sources) {
-      const given = outputOf(invocation, source, output);
-      if (given.is === 'missing') {
-        const message = { reason: 'output_not_found', output_name: output, workflow_step_id: step };
-        return { is: 'failed', message: { ...message, dependent_workflow_step_id: source } };
+      if (path === ORDER_ONLY) {
+        const awaited = endOf(invocation, step, source);
+        if (awaited?.is === 'failed') return awaited;
+        isOpen ||= awaited === undefined;
+        jobs.push(...(awaited?.jobs ?? []));
+        continue;
       }
+      const given = outputOf(invocation, source, output);
+      if (given.is === 'missing') return { is: 'failed', message: outputNotFound(step, { step: source, output }) };
       if (given.is === 'open') {
         isOpen = true;
         continue;
@@ -65,40 +77,96 @@ export function nextOf(invocation: Invocation, step: number, takesValue: (path: 
       if (known.is === 'failed') return known;
       jobs.push(...known.jobs);
     }
-    connected.set(path, values);
+    if (path !== ORDER_ONLY) connected.set(path, values);
   }
   if (isOpen || jobs.length > 0) return { is: 'waiting', jobs };
   return found.type === 'pause' ? { is: 'review' } : { is: 'ready', connected };
 }
 
 /** What ended a workflow within this one; its steps are named from the outermost to its own. */
-function within(step: number, message: JsonObject = { reason: 'user_request' }): Message {
+export function within(step: number, message: JsonObject = { reason: 'user_request' }): Message {
   const path = Array.isArray(message.workflow_step_index_path) ? message.workflow_step_index_path : [];
   return { ...message, reason: String(message.reason), workflow_step_index_path: [step, ...path] };
 }
 
-/** Whether enough is known of an input to decide on jobs: what is in a collection, and what a value is. */
+export function outputNotFound(step: number, from: Connection['from']): Message {
+  const steps = { workflow_step_id: step, dependent_workflow_step_id: from.step };
+  return { reason: 'output_not_found', output_name: from.output, ...steps };
+}
+
+/** Galaxy's warning for each marked output of the workflow that its step did not make. */
+export function missingOutputs(invocation: Invocation): Message[] {
+  return invocation.definition.steps.flatMap(({ outputs }, step) =>
+    outputs
+      .filter(({ output }) => outputOf(invocation, step, output).is === 'missing')
+      .map(({ output }) => ({ reason: 'workflow_output_not_found', workflow_step_id: step, output_name: output })),
+  );
+}
+
+/** `jobs`: the step is looked at again when one of these ends. None means that it need not wait. */
+type Awaited = { is: 'failed'; message: Message } | { is: 'known'; jobs: string[] };
+
+/** Waits for all jobs of the step `source` to succeed. Undefined while that step is not scheduled. */
+function endOf(invocation: Invocation, step: number, source: number): Awaited | undefined {
+  const { view, record, definition } = invocation;
+  const inner = innerOf(invocation, source);
+  const type = definition.steps[source]?.type;
+  if ((type === 'subworkflow' && !inner?.record.ended) || (type === 'pause' && !record.reviews[source])) return undefined;
+  const jobs = type === 'tool' ? jobsOf(invocation, source) : inner ? jobsWithin(inner) : [];
+  if (jobs === undefined) return undefined;
+  const failed = jobs.find(cannotSucceed(view));
+  if (failed === undefined) return { is: 'known', jobs: jobs.filter((id) => !view.get('job', id)?.outcome).slice(-1) };
+  const steps = { workflow_step_id: step, dependent_workflow_step_id: source };
+  return { is: 'failed', message: { reason: 'job_failed', job_id: failed, ...steps } };
+}
+
+/** Whether enough is known of an input to plan jobs: the elements of a collection, a value, a datatype. */
 function inputOf(
   { view }: Invocation,
   value: InvocationInput,
   { step, source, isRead }: { step: number; source: number; isRead: boolean },
-): { is: 'failed'; message: Message } | { is: 'known'; jobs: string[] } {
-  const places = { workflow_step_id: step, dependent_workflow_step_id: source };
-  if (value.kind === 'collection') {
-    const record = view.get('collection', value.id);
-    const population = record && populationOf(view, record);
-    if (record === undefined || population === undefined) return { is: 'known', jobs: [] };
-    if (population.is === 'ok') {
-      const open = isRead ? [...datasetsIn(view, record)].filter((one) => contentOf(view, one) === undefined) : [];
-      return { is: 'known', jobs: open.flatMap(({ job }) => job ?? []) };
-    }
-    if (population.is === 'new') return { is: 'known', jobs: [...jobsMaking(view, record)] };
-    return { is: 'failed', message: { reason: 'collection_failed', hdca_id: value.id, ...places } };
+): Awaited {
+  if (value.kind === 'value') return { is: 'known', jobs: [] };
+  const steps = { workflow_step_id: step, dependent_workflow_step_id: source };
+  const collection = view.get('collection', value.id);
+  const population = collection && populationOf(view, collection);
+  if (collection && population?.is === 'new') return { is: 'known', jobs: [...jobsMaking(view, collection)] };
+  if (population?.is === 'failed') {
+    return { is: 'failed', message: { reason: 'collection_failed', hdca_id: value.id, ...steps } };
   }
-  if (value.kind === 'value' || !isRead) return { is: 'known', jobs: [] };
-  const record = view.get('dataset', value.id);
-  const content = record && contentOf(view, record);
-  if (record?.job !== undefined && content === undefined) return { is: 'known', jobs: [record.job] };
-  if (content?.state === 'ok' || content?.state === 'empty') return { is: 'known', jobs: [] };
-  return { is: 'failed', message: { reason: 'dataset_failed', hda_id: value.id, ...places } };
+  const isHopeless = cannotSucceed(view);
+  let awaited: string[] = [];
+  for (const dataset of collection ? datasetsIn(view, collection) : [view.get('dataset', value.id)]) {
+    if (dataset === undefined || !(isRead || isProvisional(view, dataset))) continue;
+    const state = contentOf(view, dataset)?.state;
+    // One job is enough to wait for: all must end, and the scheduler looks again after any failure.
+    if (state === undefined && dataset.job !== undefined && !isHopeless(dataset.job)) awaited = [dataset.job];
+    else if (isRead && state !== 'ok' && state !== 'empty') {
+      return { is: 'failed', message: { reason: 'dataset_failed', hda_id: dataset.id, ...steps } };
+    }
+  }
+  return { is: 'known', jobs: awaited };
+}
+
+/** True if the job that makes the dataset decides its datatype, name or tags, which the next step's outputs inherit. */
+function isProvisional(view: AccountView, { extension, job }: DatasetRecord): boolean {
+  return [VALUE_TYPE, 'data'].includes(extension) || operationOf(view.get('job', job ?? '')?.tool ?? '') !== undefined;
+}
+
+/** Returns a test for jobs that have failed, or are paused because an input has failed. */
+function cannotSucceed(view: AccountView): (job: string) => boolean {
+  const known = new Map<string, boolean>();
+  const isFailed = (dataset: DatasetRecord) => {
+    const state = contentOf(view, dataset)?.state;
+    return state === undefined ? test(dataset.job ?? '') : state === 'error' || state === 'discarded';
+  };
+  const test = (id: string): boolean => {
+    const job = view.get('job', id);
+    if (job?.outcome) return job.outcome.state !== 'ok' && job.outcome.state !== 'skipped';
+    // An operation may exist to filter out failed datasets.
+    if (job === undefined || operationOf(job.tool)) return false;
+    if (!known.has(id)) known.set(id, inputDatasets(view, job).some(({ dataset }) => dataset && isFailed(dataset)));
+    return known.get(id) === true;
+  };
+  return test;
 }

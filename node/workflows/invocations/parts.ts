@@ -3,23 +3,14 @@
  * datasets are taken list by list, so that of a list of lists each inner one is taken together. And a subworkflow that gets
  * more than its input takes is run for each part of it: no step within puts together what belongs to different runs. Pure.
  */
+import { asList } from '../../toolbox/parameters/collection-type.js';
 import { SINGLE } from '../../toolbox/parameters/map-over.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
 import type { WorkflowStep } from '../definition.js';
-import { connectionsOf, type Invocation } from './progress.js';
+import type { Invocation } from './progress.js';
 
 /** The kind of collection; undefined: what the parameter takes anyway. */
 export type PartOf = (path: string, parameter: ToolParameter, collection: string) => string | undefined;
-
-export function partsFor(invocation: Invocation, step: number): PartOf {
-  const levels = levelsAround(invocation);
-  const sources = connectionsOf(invocation.definition, step);
-  return (path, parameter, id) => {
-    const type = invocation.view.get('collection', id)?.collectionType;
-    const around = Math.max(0, ...(sources.get(path) ?? []).map((from) => levels[from.step] ?? 0));
-    return type === undefined ? undefined : partTaken(parameter, type, around);
-  };
-}
 
 /** `around`: how many of the collection's levels tell runs of the subworkflow apart. */
 export function partTaken(
@@ -39,23 +30,24 @@ export function partTaken(
 }
 
 /** How many levels of what each step gives tell runs of the subworkflow apart. */
-function levelsAround({ view, record, definition }: Invocation): number[] {
+export function levelsAround({ view, record, definition }: Invocation): number[] {
   if (record.parent === undefined) return [];
   const levels: number[] = [];
   for (const [index, step] of definition.steps.entries()) {
     const given = record.inputs[index];
     const type = given?.kind === 'collection' ? view.get('collection', given.id)?.collectionType : undefined;
     const before = step.connections.map(({ from }) => levels[from.step] ?? 0);
-    levels.push(type === undefined ? Math.max(0, ...before) : beyond(step, type));
+    levels.push(type === undefined ? (record.steps[index]?.runLevels ?? Math.max(0, ...before)) : beyond(step, type));
   }
   return levels;
 }
 
 /** How many more levels a collection has than the input takes. */
-function beyond({ type: kind, state }: WorkflowStep, type: string): number {
+export function beyond({ type: kind, state }: WorkflowStep, type: string): number {
   const levels = type.split(':').length;
-  if (kind === 'data_input') return levels;
+  if (kind !== 'data_collection_input') return levels;
+  const listed = asList(type);
   const taken = String(state.collection_type || 'list').split(',');
-  const fitting = taken.map((one) => one.trim()).filter((one) => type === one || type.endsWith(`:${one}`));
+  const fitting = taken.map((one) => asList(one.trim())).filter((one) => listed === one || listed.endsWith(`:${one}`));
   return fitting.length === 0 ? 0 : levels - Math.max(...fitting.map((one) => one.split(':').length));
 }

@@ -7,7 +7,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
 import { innerOutputs } from '../check.js';
-import type { WorkflowDefinition } from '../definition.js';
+import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
 import { inputRules } from './input-rules.js';
 
 /** An invocation with what it runs. */
@@ -26,6 +26,17 @@ export type StepOutput =
   | { is: 'missing' };
 
 const NOTHING: InvocationInput = { kind: 'value', value: null };
+
+/** An optional input that was left out, compared by identity. Unlike a null, it leaves a parameter at its default. */
+export const UNSET: InvocationInput = { kind: 'value', value: null };
+
+/** The value of an input step: the given one, or else its default. */
+export function inputOf(step: WorkflowStep, given: InvocationInput | undefined): InvocationInput {
+  const { default: value = null, optional } = inputRules(step);
+  const isNull = given?.kind === 'value' && given.value === null;
+  if (given !== undefined && given !== UNSET && (optional || !isNull)) return given;
+  return value === null ? UNSET : { kind: 'value', value };
+}
 
 export function stepId(invocation: string, step: number): string {
   return derivedId(invocation, `step/${step}`);
@@ -79,7 +90,7 @@ export function outputOf(invocation: Invocation, step: number, output: string): 
     case 'data_input':
     case 'data_collection_input':
     case 'parameter_input':
-      return { is: 'known', value: record.inputs[step] ?? { kind: 'value', value: inputRules(found).default ?? null } };
+      return { is: 'known', value: inputOf(found, record.inputs[step]) };
     case 'pause': {
       const [from] = found.connections;
       if (record.reviews[step] !== true) return { is: 'open' };
@@ -96,7 +107,9 @@ export function outputOf(invocation: Invocation, step: number, output: string): 
       if (made === undefined) return { is: 'open' };
       const value = made.get(output);
       if (value) return { is: 'known', value };
-      return record.skipped ? { is: 'known', value: NOTHING } : { is: 'missing' };
+      // The filters of a skipped job may have seen incomplete parameters.
+      const isSkipped = (id: string) => invocation.view.get('job', id)?.outcome?.state === 'skipped';
+      return record.skipped || jobIds(record, step).every(isSkipped) ? { is: 'known', value: NOTHING } : { is: 'missing' };
     }
   }
 }

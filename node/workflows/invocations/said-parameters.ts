@@ -1,47 +1,185 @@
 /**
- * What was said of tools' parameters when a workflow is started, looked at before anything of it exists. Only what can be
- * judged without data: choices that a dataset offers are left to the tool. Pure.
+ * Checks every step when a workflow is invoked, before anything is written: each value, connection and action must have
+ * a place in its tool. Values that depend on data are checked when their step is scheduled. Pure.
  */
 
-import type { JsonObject } from '../../../protocol/account/entry.js';
-import type { AccountView } from '../../../protocol/account/records.js';
-import type { Toolbox, ToolContext, ToolParameter } from '../../toolbox/tool.js';
-import { nameOfStep } from '../check.js';
-import type { WorkflowDefinition } from '../definition.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
+import type { LoadedParameter } from '../../toolbox/loaded.js';
+import { requestEffort } from '../../toolbox/parameters/scope.js';
+import { installHint } from '../../toolbox/shed/names.js';
+import type { Tool, Toolbox, ToolContext, ToolParameter } from '../../toolbox/tool.js';
+import { toolAddress } from '../../toolbox/tool-address.js';
+import { isInput, nameOfStep } from '../check.js';
+import { allSteps, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
+import { isOwnWrapper } from '../stand-ins.js';
+import { isControlInput, isEmptyValue, parameterFinder, unplacedConnections, unplacedValues } from '../step-parameters.js';
+import { ACTION_TYPES, actionsOf } from './actions.js';
 import { invocationErrors } from './errors.js';
+import type { Connected } from './next.js';
+import { connectionsOf, inputOf, UNSET } from './progress.js';
 import { innerParameters, toolOf } from './step-run.js';
-import { parameterAt, stepState } from './step-state.js';
+import { isData, stateBeforeData } from './step-state.js';
 
-const JUDGED: ReadonlySet<ToolParameter['type']> = new Set(['integer', 'float', 'boolean', 'color']);
+const PROBLEMS_SHOWN_MAX = 200;
 
-/** `parameters`: flat, by the index of their step. Errors: `invocations/cannot-run`, naming the step. */
+type Parameters = { [step: string]: JsonObject };
+
+/** A workflow or subworkflow, with what is known of it before it runs. */
+interface Level {
+  definition: WorkflowDefinition;
+  parameters: Parameters;
+  /** Returns the value of a parameter input; undefined if a job will compute it. */
+  inputValue(step: number): InvocationInput | undefined;
+  mayBeSkipped: boolean;
+}
+
+interface Check {
+  toolOf(step: WorkflowStep): Tool | undefined;
+  errorsOf(tool: Tool, state: JsonObject): Record<string, string>;
+  /** The user allowed defaults in place of stored values that the tool no longer takes. */
+  isCorrected: boolean;
+  /** A data manager among the steps may add the reference data that is missing now. */
+  fillsTables: boolean;
+  /** Collects the tools whose exact version would remove a problem. */
+  toInstall: Set<string>;
+}
+
+/** `parameters` are flat, by step index. Errors: `invocations/cannot-run`, with the problems of all steps. */
 export function checkParameters(
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand'>,
   view: AccountView,
   context: ToolContext,
-  { steps }: WorkflowDefinition,
-  parameters: { [step: string]: JsonObject },
+  definition: WorkflowDefinition,
+  parameters: Parameters,
+  { inputs, isCorrected = false }: { inputs?: { [step: string]: JsonValue }; isCorrected?: boolean } = {},
 ): void {
-  for (const [index, step] of steps.entries()) {
-    const said = parameters[index];
-    if (said === undefined) continue;
-    if (step.subworkflow) {
-      const inner = innerParameters(said) as { [step: string]: JsonObject };
-      checkParameters(toolbox, view, context, step.subworkflow, inner);
-    }
-    const tool = step.tool && toolOf(toolbox, view, step.tool);
-    if (tool === undefined) continue;
-    const { errors } = toolbox.expand(tool, stepState(step.state, said, new Map(), tool.inputs), context);
-    const wrong = Object.entries(errors).find(([path]) => Object.hasOwn(said, path) && isJudged(tool.inputs, path));
-    if (wrong === undefined) continue;
-    const [path, reason] = wrong;
-    const sentence = `${nameOfStep(index, step)} does not take what was given for ${path}: ${reason.replace(/\.$/, '')}`;
-    throw invocationErrors('cannot-run', { reason: sentence });
-  }
+  const options = { effort: requestEffort(), keepsInvalid: true };
+  const find = ({ tool }: WorkflowStep) => tool && toolOf(toolbox, view, tool);
+  const check: Check = {
+    toolOf: find,
+    errorsOf: (tool, state) => toolbox.expand(tool, state, context, options).errors,
+    isCorrected,
+    fillsTables: allSteps(definition).some((step) => find(step)?.dataManager),
+    toInstall: new Set(),
+  };
+  const inputValue = (index: number) => {
+    const [step, value] = [definition.steps[index], inputs?.[index]];
+    if (inputs === undefined || step?.type !== 'parameter_input') return undefined;
+    return inputOf(step, value === undefined ? undefined : { kind: 'value', value });
+  };
+  const problems = problemsIn({ definition, parameters, inputValue, mayBeSkipped: false }, check);
+  if (problems.length === 0) return;
+  const more = problems.length > PROBLEMS_SHOWN_MAX ? `; and ${problems.length - PROBLEMS_SHOWN_MAX} more` : '';
+  const reason = `${problems.slice(0, PROBLEMS_SHOWN_MAX).join('; ')}${more}.${installHint(check.toInstall)}`;
+  throw invocationErrors('cannot-run', { reason: reason.replace(/\.$/, '') });
 }
 
-function isJudged(inputs: readonly ToolParameter[], path: string): boolean {
-  const parameter = parameterAt(inputs, path);
-  if (parameter === undefined) return false;
-  return JUDGED.has(parameter.type) || (parameter.type === 'select' && (parameter.options?.length ?? 0) > 0);
+function problemsIn(level: Level, check: Check): string[] {
+  return level.definition.steps.flatMap((step, index) => {
+    const tool = check.toolOf(step);
+    const problems = tool ? toolProblems(level, index, tool, check) : subworkflowProblems(level, index, check);
+    return problems.map((problem) => `${nameOfStep(index, step)} ${problem.replace(/\.$/, '')}`);
+  });
+}
+
+function subworkflowProblems(outer: Level, index: number, check: Check): string[] {
+  const step = outer.definition.steps[index] as WorkflowStep;
+  const { subworkflow: definition, connections } = step;
+  if (definition === undefined) return [];
+  const requested = outer.parameters[index] ?? {};
+  const parameters = innerParameters(requested) as Parameters;
+  const inputValue = (inner: number) => {
+    const input = definition.steps[inner];
+    const source = connections.find((one) => one.inner === inner)?.from.step;
+    const value = source === undefined ? undefined : outer.inputValue(source);
+    return value && input?.type === 'parameter_input' ? inputOf(input, value) : undefined;
+  };
+  const mayBeSkipped = outer.mayBeSkipped || step.when !== undefined;
+  const lost = connections.filter(({ input, inner }, position) => {
+    if (inner === undefined) return !isControlInput(step, input);
+    return !isInput(definition.steps[inner]?.type ?? 'tool') || connections.findIndex((one) => one.inner === inner) < position;
+  });
+  const unplaced = Object.entries(requested).filter(([path, value]) => {
+    const inner = definition.steps[Number(/^(\d+)\|./.exec(path)?.[1])];
+    return !inner?.tool && !inner?.subworkflow && !isEmptyValue(value);
+  });
+  return [
+    ...listed('has no free input for the connection to', lost.map(({ input }) => input)),
+    ...listed('has no parameter for the requested', unplaced.map(([path]) => path)),
+    ...problemsIn({ definition, parameters, inputValue, mayBeSkipped }, check).map((problem) => `> ${problem}`),
+  ];
+}
+
+function toolProblems(level: Level, index: number, tool: Tool, check: Check): string[] {
+  const step = level.definition.steps[index] as WorkflowStep;
+  const requested = level.parameters[index] ?? {};
+  const sources = connectionsOf(level.definition, index);
+  const open: Connected = new Map([...sources.keys()].map((path) => [path, []]));
+  const finder = parameterFinder(tool.inputs, stateBeforeData(step.state, requested, open, tool.inputs));
+  const wanted = step.tool?.version || toolAddress(step.tool?.id ?? '')?.version || tool.version;
+  // Galaxy ignores what earlier versions of a tool left in a step. Another version or wrapper would lose a real setting.
+  const ignoresLeftovers = (wanted === tool.version && !isOwnWrapper(tool)) || check.isCorrected;
+  const stored = parameterFinder(tool.inputs, wanted === tool.version ? undefined : step.state);
+  const actions = actionsOf(step, requested);
+  const lacksOutput = (name: string) => name !== '' && !tool.outputs.some((output) => output.name === name);
+  const lostActions = actions.filter((action) => lacksOutput(action.output) && !(ignoresLeftovers && step.actions.includes(action)));
+  const takesOnlyData = (path: string) => finder(path).length > 0 && finder(path).every(isData);
+  const isValue = (from: { step: number }) => level.definition.steps[from.step]?.type === 'parameter_input';
+  const problems = [
+    ...listed('has no parameter for the stored', ignoresLeftovers ? [] : unplacedValues(step.state, stored)),
+    ...listed('has no parameter for the requested', unplacedValues(requested, finder)),
+    ...listed('has no parameter for the connection to', unplacedConnections(step, finder)),
+    ...listed('has both a connection and a requested value for', [...sources.keys()].filter((path) => Object.hasOwn(requested, path) && !isEmptyValue(requested[path] ?? null))),
+    ...listed('needs data, but is connected to a value at', [...sources].filter(([path, from]) => takesOnlyData(path) && from.some(isValue)).map(([path]) => path)),
+    ...listed('has the unknown action', actions.map(({ type }) => type).filter((type) => !ACTION_TYPES.has(type))),
+    ...listed('has an action for the missing output', lostActions.map(({ output }) => output)),
+    ...valueProblems(level, index, tool, check),
+  ];
+  if (problems.length === 0 || wanted === tool.version) return problems;
+  check.toInstall.add(step.tool?.id ?? '');
+  return [`was written for version ${wanted} of ${tool.name}, but this node has ${tool.version}`, ...problems];
+}
+
+function valueProblems(level: Level, index: number, tool: Tool, check: Check): string[] {
+  const step = level.definition.steps[index] as WorkflowStep;
+  const requested = level.parameters[index] ?? {};
+  const connected: Connected = new Map();
+  for (const [path, sources] of connectionsOf(level.definition, index)) {
+    const values = sources.map((from) => level.inputValue(from.step));
+    connected.set(path, values.every((value) => value !== undefined) ? values.map((one) => (one.kind === 'value' && one.value === null ? UNSET : one)) : []);
+  }
+  const [condition] = /^\$\(inputs\.when\)$/.test(step.when ?? '') ? (connected.get('when') ?? []) : [];
+  const isWanted = step.when === undefined || (condition?.kind === 'value' && condition.value === true);
+  const isCertain = isWanted && !level.mayBeSkipped;
+  const state = stateBeforeData(step.state, requested, connected, tool.inputs);
+  const finder = parameterFinder(tool.inputs, state);
+  // A job will choose the case of these conditionals, so their errors may belong to a case that is never used.
+  const undecided = [...connected].flatMap(([path, values]) => {
+    const group = path.slice(0, path.lastIndexOf('|') + 1);
+    const isTest = finder(group.slice(0, -1)).some(({ test }) => test && group + test.name === path);
+    return isTest && values.length === 0 ? [group] : [];
+  });
+  return Object.entries(check.errorsOf(tool, state)).flatMap(([path, reason]) => {
+    const [parameter] = finder(path);
+    const isRequested = Object.hasOwn(requested, path);
+    const isStored = !isRequested && (connected.get(path)?.every((value) => value === UNSET) ?? true);
+    if (parameter === undefined || undecided.some((group) => path.startsWith(group)) || connected.get(path)?.length === 0) return [];
+    if (isData(parameter) ? isRequested || connected.has(path) || step.rest.in : dependsOnData(parameter, check)) return [];
+    if ((isStored && check.isCorrected) || (!isCertain && !isRequested)) return [];
+    const label = parameter.label && parameter.label !== parameter.name ? ` (The form calls it "${parameter.label}".)` : '';
+    return [`does not take what was given for ${path}: ${reason}${label}`];
+  });
+}
+
+function dependsOnData(parameter: ToolParameter, { fillsTables }: Check): boolean {
+  const { dynamic } = parameter as LoadedParameter;
+  if (dynamic === undefined) return parameter.type === 'data_column' || parameter.type === 'group_tag';
+  return fillsTables || dynamic.source.kind !== 'table' || dynamic.filters.some(({ depends }) => depends !== undefined);
+}
+
+function listed(problem: string, names: readonly string[]): string[] {
+  const all = [...new Set(names)];
+  const shown = all.slice(0, PROBLEMS_SHOWN_MAX).map((name) => `"${name.slice(0, 200)}"`);
+  return all.length === 0 ? [] : [`${problem} ${shown.join(', ')}${all.length > shown.length ? ' and more' : ''}`];
 }

@@ -15,7 +15,7 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { JobService } from '../../jobs/job.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { endNotice } from './end-notice.js';
-import { nextOf } from './next.js';
+import { missingOutputs, nextOf } from './next.js';
 import { type Invocation, invocationOf, type Message, openJobs } from './progress.js';
 import type { StepRun } from './step-run.js';
 import { tidyingOf } from './tidying.js';
@@ -34,6 +34,8 @@ export interface SchedulerDeps {
 
 /** Before what the disk or the network refused is tried again. */
 const RETRY_MS = 5_000;
+/** The schema of `invocation.ended` takes no more. */
+const MESSAGES_MAX = 100;
 
 interface Open {
   account: string;
@@ -154,6 +156,8 @@ export class Scheduler implements Part {
       const { id } = payload;
       if (typeof id !== 'string') continue;
       if (type === 'history.updated' && payload.deleted === true) this.lookAtAll(account);
+      // A failure can pause a job that a step waits for.
+      if (type === 'job.outcome' && payload.state !== 'ok' && payload.state !== 'skipped') this.lookAtAll(account);
       if (type === 'job.outcome') ended.add(id);
       else if (LOOKED_AT.has(type) && (own || !this.isGuest(account))) this.look(account, id);
     }
@@ -197,6 +201,8 @@ export class Scheduler implements Part {
       if (invocation.view.get('history', history)?.deleted) {
         return this.end(one, 'cancelled', [{ reason: 'history_deleted', history_id: history }]);
       }
+      const unknown = step === 0 && this.deps.steps.unknownOutput(invocation.view, invocation.definition);
+      if (unknown) return this.end(one, 'failed', [unknown]);
       const next = nextOf(invocation, step, this.deps.steps.takesValue(invocation, step));
       if (next.is === 'failed' || next.is === 'cancelled') return this.end(one, next.is, [next.message]);
       if (next.is === 'waiting') for (const job of next.jobs) one.jobs.add(job);
@@ -209,9 +215,10 @@ export class Scheduler implements Part {
       if (next.is === 'waiting' || next.is === 'review' || hasBegun) left += 1;
       else one.done.add(step);
     }
-    if (left === 0) return this.end(one, 'scheduled', []);
+    const after = await this.read(one);
+    if (left === 0) return this.end(one, 'scheduled', after ? missingOutputs(after).slice(0, MESSAGES_MAX) : []);
     // Steps around a subworkflow wait for what it gives.
-    const parent = (await this.read(one))?.record.parent;
+    const parent = after?.record.parent;
     if (parent) this.look(one.account, parent.invocation);
   }
 

@@ -1,35 +1,35 @@
 /** Runs one step whose inputs are known: from the workflow's definition to jobs, or to an invocation within this one. */
 
+import { mappingOf } from './mapping.js';
+import { StepPlanner } from './step-plan.js';
+import { StepValues } from './step-values.js';
+import { type ParameterFinder, parameterFinder } from '../step-parameters.js';
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
-import { contentOf } from '../../../protocol/account/records.js';
+import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { datasetsIn } from '../../data/collections/places.js';
 import type { JobService, Submission } from '../../jobs/job.js';
 import type { JobNotices } from '../../jobs/notices.js';
 import { doneBefore } from '../../jobs/submit/job-cache.js';
 import { notMadeYet } from '../../jobs/submit/submission.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
-import { planInTurns } from '../../jobs/submit/tool-run.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
-import { parseJson } from '../../toolbox/parameters/data-reference.js';
 import { installHint } from '../../toolbox/shed/names.js';
-import type { Tool, Toolbox } from '../../toolbox/tool.js';
+import type { Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
 import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
 import { ownTool } from '../../toolbox/user-tool/user-tools.js';
-import type { StepTool, WorkflowStep } from '../definition.js';
+import { ORDER_ONLY, type StepTool, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
 import { toolOfStep } from '../step-model.js';
-import { withActions } from './actions.js';
+import { actionsOf, withActions } from './actions.js';
 import { emptyOutputs } from './empty-run.js';
 import { invocationErrors } from './errors.js';
 import { leftOut, NULL_TEXT } from './known-ends.js';
-import type { Connected } from './next.js';
-import { partsFor } from './parts.js';
-import { type Invocation, innerId, jobId, replacementsOf } from './progress.js';
-import { drop, isData, parameterAt, stepState } from './step-state.js';
-import { isWanted, StepFailure } from './when.js';
+import { type Connected, outputNotFound, within } from './next.js';
+import { beyond } from './parts.js';
+import { type Invocation, innerId, jobId, type Message, replacementsOf, UNSET } from './progress.js';
+import { isData, stateBeforeData } from './step-state.js';
+import { isWanted } from './when.js';
 
 export interface StepRunDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -44,9 +44,6 @@ export interface StepRunDeps {
   /** For steps that send e-mail when they have ended. */
   notices: Pick<JobNotices, 'drafts'>;
 }
-
-/** A value that a tool writes is short. */
-const VALUE_BYTES_MAX = 1024 * 1024;
 
 /** Undefined: it is not here. */
 export function toolOf(toolbox: Pick<Toolbox, 'tool' | 'ofUser'>, view: AccountView, tool: StepTool): Tool | undefined {
@@ -65,104 +62,42 @@ export class StepRun {
       const tools = found?.tool?.id ?? String(step);
       throw invocationErrors('tools-missing', { tools, install: installHint([tools]) });
     }
-    const values = await this.withValues(view, tool, connected, signal);
-    const said = record.parameters?.[step] ?? {};
-    const state = stepState(found.state, said, values, tool.inputs, partsFor(invocation, step));
-    const context = toolContext(view, record.history, this.deps);
-    let plan = await planInTurns(this.deps.toolbox, tool, state, context);
-    if ('errors' in plan && record.corrected) {
-      const own = Object.keys(plan.errors).filter((path) => !Object.hasOwn(said, path) && !values.has(path));
-      for (const path of own) drop(state, path);
-      plan = await planInTurns(this.deps.toolbox, tool, state, context);
-    }
-    if ('errors' in plan) {
-      // Whether it runs does not depend on whether it could: what it lacks may be why it is left out.
-      if (await this.isLeftOut(invocation, step, { tool, state, connected }, signal)) {
-        const submission = leftOut(withAllOutputs(tool, found.state, record.history), await this.nullBlob());
-        await this.deps.jobs.submit(view.account, [submission], [], { jobs: [jobId(record.id, step, 0)], drafts: [] });
-        return;
-      }
-      const reasons = Object.entries(plan.errors).map(([path, reason]) => `${path}: ${reason}`);
-      const refused = reasons.join(' ').replace(/\.$/, '');
-      throw invocationErrors('cannot-run', { reason: `${tool.name} does not take what it got. ${refused}` });
-    }
-    const named = withActions(plan, found.actions, {
+    const { context, values } = this.reader(invocation, signal);
+    const plan = await new StepPlanner({ ...this.deps, context, values }, invocation, step, tool).plan(connected);
+    const { runLevels } = plan;
+    const actions = actionsOf(found, record.parameters?.[step]);
+    const named = withActions(plan, actions, {
       replacements: replacementsOf(invocation),
-      inputName: (path, job) => nameOf(view, job?.inputs[path]?.[0]) ?? nameOf(view, connected.get(path)?.[0]),
+      inputName: (path, job) => inputName(view, path, connected, job),
     });
-    const { implicit } = named;
+    const isSkipped = plan.jobs.length > 0 && plan.jobs.every((job) => job.isSkipped);
+    const implicit = isSkipped ? named.implicit.map((one) => ({ ...one, hidden: true })) : named.implicit;
     if (named.submissions.length === 0) {
-      const place = { invocation: record.id, step, history: record.history, now: this.deps.clock.now() };
+      const place = { invocation: record.id, step, runLevels, history: record.history, now: this.deps.clock.now() };
       await this.deps.log.append(view.account, (now) =>
         notMadeYet(now, emptyOutputs(implicit, { ...place, hid: now.nextHid(record.history) })),
       );
       return;
     }
-    const wanted = await this.wantedOf(invocation, step, tool, named.submissions, connected, signal);
+    const nothing = plan.jobs.some(({ isSkipped }) => isSkipped) ? await this.nullBlob() : '';
+    const wanted = named.submissions.map((one, number) => (plan.jobs[number]?.isSkipped ? leftOut(one, nothing) : one));
     const submissions = record.useCached ? await doneBefore(view, wanted) : wanted;
     const jobs = submissions.map((_, number) => jobId(record.id, step, number));
     const isPlain = submissions.length === 1 && implicit.length === 0;
-    const progress = { jobs: jobs.length, implicit: implicit.map(({ output }) => output) };
+    const progress = { jobs: jobs.length, implicit: implicit.map(({ output }) => output), ...(runLevels > 0 ? { runLevels } : {}) };
     const drafts: Draft[] = isPlain
       ? []
       : [{ type: 'invocation.advanced', payload: { id: record.id, steps: { [step]: progress } } }];
-    if (found.actions.some(({ type }) => type === 'EmailAction')) {
+    if (actions.some(({ type }) => type === 'EmailAction')) {
       drafts.push(...(await this.deps.notices.drafts(view.account, jobs)));
     }
     await this.deps.jobs.submit(view.account, submissions, implicit, { jobs, drafts });
   }
 
-  /** Whether a step that no job can be planned for is left out anyway. */
-  private async isLeftOut(
-    { view, record, definition }: Invocation,
-    step: number,
-    { tool, state, connected }: { tool: Tool; state: JsonObject; connected: Connected },
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const when = definition.steps[step]?.when;
-    if (record.skipped || when === undefined) return record.skipped ?? false;
-    const inputs = { ...state };
-    for (const { path, partFor } of besideOf(view, tool, connected)) {
-      inputs[path] = await this.plainValue(view, partFor(0), signal);
-    }
-    return !(await isWanted(this.deps.isolate, when, inputs, step));
-  }
-
-  /** Each job with the word that it is left out, where `when` is false for what it gets. */
-  private async wantedOf(
-    { view, record, definition }: Invocation,
-    step: number,
-    tool: Tool,
-    submissions: Submission[],
-    connected: Connected,
-    signal: AbortSignal,
-  ): Promise<Submission[]> {
-    const { when } = definition.steps[step] as WorkflowStep;
-    if (when === undefined && !record.skipped) return submissions;
-    const beside = besideOf(view, tool, connected);
-    const decided: Submission[] = [];
-    let nothing: string | undefined;
-    for (const [number, submission] of submissions.entries()) {
-      const inputs: JsonObject = { ...submission.state };
-      for (const { path, partFor } of beside) inputs[path] = await this.plainValue(view, partFor(number), signal);
-      const isRun = !record.skipped && when !== undefined && (await isWanted(this.deps.isolate, when, inputs, step));
-      if (isRun) {
-        decided.push(submission);
-        continue;
-      }
-      nothing ??= await this.nullBlob();
-      decided.push(leftOut(submission, nothing));
-    }
-    return decided;
-  }
-
-  private async plainValue(
-    view: AccountView,
-    value: InvocationInput | undefined,
-    signal: AbortSignal,
-  ): Promise<JsonValue> {
-    if (value === undefined) return null;
-    return value.kind === 'value' ? value.value : this.valueIn(view, value.id, signal);
+  private reader({ view, record }: Invocation, signal: AbortSignal): { context: ToolContext; values: StepValues } {
+    const { blobs, bringBlob } = this.deps;
+    const context = { ...toolContext(view, record.history, this.deps), pausesOnFailedInputs: true };
+    return { context, values: new StepValues(context, blobs, (blob) => bringBlob(view.account, blob, signal)) };
   }
 
   private async nullBlob(): Promise<string> {
@@ -174,17 +109,35 @@ export class StepRun {
 
   /** An invocation of its own, which has the inputs that this one has for it. */
   async subworkflow(
-    { view, record, definition }: Invocation,
+    invocation: Invocation,
     step: number,
     connected: Connected,
     signal: AbortSignal,
   ): Promise<string> {
-    const found = definition.steps[step];
-    const isSkipped = record.skipped || !(await this.isSubworkflowWanted(view, found, step, connected, signal));
+    const { view, record, definition } = invocation;
+    const { connections, subworkflow, when } = definition.steps[step] as WorkflowStep;
+    const { context, values } = this.reader(invocation, signal);
+    const inputAt = (path: string) => subworkflow?.steps[connections.find(({ input }) => input === path)?.inner ?? -1];
+    const takesValue = this.takesValue(invocation, step);
+    const { slices, source, runLevels } = mappingOf(invocation, step, connected, context, (path, type) => {
+      const input = inputAt(path);
+      return input ? beyond(input, type) : type.split(':').length;
+    });
+    const skipped: boolean[] = [];
+    for (const slice of slices) {
+      if (when === undefined || slice.isSkipped) skipped.push(slice.isSkipped);
+      else {
+        const given = await values.forCondition(when, {}, slice.inputs, (path) => !takesValue(path));
+        skipped.push(!(await isWanted(this.deps.isolate, when, given, step)));
+      }
+    }
+    const isSkipped = record.skipped || (skipped.length > 0 && !skipped.includes(false));
     const inputs: { [index: string]: JsonObject } = {};
-    for (const { input, inner } of found?.connections ?? []) {
-      const [value] = connected.get(input) ?? [];
-      if (inner !== undefined && value !== undefined) inputs[inner] = value as JsonObject;
+    for (const { input, inner } of connections) {
+      const [given] = connected.get(input) ?? [];
+      if (inner === undefined || given === undefined || given === UNSET) continue;
+      // A computed value is read now, because the names of outputs may contain it.
+      inputs[inner] = given.kind === 'dataset' && takesValue(input) ? { kind: 'value', value: await values.read(given.id) } : (given as JsonObject);
     }
     const parameters = innerParameters(record.parameters?.[step] ?? {});
     const id = innerId(record.id, step);
@@ -195,146 +148,60 @@ export class StepRun {
       ...(useCached ? { useCached } : {}),
       ...(corrected ? { corrected } : {}),
       ...(isSkipped ? { skipped: true } : {}),
+      ...(source ? { runs: { ...source, ...(skipped.includes(true) ? { skipped } : {}) } } : {}),
       parent: { invocation: record.id, step },
     };
+    const progress = { type: 'invocation.advanced', payload: { id: record.id, steps: { [step]: { runLevels } } } };
     await this.deps.log.append(view.account, (before) =>
-      before.get('invocation', id) ? [] : [{ type: 'invocation.created', payload }],
+      before.get('invocation', id) ? [] : [...(runLevels > 0 ? [progress] : []), { type: 'invocation.created', payload }],
     );
     return id;
   }
 
-  /** The condition must say the same for every part of a list: what is within runs as a whole, or not at all. */
-  private async isSubworkflowWanted(
-    view: AccountView,
-    found: WorkflowStep | undefined,
-    step: number,
-    connected: Connected,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    if (found?.when === undefined) return true;
-    const inner = new Set(found.connections.flatMap((one) => (one.inner === undefined ? [] : [one.input])));
-    const given: JsonObject = {};
-    const lists: { path: string; datasets: string[] }[] = [];
-    for (const [path, [value]] of connected) {
-      const collection = value?.kind === 'collection' ? view.get('collection', value.id) : undefined;
-      if (collection && !inner.has(path)) {
-        lists.push({ path, datasets: [...datasetsIn(view, collection)].map(({ id }) => id) });
-      } else
-        given[path] =
-          value?.kind === 'value' || !inner.has(path) ? await this.plainValue(view, value, signal) : { ...value };
-    }
-    const said = new Set<boolean>();
-    for (let part = 0; part < Math.max(1, ...lists.map(({ datasets }) => datasets.length)); part += 1) {
-      for (const { path, datasets } of lists) {
-        const dataset = datasets[part];
-        given[path] = dataset === undefined ? null : await this.valueIn(view, dataset, signal);
-      }
-      said.add(await isWanted(this.deps.isolate, found.when, given, step));
-    }
-    if (said.size === 1) return said.has(true);
-    const details =
-      '"when" is true for some elements and false for others, and a subworkflow runs for all or none. Give its steps the condition';
-    throw new StepFailure({ reason: 'expression_evaluation_failed', workflow_step_id: step, details });
-  }
-
-  /** Whether the parameter takes no dataset, so that what one holds is read for it. */
-  takesValue(invocation: Invocation, step: number): (path: string) => boolean {
-    const found = invocation.definition.steps[step];
-    const tool = found?.tool && toolOf(this.deps.toolbox, invocation.view, found.tool);
-    if (tool === undefined) {
-      // What a subworkflow gets beside its inputs is for its `when`.
-      const inner = new Set(found?.connections.flatMap((one) => (one.inner === undefined ? [] : [one.input])));
-      return (path) => found?.type === 'subworkflow' && !inner.has(path);
-    }
+  /** Whether the connection at a path feeds a plain value, so that its dataset must be finished and is read. */
+  takesValue({ view, record, definition }: Invocation, step: number): (path: string) => boolean {
+    const { tool: named, subworkflow, connections, state } = definition.steps[step] as WorkflowStep;
+    let finder: ParameterFinder | undefined;
     return (path) => {
-      const parameter = parameterAt(tool.inputs, path);
-      return parameter === undefined || !isData(parameter);
+      if (subworkflow) {
+        const input = subworkflow.steps[connections.find((one) => one.input === path)?.inner ?? -1];
+        return input === undefined || input.type === 'parameter_input';
+      }
+      if (finder === undefined) {
+        const tool = named && toolOf(this.deps.toolbox, view, named);
+        if (tool === undefined) return false;
+        const open = new Map(connections.map(({ input }) => [input, []]));
+        finder = parameterFinder(tool.inputs, stateBeforeData(state, record.parameters?.[step] ?? {}, open, tool.inputs));
+      }
+      return !finder(path).some(isData);
     };
   }
 
-  private async withValues(
-    view: AccountView,
-    tool: Tool,
-    connected: Connected,
-    signal: AbortSignal,
-  ): Promise<Connected> {
-    const read: Connected = new Map();
-    for (const [path, values] of connected) {
-      const parameter = parameterAt(tool.inputs, path);
-      if (parameter === undefined || isData(parameter)) {
-        read.set(path, values);
-        continue;
+  /** The failure for the first connection from an output that its tool does not have. Checked before any job starts. */
+  unknownOutput(view: AccountView, { steps }: WorkflowDefinition): Message | undefined {
+    for (const [step, { connections, subworkflow }] of steps.entries()) {
+      for (const { from } of connections) {
+        const named = steps[from.step]?.tool;
+        const tool = named && from.output !== ORDER_ONLY ? toolOf(this.deps.toolbox, view, named) : undefined;
+        const [name] = from.output.split('|__part__|');
+        if (tool && !tool.outputs.some((output) => output.name === name)) return outputNotFound(step, from);
       }
-      const plain: InvocationInput[] = [];
-      for (const one of values) {
-        plain.push(one.kind === 'dataset' ? { kind: 'value', value: await this.valueIn(view, one.id, signal) } : one);
-      }
-      read.set(path, plain);
+      const inner = subworkflow && this.unknownOutput(view, subworkflow);
+      if (inner) return within(step, inner);
     }
-    return read;
-  }
-
-  /** What a tool has written as a value: JSON, or the text. */
-  private async valueIn(view: AccountView, dataset: string, signal: AbortSignal): Promise<JsonValue> {
-    const record = view.get('dataset', dataset);
-    const blob = record && contentOf(view, record)?.files.find(({ role }) => role === 'primary')?.blob;
-    if (record === undefined || blob === undefined) return null;
-    const { blobs, bringBlob } = this.deps;
-    if (!blobs.has(blob)) await bringBlob(view.account, blob, signal);
-    const chunks: Uint8Array[] = [];
-    let length = 0;
-    for await (const chunk of blobs.read(blob)) {
-      chunks.push(chunk);
-      length += chunk.length;
-      if (length > VALUE_BYTES_MAX) {
-        throw invocationErrors('cannot-run', { reason: `${record.name} is too long for the value of a parameter` });
-      }
-    }
-    const text = Buffer.concat(chunks).toString('utf8');
-    return parseJson(text) ?? text.trimEnd();
+    return undefined;
   }
 }
 
-/** What a step gets for its condition alone. */
-function besideOf(view: AccountView, tool: Tool, connected: Connected) {
-  return [...connected]
-    .filter(([path]) => parameterAt(tool.inputs, path) === undefined)
-    .map(([path, [value]]) => ({ path, partFor: partsOf(view, value) }));
-}
-
-/** Which of them the tool would have made is not known without its inputs. */
-function withAllOutputs(tool: Tool, state: JsonObject, history: string): Submission {
-  const of = (kind: 'data' | 'collection') =>
-    tool.outputs
-      .filter((output) => output.kind === kind)
-      .map(({ name, label }) => ({ name, label: label?.includes('$') === false ? label : tool.name }));
-  const collections = of('collection');
-  return {
-    ...{ tool: tool.id, toolVersion: tool.version, history, state, inputs: {} },
-    outputs: of('data').map((output) => ({ ...output, extension: 'data', hidden: true })),
-    ...(collections.length === 0
-      ? {}
-      : {
-          collections: collections.map((one) => ({ ...one, collectionType: 'list', hidden: true, discovered: true })),
-        }),
-  };
-}
-
-/** What each job gets, by its number: of a collection the element in that place, of everything else the whole. */
-function partsOf(
-  view: AccountView,
-  value: InvocationInput | undefined,
-): (number: number) => InvocationInput | undefined {
-  const collection = value?.kind === 'collection' ? view.get('collection', value.id) : undefined;
-  if (collection === undefined) return () => value;
-  const datasets = [...datasetsIn(view, collection)];
-  return (number) => {
-    const dataset = datasets[number];
-    return dataset && { kind: 'dataset', id: dataset.id };
-  };
-}
-
-function nameOf(view: AccountView, input: InvocationInput | undefined): string | undefined {
+/** The name of the input for `#{path}`. As in Galaxy, the end of a nested path is enough. */
+function inputName(view: AccountView, wanted: string, connected: Connected, job?: Submission): string | undefined {
+  const paths = [...Object.keys(job?.inputs ?? {}), ...connected.keys()];
+  const path = paths.includes(wanted) ? wanted : paths.find((one) => one.includes('|') && one.endsWith(wanted));
+  if (path === undefined) return undefined;
+  const [given] = connected.get(path) ?? [];
+  const own = job?.inputs[path] ?? [];
+  // A collection that one job takes as many datasets gives its own name.
+  const input = own.length > 1 && given?.kind === 'collection' ? given : (own[0] ?? given);
   return input === undefined || input.kind === 'value' ? undefined : view.get(input.kind, input.id)?.name;
 }
 

@@ -1,79 +1,72 @@
 /** A step's state with what is connected to it, as a tool's form would send it. Pure. */
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { InvocationInput } from '../../../protocol/account/records.js';
-import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { isObject, parseJson, referenceState } from '../../toolbox/parameters/data-reference.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
-import type { Connected } from './next.js';
+import { isPlaceholder, parameterFinder } from '../step-parameters.js';
+import type { SliceInput } from './mapping.js';
 import type { PartOf } from './parts.js';
+import { UNSET } from './progress.js';
 
-/** `said`: flat, what was said of parameters at the start. `partOf`: what one job gets of a collection (parts.ts). */
+type Inputs = ReadonlyMap<string, readonly SliceInput[]>;
+
+/** `requested`: the flat parameters of the invocation request. `partOf`: the part of a collection that one job gets. */
 export function stepState(
   state: JsonObject,
-  said: JsonObject,
-  connected: Connected,
+  requested: JsonObject,
+  connected: Inputs,
   inputs: readonly ToolParameter[],
   partOf: PartOf = () => undefined,
 ): JsonObject {
-  const whole = withoutAsked(state) as JsonObject;
-  for (const [path, value] of Object.entries(said)) put(whole, path, value);
+  const whole = stateBeforeData(state, requested, connected, inputs);
+  const finder = parameterFinder(inputs, whole);
   for (const [path, values] of connected) {
-    const parameter = parameterAt(inputs, path);
-    if (parameter !== undefined)
-      put(
-        whole,
-        path,
-        valueFor(parameter, values, (id) => partOf(path, parameter, id)),
-      );
+    const parameter = finder(path).find(isData);
+    if (parameter === undefined) continue;
+    const references = values.flatMap((one): JsonValue[] => {
+      // The tool refuses a plain value here, with the reason.
+      if (one.kind === 'value') return one.value === null ? [] : [one.value];
+      const { id, kind, identifier } = one;
+      const src = kind === 'dataset' ? 'hda' : identifier === undefined ? 'hdca' : 'dce';
+      const reference = referenceState({ src, id, ...(identifier === undefined ? {} : { elementIdentifier: identifier }) });
+      const part = src === 'hdca' ? partOf(path, parameter, id) : undefined;
+      return [part === undefined ? reference : { ...reference, map_over_type: part }];
+    });
+    put(whole, path, references.length > 0 ? { values: references } : null);
   }
   return whole;
 }
 
-/** What is asked for at each run, and was not said at this one, is what the tool's form shows at first: its default. */
-function withoutAsked(value: JsonValue): JsonValue {
-  if (Array.isArray(value)) return value.map(withoutAsked);
-  if (!isObject(value)) return value;
-  const said = Object.entries(value).filter(([, one]) => !isObject(one) || one.__class__ !== 'RuntimeValue');
-  return Object.fromEntries(said.map(([name, one]) => [name, withoutAsked(one)]));
+/**
+ * The state with all plain values, which choose the cases of conditionals. A connection that brings data, or whose
+ * value is not known yet (an empty list), has a placeholder.
+ */
+export function stateBeforeData(state: JsonObject, requested: JsonObject, connected: Inputs, inputs: readonly ToolParameter[]): JsonObject {
+  const whole = withoutPlaceholders(state) as JsonObject;
+  for (const [path, value] of Object.entries(withoutPlaceholders(requested) as JsonObject)) put(whole, path, value);
+  const inAnyCase = parameterFinder(inputs);
+  for (const [path, given] of connected) {
+    const parameters = inAnyCase(path);
+    const values = given.flatMap((one) => (one.kind === 'value' && one !== UNSET ? [one.value] : []));
+    if (parameters.length === 0) continue;
+    if (given.length === 0 || given.some(({ kind }) => kind !== 'value')) put(whole, path, { __class__: 'ConnectedValue' });
+    else if (values.length > 0) put(whole, path, values.length > 1 ? values.flat() : (values[0] ?? null));
+    // A repeat keeps the instance that the connection names, also without a value.
+    else if (path.includes('|')) put(whole, `${path.slice(0, path.lastIndexOf('|'))}|__index__`, null);
+  }
+  return whole;
 }
 
-function valueFor(
-  parameter: ToolParameter,
-  values: readonly InvocationInput[],
-  partOf: (collection: string) => string | undefined,
-): JsonValue {
-  if (!isData(parameter)) {
-    const plain = values.map((one) => (one.kind === 'value' ? one.value : null));
-    return plain.length > 1 ? plain : (plain[0] ?? null);
-  }
-  const references = values.flatMap((one): JsonObject[] => {
-    if (one.kind === 'value') return [];
-    if (one.kind === 'dataset') return [{ src: 'hda', id: one.id }];
-    const part = partOf(one.id);
-    return [{ src: 'hdca', id: one.id, ...(part === undefined ? {} : { map_over_type: part }) }];
-  });
-  return references.length > 0 ? { values: references } : null;
+/** A copy without the values that wait for the request or a connection, so that the tool's defaults apply. */
+function withoutPlaceholders(value: JsonValue): JsonValue {
+  if (Array.isArray(value)) return value.map(withoutPlaceholders);
+  if (!isObject(value)) return value;
+  const kept = Object.entries(value).filter(([, one]) => !isPlaceholder(one));
+  return Object.fromEntries(kept.map(([name, one]) => [name, withoutPlaceholders(one)]));
 }
 
 export function isData({ type }: Pick<ToolParameter, 'type'>): boolean {
   return type === 'data' || type === 'hidden_data' || type === 'data_collection';
-}
-
-/** By its path, `queries_0|input2`; of a conditional in whichever case has it. */
-export function parameterAt(inputs: readonly ToolParameter[], path: string): ToolParameter | undefined {
-  const [name = '', ...rest] = path.split('|');
-  const inner = rest.join('|');
-  for (const parameter of inputs) {
-    const isRepeat = parameter.type === 'repeat' && parameter.name === name.replace(/_\d+$/, '');
-    if (parameter.name !== name && !isRepeat) continue;
-    if (rest.length === 0) return parameter;
-    const groups = [...(parameter.test ? [[parameter.test]] : []), parameter.inputs ?? []];
-    for (const group of [...groups, ...(parameter.cases ?? []).map((one) => one.inputs)]) {
-      const found = parameterAt(group, inner);
-      if (found) return found;
-    }
-  }
-  return undefined;
 }
 
 /** Into the nested state, where instances of repeats are items of a list; what has no place there stands flat. */
@@ -102,11 +95,19 @@ export function drop(state: JsonObject, path: string): void {
   delete state[path];
 }
 
+/** Old files store a group as JSON text, which is unpacked in place so that it can be changed. */
+function storedGroup(at: JsonObject, name: string): JsonValue | undefined {
+  if (!Object.hasOwn(at, name)) return undefined;
+  const parsed = typeof at[name] === 'string' ? parseJson(at[name]) : undefined;
+  if (typeof parsed === 'object') at[name] = withoutPlaceholders(parsed);
+  return at[name];
+}
+
 function groupIn(at: JsonObject, name: string): JsonObject | undefined {
-  const own = Object.hasOwn(at, name) ? at[name] : undefined;
+  const own = storedGroup(at, name);
   if (isObject(own)) return own;
   const repeat = /^(.+)_(\d{1,4})$/.exec(name);
-  const list = repeat?.[1] !== undefined && Object.hasOwn(at, repeat[1]) ? at[repeat[1]] : undefined;
+  const list = repeat?.[1] === undefined ? undefined : storedGroup(at, repeat[1]);
   if (!Array.isArray(list)) return undefined;
   const index = Number(repeat?.[2]);
   // A connection may name an instance that the state does not have.

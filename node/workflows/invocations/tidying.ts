@@ -3,18 +3,14 @@
 import type { Draft } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { collectionsIn, datasetsIn } from '../../data/collections/places.js';
-import type { WorkflowDefinition } from '../definition.js';
+import { allSteps, type WorkflowDefinition } from '../definition.js';
 import { type Invocation, jobsWithin, outputsOf, withInner } from './progress.js';
 
 /** Some step has the action. Without a marked output nobody can say what is wanted, and nothing is deleted. */
 export function wantsTidying({ steps }: WorkflowDefinition): boolean {
-  const all = allSteps(steps);
+  const all = allSteps({ steps });
   const isAsked = all.some(({ actions }) => actions.some(({ type }) => type === 'DeleteIntermediatesAction'));
   return isAsked && all.some(({ outputs }) => outputs.length > 0);
-}
-
-function allSteps(steps: WorkflowDefinition['steps']): WorkflowDefinition['steps'] {
-  return steps.flatMap((step) => [step, ...(step.subworkflow ? allSteps(step.subworkflow.steps) : [])]);
 }
 
 /**

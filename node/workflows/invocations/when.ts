@@ -24,7 +24,8 @@ export async function isWanted(
 
 /** `$(inputs.run)`, as most are, needs no thread. */
 function plainInput(expression: string, inputs: JsonObject): JsonValue | undefined {
-  const [, name] = /^\s*\$\(inputs\.([A-Za-z_]\w*)\)\s*$/.exec(expression) ?? [];
+  // An old version of Galaxy's editor wrote braces, and Galaxy still reads them as parentheses.
+  const [, name] = /^\s*\$[({]inputs\.([A-Za-z_]\w*)[)}]\s*$/.exec(expression) ?? [];
   return name !== undefined && Object.hasOwn(inputs, name) ? inputs[name] : undefined;
 }
 

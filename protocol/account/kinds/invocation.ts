@@ -38,6 +38,10 @@ const created = z.object({
   parent: z.object({ invocation: entityId, step: z.number().int().nonnegative() }).optional(),
   /** The `when` of this subworkflow was false: none of its steps runs. */
   skipped: z.literal(true).optional(),
+  /** A mapped subworkflow runs once for each element of these outer levels; `skipped` has one flag for each run. */
+  runs: z
+    .object({ collection: entityId, levels: z.number().int().positive(), skipped: z.array(z.boolean()).max(10_000).optional() })
+    .optional(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;
 
@@ -46,6 +50,8 @@ const stepProgress = z.object({
   jobs: z.number().int().nonnegative().optional(),
   /** Outputs that are collections around those of all its jobs. */
   implicit: z.array(z.string().max(255)).max(1000).optional(),
+  /** The number of outer levels of its outputs that separate the runs of a mapped subworkflow. */
+  runLevels: z.number().int().positive().optional(),
 });
 export type StepProgress = z.output<typeof stepProgress>;
 

@@ -62,6 +62,8 @@ const revised = z.object({
   parts: z.number().int().positive(),
   /** Its own UUID and those of the workflows within it, in lower case; left out when one is none, or they are many. */
   uuids: z.array(z.guid()).min(1).max(WORKFLOW_UUIDS_MAX).optional(),
+  /** The steps in which a bundled tool may answer for a Tool Shed id. 0.2.0 wrote no list, and allowed it in all. */
+  standIns: z.array(z.number().int().nonnegative()).max(10_000).optional(),
 });
 type Revised = Omit<z.output<typeof revised>, 'id'>;
 

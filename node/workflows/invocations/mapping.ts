@@ -1,0 +1,120 @@
+/**
+ * Maps a step over the collections that are connected to it: one job, or one run of a subworkflow, for each element.
+ * As in Galaxy, collections are matched by position, whether they feed a dataset, a value or the step's condition. Pure.
+ */
+
+import type { InvocationInput } from '../../../protocol/account/records.js';
+import { JOBS_MAX, type Places, placesOf } from '../../toolbox/parameters/map-over.js';
+import type { MapOver, ToolCollection, ToolContext, ToolElement } from '../../toolbox/tool.js';
+import { invocationErrors } from './errors.js';
+import type { Connected } from './next.js';
+import { levelsAround } from './parts.js';
+import { connectionsOf, type Invocation } from './progress.js';
+
+/** An input of one job. It has an identifier if it is an element of a mapped collection. */
+export type SliceInput = InvocationInput & { identifier?: string };
+
+export interface Slice {
+  inputs: Map<string, SliceInput[]>;
+  /** True if the condition of an enclosing subworkflow is false for this element. */
+  isSkipped: boolean;
+}
+
+export interface Mapping {
+  slices: Slice[];
+  /** Undefined if the step is not mapped, and has one slice. */
+  mapOver?: MapOver;
+  /** The collection whose outer levels give the outputs their shape. */
+  source?: { collection: string; levels: number };
+  /** The number of those levels that separate the runs of the enclosing subworkflow. */
+  runLevels: number;
+}
+
+/** The number of outer levels to map over. The first `runLevels` of the type separate the runs of the subworkflow. */
+export type MappedLevels = (path: string, collectionType: string, runLevels: number) => number;
+
+interface Axis extends Places {
+  collection: ToolCollection;
+  levels: number;
+  runLevels: number;
+}
+
+/** Errors: `invocations/cannot-run`, for collections that do not match. */
+export function mappingOf(
+  invocation: Invocation,
+  step: number,
+  connected: Connected,
+  context: ToolContext,
+  mappedLevels: MappedLevels,
+): Mapping {
+  const { runs, skipped = false } = invocation.record;
+  const around = levelsAround(invocation);
+  const sources = connectionsOf(invocation.definition, step);
+  // Galaxy takes the identifiers from the input whose name sorts first.
+  const axes = [...connected.keys()].sort().flatMap((path) =>
+    (connected.get(path) ?? []).flatMap((input, position) => {
+      const collection = input.kind === 'collection' ? context.collection(input.id) : undefined;
+      const runLevels = around[sources.get(path)?.[position]?.step ?? -1] ?? 0;
+      const levels = collection ? mappedLevels(path, collection.collectionType, runLevels) : 0;
+      if (collection === undefined || levels === 0) return [];
+      return [{ path, position, ...axisOf(collection, levels, Math.min(levels, runLevels)) }];
+    }),
+  );
+  const outer = runs && context.collection(runs.collection);
+  const ofRuns = runs && outer && axisOf(outer, runs.levels, runs.levels);
+  const deepest = Math.max(...axes.map(({ levels }) => levels));
+  const main = axes.find(({ levels }) => levels === deepest) ?? ofRuns;
+  if (main === undefined) return { slices: [{ inputs: connected, isSkipped: skipped }], runLevels: 0 };
+  if (main.places.length > JOBS_MAX) {
+    const reason = `a step may start at most ${JOBS_MAX} jobs, and ${described(main)} needs more`;
+    throw invocationErrors('cannot-run', { reason });
+  }
+  const runLevels = Math.max(main.runLevels, ...axes.map((axis) => axis.runLevels));
+  const matched = axes.map((axis) => ({ ...axis, numbers: match(main, axis) }));
+  const runNumbers = ofRuns && runs?.skipped && runLevels >= ofRuns.levels ? match(main, ofRuns) : [];
+  const slices = main.places.map((_, number): Slice => {
+    const inputs: Slice['inputs'] = new Map([...connected].map(([path, all]) => [path, [...all]]));
+    for (const { path, position, places, numbers } of matched) {
+      const place = places[numbers[number] as number];
+      if (place) inputs.get(path)?.splice(position, 1, inputOf(place.element));
+    }
+    return { inputs, isSkipped: skipped || runs?.skipped?.[runNumbers[number] ?? -1] === true };
+  });
+  const over = axes.map((axis) => ({
+    path: axis.path,
+    id: axis.collection.id,
+    ...(axis.levels === main.levels ? { shape: axis.shape } : {}),
+  }));
+  const source = { collection: main.collection.id, levels: main.levels };
+  return { slices, mapOver: { ...main.shape, over }, source, runLevels };
+}
+
+function axisOf(collection: ToolCollection, levels: number, runLevels: number): Axis {
+  return { collection, levels, runLevels, ...placesOf(collection, levels) };
+}
+
+/**
+ * For each element of `main`, the number of its partner in `other`. An input with one element for each run of a
+ * subworkflow serves all jobs of that run; any other must have the same structure.
+ */
+function match(main: Axis, other: Axis): number[] {
+  const isComparable = other.levels === main.levels || other.levels === other.runLevels;
+  const outer = other.levels === main.levels ? main : placesOf(main.collection, other.levels);
+  const positions = ({ places }: Places) => places.map((place) => place.positions.join());
+  if (!isComparable || positions(outer).join(';') !== positions(other).join(';')) {
+    const reason = `${described(other)} cannot be matched element by element with ${described(main)}`;
+    throw invocationErrors('cannot-run', { reason });
+  }
+  const numbers = new Map(positions(other).map((key, number) => [key, number]));
+  return main.places.map((place) => numbers.get(place.positions.slice(0, other.levels).join()) as number);
+}
+
+function described({ collection, places, shape }: Axis): string {
+  return `collection ${collection.hid} ("${collection.name.slice(0, 100)}", a ${shape.collectionType} of ${places.length})`;
+}
+
+function inputOf(element: ToolElement): SliceInput {
+  const { identifier } = element;
+  if ('dataset' in element) return { kind: 'dataset', id: element.dataset.record.id, identifier };
+  return { kind: 'collection', id: element.id, identifier };
+}

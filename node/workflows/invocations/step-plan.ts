@@ -1,0 +1,212 @@
+/** Plans the jobs of a tool step: one for each slice of its mapping, with its own values and its own condition. */
+
+import { isObject, readReferences } from '../../toolbox/parameters/data-reference.js';
+import { nextTurn } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { jsonBytes } from '../../data/datasets/outcome-size.js';
+import type { ImplicitCollection, Submission } from '../../jobs/job.js';
+import { planInTurns } from '../../jobs/submit/tool-run.js';
+import { mappedLevels } from '../../toolbox/parameters/map-over.js';
+import { requestEffort } from '../../toolbox/parameters/scope.js';
+import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
+import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
+import type { WorkflowStep } from '../definition.js';
+import { isControlInput, type ParameterFinder, parameterFinder } from '../step-parameters.js';
+import { invocationErrors } from './errors.js';
+import { mappingOf, type Slice } from './mapping.js';
+import type { Connected } from './next.js';
+import { partTaken } from './parts.js';
+import type { Invocation } from './progress.js';
+import { drop, isData, stateBeforeData, stepState } from './step-state.js';
+import type { StepValues } from './step-values.js';
+import { isWanted } from './when.js';
+
+export interface StepPlanDeps {
+  toolbox: Pick<Toolbox, 'expand' | 'outputPlan'>;
+  isolate: Isolate;
+  context: ToolContext;
+  values: StepValues;
+}
+
+export interface SliceJob {
+  job: ExpandedJob;
+  isSkipped: boolean;
+  /** False only for a skipped job: a missing input is a common reason to skip a step. */
+  isValid: boolean;
+}
+
+export interface StepPlan {
+  submissions: Submission[];
+  implicit: ImplicitCollection[];
+  /** In the order of the submissions. */
+  jobs: SliceJob[];
+  runLevels: number;
+}
+
+/** Planning yields to other requests after this many bytes of parameters. */
+const BYTES_PER_TURN = 16 * 1024;
+/** The parameters of all jobs of a step are in memory together. */
+const STEP_BYTES_MAX = 64 * 1024 * 1024;
+
+export class StepPlanner {
+  private readonly step: WorkflowStep;
+  private readonly options = { effort: requestEffort(), keepsInvalid: true };
+
+  constructor(
+    private readonly deps: StepPlanDeps,
+    private readonly invocation: Invocation,
+    private readonly index: number,
+    private readonly tool: Tool,
+  ) {
+    this.step = invocation.definition.steps[index] as WorkflowStep;
+  }
+
+  private get requested() {
+    return this.invocation.record.parameters?.[this.index] ?? {};
+  }
+
+  /** Errors: `invocations/cannot-run`, and `StepFailure` for a condition that cannot be evaluated. */
+  async plan(all: Connected): Promise<StepPlan> {
+    const { context } = this.deps;
+    const connected = await this.withValues(new Map([...this.requestedCollections(), ...all]));
+    const finder = this.finder(connected);
+    const { slices, mapOver, runLevels } = mappingOf(this.invocation, this.index, connected, context, (path, type, around) => {
+      const parameter = finder(path).find(isData);
+      if (parameter === undefined) return type.split(':').length;
+      // Several collections at one parameter are taken together.
+      if ((connected.get(path)?.length ?? 0) > 1) return around;
+      return mappedLevels(parameter, type, partTaken(parameter, type, around));
+    });
+    const jobs: SliceJob[] = [];
+    let [bytes, yieldedAt] = [0, 0];
+    for (const slice of slices) {
+      const planned = await this.jobOf(slice);
+      jobs.push(planned);
+      bytes += jsonBytes(planned.job.state);
+      if (bytes > STEP_BYTES_MAX) throw this.refusal({ jobs: `Their parameters exceed ${STEP_BYTES_MAX} bytes.` });
+      if (bytes - yieldedAt < BYTES_PER_TURN) continue;
+      yieldedAt = bytes;
+      await nextTurn();
+    }
+    // Without elements there is no job, but the empty outputs need their names and types.
+    const unmapped = new Map([...connected].filter(([path]) => !mapOver?.over.some((one) => one.path === path)));
+    const pattern = slices.length === 0 ? await this.jobOf({ inputs: unmapped, isSkipped: true }) : undefined;
+    const expansion = { jobs: jobs.map(({ job }) => job), errors: {}, ...(mapOver && { mapOver }), ...(pattern && { pattern: pattern.job }) };
+    const planner = { expand: () => expansion, outputPlan: this.outputPlanner(pattern ? [pattern] : jobs) };
+    const plan = await planInTurns(planner, this.tool, {}, context);
+    if ('errors' in plan) throw this.refusal(plan.errors);
+    return { ...plan, jobs, runLevels };
+  }
+
+  private async jobOf(slice: Slice): Promise<SliceJob> {
+    const { toolbox, context, isolate, values } = this.deps;
+    const { tool, step, requested } = this;
+    const inputs = await this.withValues(slice.inputs);
+    const state = stepState(step.state, requested, inputs, tool.inputs);
+    let { jobs, errors } = toolbox.expand(tool, state, context, this.options);
+    const stored = Object.keys(errors).filter((path) => !Object.hasOwn(requested, path) && !inputs.has(path));
+    const reset = [...(this.invocation.record.corrected ? stored : []), ...Object.keys(errors).filter((path) => this.isLeftEmpty(path))];
+    if (reset.length > 0) {
+      for (const path of reset) drop(state, path);
+      ({ jobs, errors } = toolbox.expand(tool, state, context, this.options));
+    }
+    const [job] = jobs;
+    if (jobs.length > 1) throw this.refusal({ inputs: 'A batch of values must be given with the request, not stored in a step.' });
+    if (job === undefined) throw this.refusal(errors);
+    // A connection is in use if some element chooses its case, so only the choices that the workflow fixes count.
+    const finder = this.finder(new Map([...inputs.keys()].map((path) => [path, []])));
+    for (const path of inputs.keys()) {
+      if (finder(path).length === 0 && !isControlInput(step, path)) errors[path] = 'The tool has no such parameter.';
+    }
+    let { isSkipped } = slice;
+    if (!isSkipped && step.when !== undefined) {
+      const given = await values.forCondition(step.when, job.state, inputs, (path) => finder(path).some(isData));
+      isSkipped = !(await isWanted(isolate, step.when, given, this.index));
+    }
+    const isValid = Object.keys(errors).length === 0;
+    if (!isValid && !isSkipped) throw this.refusal(errors, slice);
+    return { job, isSkipped, isValid };
+  }
+
+  /** A collection that the request gives to a parameter is mapped like a connected one. */
+  private requestedCollections(): Connected {
+    const collections: Connected = new Map();
+    for (const [path, value] of Object.entries(this.requested)) {
+      const read = readReferences(isObject(value) ? value : null);
+      const [only, ...more] = 'references' in read ? read.references : [];
+      if (only?.src === 'hdca' && more.length === 0) collections.set(path, [{ kind: 'collection', id: only.id }]);
+    }
+    return collections;
+  }
+
+  /** The run form sends null for an empty optional input. As in Galaxy, a parameter that refuses null keeps its default. */
+  private isLeftEmpty(path: string): boolean {
+    const source = this.step.connections.find(({ input }) => input === path)?.from.step;
+    const given = this.invocation.record.inputs[source ?? -1];
+    return given?.kind === 'value' && given.value === null;
+  }
+
+  private finder(connected: Connected): ParameterFinder {
+    const { inputs } = this.tool;
+    return parameterFinder(inputs, stateBeforeData(this.step.state, this.requested, connected, inputs));
+  }
+
+  /** Replaces each dataset at a plain parameter by its value. A value can choose a case, and so reveal further ones. */
+  private async withValues(connected: Slice['inputs']): Promise<Slice['inputs']> {
+    const finder = this.finder(connected);
+    const unread = [...connected].filter(
+      ([path, all]) => all.some(({ kind }) => kind === 'dataset') && finder(path).length > 0 && !finder(path).some(isData),
+    );
+    if (unread.length === 0) return connected;
+    const read = new Map(connected);
+    for (const [path, all] of unread) {
+      const values = all.map(async (one) =>
+        one.kind === 'dataset' ? { kind: 'value' as const, value: await this.deps.values.read(one.id) } : one,
+      );
+      read.set(path, await Promise.all(values));
+    }
+    return this.withValues(read);
+  }
+
+  /** Gives a skipped job every output of the jobs that run, so that the step's collections have no gaps. */
+  private outputPlanner(jobs: readonly SliceJob[]): Toolbox['outputPlan'] {
+    const { toolbox } = this.deps;
+    const skipped = new Set(jobs.flatMap(({ job, isSkipped }) => (isSkipped ? [job.state] : [])));
+    const running = jobs.find(({ isSkipped }) => !isSkipped);
+    return (tool, job, context) => {
+      if (!skipped.has(job.state)) return toolbox.outputPlan(tool, job, context);
+      let own: OutputPlan;
+      try {
+        own = toolbox.outputPlan(tool, job, context);
+      } catch (error) {
+        // A label may refer to the input that is missing.
+        if (!isDomainError(error)) throw error;
+        own = declaredOutputs(tool);
+      }
+      if (running === undefined) return own;
+      const { outputs, collections } = toolbox.outputPlan(tool, running.job, context);
+      const isMissing = ({ name }: { name: string }) => ![...own.outputs, ...own.collections].some((one) => one.name === name);
+      return {
+        outputs: [...own.outputs, ...outputs.filter((one) => !one.element && isMissing(one))],
+        collections: [...own.collections, ...collections.filter(isMissing)],
+      };
+    };
+  }
+
+  private refusal(errors: Record<string, string>, slice?: Slice): Error {
+    const element = [...(slice?.inputs.values() ?? [])].flat().find(({ identifier }) => identifier)?.identifier;
+    const reasons = Object.entries(errors).map(([path, reason]) => `${path}: ${reason}`);
+    const subject = `${this.tool.name} does not accept its parameters${element ? ` for the element "${element}"` : ''}`;
+    return invocationErrors('cannot-run', { reason: `${subject}. ${reasons.join(' ').replace(/\.$/, '')}` });
+  }
+}
+
+function declaredOutputs(tool: Tool): OutputPlan {
+  const plan: OutputPlan = { outputs: [], collections: [] };
+  for (const { name, kind, label, hidden, collectionType = 'list' } of tool.outputs) {
+    const common = { name, label: label?.includes('$') === false ? label : tool.name, hidden, extension: 'data' };
+    if (kind === 'collection') plan.collections.push({ ...common, collectionType, genomeBuild: undefined, discover: [] });
+    else plan.outputs.push({ ...common, fromWorkDir: undefined });
+  }
+  return plan;
+}

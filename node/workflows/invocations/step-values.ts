@@ -1,0 +1,108 @@
+/** Reads the values that datasets hold, for the parameters and the condition of one step. */
+
+import { posix } from 'node:path';
+import { mainFile } from '../../../protocol/account/entries.js';
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { extensionOf } from '../../toolbox/dataset-facts.js';
+import { isObject, parseJson } from '../../toolbox/parameters/data-reference.js';
+import type { ToolContext, ToolElement } from '../../toolbox/tool.js';
+import { mentions } from '../step-parameters.js';
+import { invocationErrors } from './errors.js';
+import { VALUE_TYPE } from './known-ends.js';
+import type { SliceInput } from './mapping.js';
+
+const VALUE_BYTES_MAX = 1024 * 1024;
+const FILE_PROPERTIES = ['class', 'basename', 'nameroot', 'nameext'];
+
+export class StepValues {
+  /** By blob, because every job of a mapped step may read the same dataset. */
+  private readonly cache = new Map<string, JsonValue>();
+
+  constructor(
+    private readonly context: ToolContext,
+    private readonly blobs: Pick<BlobStore, 'has' | 'read'>,
+    private readonly bringBlob: (blob: string) => Promise<void>,
+  ) {}
+
+  /** The JSON in a dataset, or else its text. Errors: `invocations/cannot-run`. */
+  async read(id: string): Promise<JsonValue> {
+    const dataset = this.context.dataset(id);
+    const file = mainFile(dataset?.content);
+    if (file === undefined || file.linked || file.size > VALUE_BYTES_MAX) {
+      const fault = file && !file.linked ? 'is too long for' : 'has no stored content to use as';
+      const reason = `the dataset "${dataset?.record.name ?? id}" ${fault} the value of a parameter`;
+      throw invocationErrors('cannot-run', { reason });
+    }
+    if (!this.cache.has(file.id)) {
+      if (!this.blobs.has(file.id)) await this.bringBlob(file.id);
+      const chunks: Uint8Array[] = [];
+      for await (const chunk of this.blobs.read(file.id)) chunks.push(chunk);
+      const text = Buffer.concat(chunks).toString('utf8');
+      const value = parseJson(text);
+      this.cache.set(file.id, value === undefined ? text.trimEnd() : value);
+    }
+    return this.cache.get(file.id) as JsonValue;
+  }
+
+  /**
+   * The `inputs` of a `when` expression: the job's state, and each connection under its path. `takesData` tells the
+   * connections that feed a dataset or collection from those that exist only for the condition.
+   */
+  async forCondition(
+    when: string,
+    state: JsonObject,
+    connected: ReadonlyMap<string, readonly SliceInput[]>,
+    takesData: (path: string) => boolean,
+  ): Promise<JsonObject> {
+    const inputs = new Map<string, JsonValue>();
+    for (const [name, value] of Object.entries(state)) {
+      inputs.set(name, mentions(when, name) ? await this.withFiles(value) : value);
+    }
+    // 0.2.0 gave a condition the content of any dataset. That stays, unless the expression treats it as a file.
+    const readsContent = !FILE_PROPERTIES.some((name) => mentions(when, name));
+    for (const [path, [input]] of connected) {
+      if (input === undefined || inputs.has(path)) continue;
+      if (input.kind === 'value') inputs.set(path, input.value);
+      else if (takesData(path) && !mentions(when, path)) continue;
+      else if (input.kind === 'collection') inputs.set(path, await this.collection(input.id));
+      else inputs.set(path, await this.file(input.id, input.identifier, readsContent && !takesData(path)));
+    }
+    return Object.fromEntries(inputs);
+  }
+
+  private async withFiles(value: JsonValue): Promise<JsonValue> {
+    if (Array.isArray(value)) return Promise.all(value.map((one) => this.withFiles(one)));
+    if (!isObject(value)) return value;
+    const { src, id, element_identifier: identifier } = value;
+    if (src === 'hda') return this.file(String(id), typeof identifier === 'string' ? identifier : undefined);
+    if (src === 'hdca' || src === 'dce') return this.collection(String(id));
+    const entries = Object.entries(value).map(async ([name, one]) => [name, await this.withFiles(one)]);
+    return Object.fromEntries(await Promise.all(entries));
+  }
+
+  /** As in Galaxy, an `expression.json` stands for its value, and any other dataset is a CWL file. */
+  private async file(id: string, identifier: string | undefined, readsContent = false): Promise<JsonValue> {
+    const dataset = this.context.dataset(id);
+    if (dataset === undefined) return null;
+    const isShort = (dataset.content?.size ?? 0) <= VALUE_BYTES_MAX;
+    if (extensionOf(dataset) === VALUE_TYPE || (readsContent && isShort)) return this.read(id);
+    const basename = identifier ?? dataset.record.name;
+    const nameext = posix.extname(basename);
+    const nameroot = basename.slice(0, basename.length - nameext.length);
+    const reference = { src: 'hda', id, ...(identifier === undefined ? {} : { element_identifier: identifier }) };
+    return { ...reference, class: 'File', basename, nameroot, nameext };
+  }
+
+  /** A list is an array, and any other collection an object by identifier. */
+  private async collection(id: string): Promise<JsonValue> {
+    const collection = this.context.collection(id);
+    if (collection === undefined) return null;
+    const entries: [string, JsonValue][] = [];
+    for (const one of (collection.tree ?? collection.elements) as ToolElement[]) {
+      const value = 'dataset' in one ? this.file(one.dataset.record.id, one.identifier) : this.collection(one.id);
+      entries.push([one.identifier, await value]);
+    }
+    return collection.collectionType === 'list' ? entries.map(([, value]) => value) : Object.fromEntries(entries);
+  }
+}

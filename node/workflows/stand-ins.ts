@@ -1,0 +1,53 @@
+/**
+ * Up to 0.2.0, a bundled tool answered for a Tool Shed id with the same short id. The steps stored at that time keep
+ * the bundled tool if all their values and connections fit it; no other step gets a stand-in (decision 064). Pure.
+ */
+
+import type { Tool, Toolbox } from '../toolbox/tool.js';
+import { shortToolId, toolAddress } from '../toolbox/tool-address.js';
+import { allSteps, type StepTool, type WorkflowDefinition } from './definition.js';
+import { parameterFinder, unplacedConnections, unplacedValues } from './step-parameters.js';
+
+/** The bundled wrappers of outside programs. They share ids with Tool Shed tools, but have parameters of their own. */
+const OWN_WRAPPER = /^(?:(?:bcftools|bedtools|bwa|datamash|samtools|seqtk)_\w+|bowtie2|fastp|fastqc|minimap2)$/;
+/** The other tools of 0.2.0 that Tool Sheds offer too. */
+const TEXT_TOOLS = new Set(['addValue', 'cat1', 'ChangeCase', 'Convert characters1', 'Count1', 'Cut1', 'Filter1', 'Grep1', 'Grouping1', 'join1', 'comp1', 'mergeCols1', 'Paste1', 'random_lines1', 'Remove beginning1', 'Show beginning1', 'Show tail1', 'sort1', 'Summary_Statistics1', 'trimmer', 'wc_gnu']);
+
+export function isOwnWrapper({ id, bundled }: Tool): boolean {
+  return bundled === true && OWN_WRAPPER.test(id);
+}
+
+/** Marks the steps at `positions` of `allSteps`. A version that 0.2.0 stored has no positions: all its steps qualify. */
+export function markStandIns(definition: WorkflowDefinition, positions: readonly number[] | undefined): void {
+  const listed = positions && new Set(positions);
+  for (const [position, { tool, state, connections, when }] of allSteps(definition).entries()) {
+    if (tool === undefined || !tool.id.includes('/repos/') || listed?.has(position) === false) continue;
+    const short = bundledId(tool);
+    if (OWN_WRAPPER.test(short) || TEXT_TOOLS.has(short)) tool.standInFor = { state, connections, when };
+  }
+}
+
+/** The positions to store with a new version, so that a copy or an edit of another step keeps the stand-ins. */
+export function standInPositions(definition: WorkflowDefinition, previous = definition): number[] {
+  const marked = new Map(allSteps(previous).flatMap(({ uuid, tool }) => (tool?.standInFor ? [[uuid, tool.id]] : [])));
+  return allSteps(definition).flatMap(({ uuid, tool }, position) =>
+    tool && (tool.standInFor || marked.get(uuid) === tool.id) ? [position] : [],
+  );
+}
+
+/** The bundled tool for a marked step. An installed tool takes precedence, unless it would drop a value. */
+export function standIn(named: StepTool, installed: Tool | undefined, toolbox: Pick<Toolbox, 'tool'>): Tool | undefined {
+  const step = named.standInFor;
+  if (step === undefined) return undefined;
+  const fits = (tool: Tool) => {
+    const finder = parameterFinder(tool.inputs, step.state);
+    return unplacedValues(step.state, finder).length === 0 && unplacedConnections(step, finder).length === 0;
+  };
+  if (installed && fits(installed)) return undefined;
+  const candidates = [toolbox.tool(bundledId(named), named.version), toolbox.tool(bundledId(named))];
+  return candidates.find((tool) => tool?.bundled && fits(tool));
+}
+
+function bundledId({ id }: StepTool): string {
+  return toolAddress(id) ? shortToolId(id) : id.slice(id.lastIndexOf('/') + 1);
+}

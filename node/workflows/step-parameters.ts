@@ -1,0 +1,92 @@
+/** Matches the values and connections of a workflow step with the parameters of a tool. Pure. */
+
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import type { LoadedParameter } from '../toolbox/loaded.js';
+import { isObject, parseJson } from '../toolbox/parameters/data-reference.js';
+import { checkValue } from '../toolbox/parameters/parameter-value.js';
+import { chosenCase, type Given, givenOf, inside, lookUp } from '../toolbox/parameters/parameters.js';
+import type { ToolParameter } from '../toolbox/tool.js';
+import { ORDER_ONLY, type WorkflowStep } from './definition.js';
+
+/** Galaxy stores these keys beside the parameters, for its own bookkeeping. */
+const BOOKKEEPING =
+  /(?:^|\|)(?:__(?:page|index|current_case|identifier|rerun_remap_job_id|workflow_invocation_uuid|when_value|POST_JOB_ACTIONS|STEP_META_STATE|workflow_resource_params)__|__input_ext|__job_resource(?:\|.*)?)$|^(?:chromInfo|dbkey)$/;
+
+/** True for the marker of a value that is connected or requested at run time. */
+export function isPlaceholder(value: JsonValue | undefined): boolean {
+  return isObject(value) && (value.__class__ === 'RuntimeValue' || value.__class__ === 'ConnectedValue');
+}
+
+export function isEmptyValue(value: JsonValue): boolean {
+  return value === null || value === '' || isPlaceholder(value) || (Array.isArray(value) && value.length === 0);
+}
+
+/** Finds the parameters at a path such as `queries_0|input2`. */
+export type ParameterFinder = (path: string) => ToolParameter[];
+
+/**
+ * The finder follows the case that `state` chooses in each conditional. It searches all cases where the choice is not
+ * known yet, or without a state, so it can return several parameters.
+ */
+export function parameterFinder(inputs: readonly ToolParameter[], state?: JsonObject): ParameterFinder {
+  const given = state && givenOf(state);
+  return (path) => find(inputs, path.split('|'), given);
+}
+
+function find(inputs: readonly ToolParameter[], names: readonly string[], given: Given | undefined): ToolParameter[] {
+  const [name = '', ...rest] = names;
+  const [, repeat, index] = /^(.+)_(\d{1,4})$/.exec(name) ?? [];
+  return inputs.flatMap((parameter) => {
+    const isInstance = parameter.type === 'repeat' && parameter.name === repeat;
+    if (parameter.name !== name && !isInstance) return [];
+    if (rest.length === 0) return [parameter];
+    if (parameter.type === 'repeat' && !isInstance) return [];
+    const stored = decoded(given && lookUp(given, parameter.name));
+    const inner = given && inside(given, name, Array.isArray(stored) ? stored[Number(index)] : stored);
+    return find(childrenOf(parameter, inner), rest, inner);
+  });
+}
+
+function childrenOf(group: ToolParameter, given: Given | undefined): ToolParameter[] {
+  const { test, cases = [], inputs = [] } = group;
+  if (test === undefined) return inputs;
+  const checked = given && checkValue(test as LoadedParameter, lookUp(given, test.name));
+  if (checked === undefined || 'wrong' in checked) return [test, ...cases.flatMap((one) => one.inputs)];
+  return [test, ...(cases[chosenCase(group as LoadedParameter, checked.value) ?? -1]?.inputs ?? [])];
+}
+
+/** Old files store a group as JSON text. */
+function decoded(value: JsonValue | undefined): JsonValue | undefined {
+  return typeof value === 'string' ? (parseJson(value) ?? value) : value;
+}
+
+/** The paths of the non-empty values that no parameter takes. */
+export function unplacedValues(values: JsonObject, finder: ParameterFinder, prefix = ''): string[] {
+  return Object.entries(values).flatMap(([name, value]) => {
+    const path = prefix + name;
+    if (BOOKKEEPING.test(path) || isEmptyValue(value)) return [];
+    if (finder(path).some(({ type }) => !['section', 'repeat', 'conditional'].includes(type))) return [];
+    const group = decoded(value);
+    if (isObject(group)) return unplacedValues(group, finder, `${path}|`);
+    if (!Array.isArray(group) || !group.every(isObject)) return [path];
+    return group.flatMap((instance, index) => unplacedValues(instance, finder, `${path}_${index}|`));
+  });
+}
+
+/** True for a connection that feeds the step's condition or only orders the steps. */
+export function isControlInput({ when }: Pick<WorkflowStep, 'when'>, path: string): boolean {
+  return path === ORDER_ONLY || path === 'when' || mentions(when, path);
+}
+
+/** Whether an expression contains the name as a whole word. */
+export function mentions(expression: string | undefined, name: string): boolean {
+  const pieces = expression?.split(name) ?? [];
+  return pieces.some((after, at) => at > 0 && !/\w/.test(`${pieces[at - 1]?.slice(-1)}${after.slice(0, 1)}`));
+}
+
+/** The inputs of the connections that neither a parameter nor the step's condition takes. */
+export function unplacedConnections(step: Pick<WorkflowStep, 'connections' | 'when'>, finder: ParameterFinder): string[] {
+  const takes = (path: string) => finder(path).some(({ inputs, cases }) => !inputs && !cases);
+  const paths = new Set(step.connections.map(({ input }) => input));
+  return [...paths].filter((path) => !takes(path) && !isControlInput(step, path));
+}
