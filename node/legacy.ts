@@ -1,9 +1,5 @@
 /** Exports that only programs written against earlier releases use. No source file imports this one. */
 
-import { levelsAround, type PartOf, partTaken } from './workflows/invocations/parts.js';
-import { connectionsOf, type Invocation } from './workflows/invocations/progress.js';
-import { parameterFinder } from './workflows/step-parameters.js';
-import type { ToolParameter } from './toolbox/tool.js';
 import { type Content, type ContentFile, mainFile } from '../protocol/account/entries.js';
 import type { Draft } from '../protocol/account/entry.js';
 import type { AccountView, HistoryRecord } from '../protocol/account/records.js';
@@ -21,6 +17,10 @@ import { freeSlugFor, isSlug, slugsBeside } from './data/sharing/slugs.js';
 import { type Indexed, Indexer, type IndexOptions } from './jobs/outputs/index-files.js';
 import { type AdoptedOutput, heldIn } from './jobs/outputs/outcome.js';
 import type { LocalRun } from './jobs/runners/local.js';
+import type { ToolParameter } from './toolbox/tool.js';
+import { levelsAround, type PartOf, partTaken } from './workflows/invocations/parts.js';
+import { connectionsOf, type Invocation } from './workflows/invocations/progress.js';
+import { parameterFinder } from './workflows/step-parameters.js';
 
 export function primaryBlob(content: Pick<Content, 'files'> | undefined): string | undefined {
   return mainFile(content && { files: content.files })?.id;
@@ -104,7 +104,6 @@ export function partsFor(invocation: Invocation, step: number): PartOf {
     return type === undefined ? undefined : partTaken(parameter, type, around);
   };
 }
-
 
 /** The first parameter at a path, in any case of a conditional. */
 export function parameterAt(inputs: readonly ToolParameter[], path: string): ToolParameter | undefined {

@@ -2,6 +2,7 @@
 
 import { derivedId } from '../../protocol/wire/ids.js';
 import { LocalJobActivity } from '../data/datasets/activity.js';
+import { lookInThread } from '../formats/datatypes/look-thread.js';
 import { UnwantedJobs } from '../jobs/dispatch/unwanted.js';
 import { HANDLER_DEFAULTS } from '../jobs/handler/handler-pool.js';
 import { ContainerConnector } from '../jobs/interactive/connector.js';
@@ -58,6 +59,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
         tables,
         programs,
         isolation,
+        datatypes: lookInThread({ datatypes: tools.datatypes, clock }),
         dataManagers,
         executor: pool,
         ...rules,

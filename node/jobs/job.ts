@@ -5,11 +5,13 @@
  * new → waiting (inputs not ready) → queued → running → ok | error | deleted | failed | stopped
  *                                  ↘ paused (an input failed)
  */
-import type { EmptyList } from '../toolbox/tool.js';
+
 import type { FileHash, JobOutcome, LinkedFile, SampleSheet } from '../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../protocol/account/entry.js';
+import type { JobRecord } from '../../protocol/account/records.js';
 import type { JobStateSource } from '../data/datasets/job-state.js';
 import type { Remote } from '../remote/download.js';
+import type { EmptyList } from '../toolbox/tool.js';
 
 export interface Prospect {
   /** In the queue, counted from 1. */
@@ -62,7 +64,7 @@ export interface SubmitOptions {
   request?: string | undefined;
 }
 
-export interface Submission {
+export interface Submission extends Pick<JobRecord, 'outputChanges' | 'skipped'> {
   tool: string;
   toolVersion: string;
   history: string;

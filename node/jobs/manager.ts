@@ -18,6 +18,7 @@ import type { Store } from '../../protocol/runtime/store/store.js';
 import type { LocalJobState } from '../data/datasets/job-state.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
+import type { OperatorDeps } from './collection-ops/operator.js';
 import type { DataManagers } from './data-managers/data-managers.js';
 import { Recovery } from './dispatch/recovery.js';
 import type { RouterDeps } from './dispatch/router.js';
@@ -52,7 +53,7 @@ import { Spool, uploadedPaths } from './submit/spool.js';
 import { Submitter } from './submit/submitter.js';
 import type { Phase, TrackedJob } from './tracked.js';
 
-export interface JobManagerDeps extends Omit<RouterDeps, 'executor'> {
+export interface JobManagerDeps extends Omit<RouterDeps, 'executor'>, Pick<OperatorDeps, 'datatypes'> {
   log: AccountLog;
   store: Store;
   leases: LeaseSource;

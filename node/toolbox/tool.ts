@@ -4,10 +4,10 @@
  * and without access to files.
  */
 
-import type { Effort } from './cheetah/pattern.js';
 import type { Content } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../protocol/account/records.js';
+import type { Effort } from './cheetah/pattern.js';
 import type { DataTables } from './data-tables/data-tables.js';
 import type { ParameterDefinition } from './parameters/definition-types.js';
 import type { ToolProblem } from './problem.js';
@@ -97,6 +97,8 @@ export interface DiscoverRule {
   matchRelativePath: boolean;
   /** Where the pattern has no `ext`. */
   format: string;
+  /** The datatype that a workflow step sets. It overrides both `format` and the `ext` of the pattern. */
+  fixedFormat?: string;
   visible: boolean;
   assignPrimary: boolean;
   sortBy: 'filename' | 'name' | 'designation' | 'dbkey' | 'ext';

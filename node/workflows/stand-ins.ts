@@ -11,7 +11,29 @@ import { parameterFinder, unplacedConnections, unplacedValues } from './step-par
 /** The bundled wrappers of outside programs. They share ids with Tool Shed tools, but have parameters of their own. */
 const OWN_WRAPPER = /^(?:(?:bcftools|bedtools|bwa|datamash|samtools|seqtk)_\w+|bowtie2|fastp|fastqc|minimap2)$/;
 /** The other tools of 0.2.0 that Tool Sheds offer too. */
-const TEXT_TOOLS = new Set(['addValue', 'cat1', 'ChangeCase', 'Convert characters1', 'Count1', 'Cut1', 'Filter1', 'Grep1', 'Grouping1', 'join1', 'comp1', 'mergeCols1', 'Paste1', 'random_lines1', 'Remove beginning1', 'Show beginning1', 'Show tail1', 'sort1', 'Summary_Statistics1', 'trimmer', 'wc_gnu']);
+const TEXT_TOOLS = new Set([
+  'addValue',
+  'cat1',
+  'ChangeCase',
+  'Convert characters1',
+  'Count1',
+  'Cut1',
+  'Filter1',
+  'Grep1',
+  'Grouping1',
+  'join1',
+  'comp1',
+  'mergeCols1',
+  'Paste1',
+  'random_lines1',
+  'Remove beginning1',
+  'Show beginning1',
+  'Show tail1',
+  'sort1',
+  'Summary_Statistics1',
+  'trimmer',
+  'wc_gnu',
+]);
 
 export function isOwnWrapper({ id, bundled }: Tool): boolean {
   return bundled === true && OWN_WRAPPER.test(id);
@@ -36,7 +58,11 @@ export function standInPositions(definition: WorkflowDefinition, previous = defi
 }
 
 /** The bundled tool for a marked step. An installed tool takes precedence, unless it would drop a value. */
-export function standIn(named: StepTool, installed: Tool | undefined, toolbox: Pick<Toolbox, 'tool'>): Tool | undefined {
+export function standIn(
+  named: StepTool,
+  installed: Tool | undefined,
+  toolbox: Pick<Toolbox, 'tool'>,
+): Tool | undefined {
   const step = named.standInFor;
   if (step === undefined) return undefined;
   const fits = (tool: Tool) => {

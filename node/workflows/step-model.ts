@@ -2,8 +2,7 @@
  * A step as Galaxy's editor shows it: what it is called here, its form, and what can be connected. What the toolbox knows
  * stands above what the file said, and where the toolbox has nothing the step is kept as it came, with an error.
  */
-import { standIn } from './stand-ins.js';
-import { parameterFinder, unplacedValues } from './step-parameters.js';
+
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';
@@ -11,6 +10,8 @@ import { shortToolId, toolAddress } from '../toolbox/tool-address.js';
 import { isInput } from './check.js';
 import type { StepType, WorkflowDefinition, WorkflowStep } from './definition.js';
 import { inputForm } from './input-form.js';
+import { standIn } from './stand-ins.js';
+import { parameterFinder, unplacedValues } from './step-parameters.js';
 import { type StepInput, toolStepForm } from './tool-form.js';
 
 export interface StepModelDeps {

@@ -75,7 +75,14 @@ export function unplacedValues(values: JsonObject, finder: ParameterFinder, pref
 
 /** True for a connection that feeds the step's condition or only orders the steps. */
 export function isControlInput({ when }: Pick<WorkflowStep, 'when'>, path: string): boolean {
-  return path === ORDER_ONLY || path === 'when' || mentions(when, path);
+  if (path === ORDER_ONLY || path === 'when' || mentions(when, path)) return true;
+  // JavaScript can compute the name of an input, so only the plain form rules the others out.
+  return when !== undefined && conditionInput(when) === undefined && !path.includes('|');
+}
+
+/** The name in a condition of the plain form `$(inputs.name)`. An old version of Galaxy's editor wrote braces. */
+export function conditionInput(when: string): string | undefined {
+  return /^\s*\$[({]inputs\.([A-Za-z_]\w*)[)}]\s*$/.exec(when)?.[1];
 }
 
 /** Whether an expression contains the name as a whole word. */
@@ -85,7 +92,10 @@ export function mentions(expression: string | undefined, name: string): boolean 
 }
 
 /** The inputs of the connections that neither a parameter nor the step's condition takes. */
-export function unplacedConnections(step: Pick<WorkflowStep, 'connections' | 'when'>, finder: ParameterFinder): string[] {
+export function unplacedConnections(
+  step: Pick<WorkflowStep, 'connections' | 'when'>,
+  finder: ParameterFinder,
+): string[] {
   const takes = (path: string) => finder(path).some(({ inputs, cases }) => !inputs && !cases);
   const paths = new Set(step.connections.map(({ input }) => input));
   return [...paths].filter((path) => !takes(path) && !isControlInput(step, path));

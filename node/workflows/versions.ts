@@ -2,7 +2,7 @@
  * Versions of a workflow in its owner's log: Galaxy's `.ga`, compressed, in parts, because an entry is short. A version is
  * never changed, so what was read of one is kept as long as its record is.
  */
-import { markStandIns, standInPositions } from './stand-ins.js';
+
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { Draft } from '../../protocol/account/entry.js';
 import { WORKFLOW_UUIDS_MAX } from '../../protocol/account/kinds/workflow.js';
@@ -10,6 +10,7 @@ import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
 import { readGa, writeGa } from './ga.js';
+import { markStandIns, standInPositions } from './stand-ins.js';
 
 /** As JSON. A step has some 2 kB. */
 export const WORKFLOW_BYTES_MAX = 16 * 1024 * 1024;

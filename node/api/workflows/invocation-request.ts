@@ -91,7 +91,9 @@ export async function askedInvocations(
   for (const run of runs) {
     await requireThings(deps, caller, definition, run);
     checkParameters(deps.toolbox, caller.view, context, definition, run.parameters, {
- inputs: run.inputs, isCorrected: asked.allow_tool_state_corrections ?? false });
+      inputs: run.inputs,
+      isCorrected: asked.allow_tool_state_corrections ?? false,
+    });
   }
   const invocations: NewInvocation[] = [];
   for (const run of runs) {

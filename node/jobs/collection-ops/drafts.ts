@@ -71,11 +71,11 @@ export function operationDrafts(now: AccountView, job: JobRecord, made: Made, by
   return [outcomeDraft(job, outputs, by), ...drafts];
 }
 
-function outcomeDraft({ id }: JobRecord, outputs: Record<string, Content>, by: Ending): Draft {
+function outcomeDraft({ id, skipped }: JobRecord, outputs: Record<string, Content>, by: Ending): Draft {
   return draftOf('job.outcome', {
     ...by,
     id,
-    state: 'ok',
+    state: skipped ? 'skipped' : 'ok',
     exitCode: 0,
     commandLine: '',
     stdout: '',

@@ -3,11 +3,15 @@
  * jobs and no slot: an operation is one write, as soon as its inputs are known.
  */
 
-import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { type Inspected, mainFile } from '../../../protocol/account/entries.js';
+import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
 import type { StoreOp } from '../../../protocol/runtime/store/store.js';
+import { type LooksDeps, look } from '../../data/datasets/looks.js';
+import { nullContent, storeNull } from '../../data/datasets/null-content.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
 import { compressionOf, readPackedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
 import { inputDatasets } from '../dispatch/readiness.js';
@@ -16,11 +20,14 @@ import { checkMade, operationDrafts } from './drafts.js';
 import { type Asking, Inputs, impossible } from './elements.js';
 import { filesRead, type Operation, operationOf } from './operations.js';
 import { operationReadiness } from './readiness.js';
+import { skippedResult, withOutputChanges } from './step-effects.js';
 
 export interface OperatorDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   leases: Pick<LeaseSource, 'current'>;
-  blobs: Pick<BlobStore, 'has' | 'path'>;
+  blobs: Pick<BlobStore, 'has' | 'path' | 'put'>;
+  /** Reads the metadata of a dataset whose datatype a workflow step changes. */
+  datatypes?: LooksDeps['datatypes'];
   links: Pick<LinkedFiles, 'path'>;
   clock: Clock;
 }
@@ -53,6 +60,7 @@ export class Operator {
     const asked = before.get('job', id);
     const operation = asked && operationOf(asked.tool);
     const texts = asked && operation ? await this.texts(before, asked, operation) : new Map<string, string>();
+    const finish = asked && operation && (await this.stepEffects(asked, operation, new Inputs(before, asked, texts)));
     await log.append(account, (now) => {
       const job: JobRecord | undefined = now.get('job', id);
       if (job === undefined || operation === undefined || job.outcome || job.cancelled) {
@@ -60,9 +68,38 @@ export class Operator {
       }
       const epoch = outcomeEpoch(leases.current(account)) ?? 0;
       const by = { epoch, attempt, executor: this.executor, endedAt: clock.now() };
-      const made = operation.make(new Inputs(now, job, texts));
+      const made = (finish ?? operation.make)(new Inputs(now, job, texts));
       return { drafts: operationDrafts(now, job, made, by), also: [...also] };
     });
+  }
+
+  /** The operation with the effects of its workflow step. Files are read here, because the log's write cannot wait. */
+  private async stepEffects(job: JobRecord, { make }: Operation, before: Inputs): Promise<Operation['make']> {
+    const { blobs, links, datatypes } = this.deps;
+    if (job.skipped) {
+      const content = nullContent(await storeNull(blobs));
+      return (inputs) => skippedResult(() => make(inputs), content);
+    }
+    if (job.outputChanges === undefined) return make;
+    const wanted = new Map<string, [DatasetRecord, string]>();
+    withOutputChanges(
+      make(before),
+      job,
+      before,
+      (dataset, type) => void wanted.set(dataset.id + type, [dataset, type]),
+    );
+    const inspected = new Map<string, Inspected>();
+    for (const [key, [dataset, type]] of wanted) {
+      const file = mainFile(before.content(dataset));
+      if (file === undefined || datatypes === undefined) continue;
+      try {
+        const path = file.linked ? await links.path(file.linked, dataset.name) : blobs.path(file.id);
+        inspected.set(key, await look({ datatypes }, { id: file.id, path }, type));
+      } catch (error) {
+        throw impossible(`"${dataset.name}" cannot be read as ${type}: ${describeError(error)}`);
+      }
+    }
+    return (inputs) => withOutputChanges(make(inputs), job, inputs, ({ id }, type) => inspected.get(id + type));
   }
 
   private async inputs(view: AccountView, job: Asking, operation: Operation): Promise<Inputs> {

@@ -1,4 +1,5 @@
 /** Whether an operation can be done now: what is missing is waited for as other jobs wait. Pure. */
+import { mainFile } from '../../../protocol/account/entries.js';
 import {
   type AccountView,
   contentOf,
@@ -8,6 +9,7 @@ import {
 } from '../../../protocol/account/records.js';
 import { inputDatasets, type Readiness, unfilledCollections } from '../dispatch/readiness.js';
 import { filesRead, type Operation } from './operations.js';
+import { newDatatypes } from './step-effects.js';
 
 export interface OperationFacts {
   /** PeerId of this node. */
@@ -25,7 +27,7 @@ function isOpen(view: AccountView, dataset: DatasetRecord): boolean {
 
 export function operationReadiness(
   view: AccountView,
-  job: Pick<JobRecord, 'inputs'>,
+  job: Pick<JobRecord, 'inputs' | 'outputChanges'>,
   operation: Operation,
   { hasBlob, isPaused, peerId }: OperationFacts,
 ): Readiness {
@@ -38,11 +40,13 @@ export function operationReadiness(
   const purged = datasets.find((dataset) => dataset.purged);
   if (purged) return { is: 'failed', reason: `Dataset ${hidOf(purged)} (${purged.name}) was purged.` };
   const files = new Set((operation.files ?? []).flatMap((path) => (job.inputs[path] ?? []).map(({ id }) => id)));
+  const datatypes = newDatatypes(job);
+  const isRetyped = (dataset: DatasetRecord) => datatypes.some((extension) => extension !== dataset.extension);
   const awaited = datasets.filter((dataset) => {
     if (!isOpen(view, dataset)) return false;
     if (files.has(dataset.id)) return true;
     // Without the name of an output nothing can be shared yet.
-    if (operation.needs === 'places') return dataset.output === undefined;
+    if (operation.needs === 'places') return dataset.output === undefined || isRetyped(dataset);
     const pausedBy = dataset.job !== undefined && isPaused(dataset.job);
     return !(operation.needs === 'ends-or-pause' && pausedBy);
   });
@@ -65,6 +69,10 @@ export function operationReadiness(
     return { is: 'failed', reason };
   }
   const blobs = read.flatMap(({ file }) => (file.linked || hasBlob(file.id) ? [] : [file.id]));
+  for (const dataset of datasets.filter(isRetyped)) {
+    const file = mainFile(contentOf(view, dataset));
+    if (file && !file.linked && !hasBlob(file.id)) blobs.push(file.id);
+  }
   return blobs.length > 0
     ? { is: 'fetching', reason: 'fetching a file that says what to do from other nodes', blobs }
     : { is: 'ready' };

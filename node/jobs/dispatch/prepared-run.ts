@@ -160,7 +160,14 @@ export async function prepareRun(
   });
   const collections = plan.collections
     .filter(({ discover, name }) => discover.length > 0 && job.outputCollections?.[name] !== undefined)
-    .map(({ name, collectionType, discover }) => ({ name, collectionType, discover }));
+    .map(({ name, collectionType, discover }) => {
+      const fixedFormat = job.outputChanges?.[name]?.extension;
+      return {
+        name,
+        collectionType,
+        discover: fixedFormat ? discover.map((rule) => ({ ...rule, fixedFormat })) : discover,
+      };
+    });
   const commandLine = command.commandLine ?? command.script;
   const { place, setUp: ofPrograms } = runPlace(deps.programs, tool, command, [...reads, ...linkedFiles]);
   const needs = { tool, command, blobs: [...reads], linkedFiles, tables: asked, environment: destination?.env ?? {} };

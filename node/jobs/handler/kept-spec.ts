@@ -65,6 +65,7 @@ const discoverRule: z.ZodType<DiscoverRule> = z.looseObject({
   directory: z.string(),
   recurse: z.boolean(),
   matchRelativePath: z.boolean(),
+  fixedFormat: z.string().exactOptional(),
   format: z.string(),
   visible: z.boolean(),
   assignPrimary: z.boolean(),

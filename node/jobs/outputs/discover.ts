@@ -223,6 +223,7 @@ class Finder {
 
   /** What the wrapper says stands; a file's ending is no promise: if no datatype is called so, the bytes decide. */
   private extensionOf({ groups }: Match, rule: DiscoverRule): string {
+    if (rule.fixedFormat !== undefined) return rule.fixedFormat;
     if (!groups.ext) return rule.format === '' ? 'auto' : rule.format;
     return this.deps.datatypes.get(groups.ext) === undefined ? 'auto' : groups.ext;
   }

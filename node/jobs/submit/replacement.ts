@@ -24,7 +24,18 @@ export function planReplacement(
   const failed = before.get('job', replaced);
   const reason = whyNot(failed, submission);
   if (failed === undefined || reason !== undefined) throw jobErrors('not-replaceable', { job: replaced, reason });
-  const planned = planSubmission(submission, takingOver(before, failed, identity), hid, now);
+  // The new job takes the failed one's place in its workflow, so the step's actions apply to it too.
+  const { outputChanges } = failed;
+  const outputs = submission.outputs.map((output) => ({
+    ...output,
+    extension: outputChanges?.[output.element?.collection ?? output.name]?.extension ?? output.extension,
+  }));
+  const planned = planSubmission(
+    { ...submission, outputs, outputChanges },
+    takingOver(before, failed, identity),
+    hid,
+    now,
+  );
   let next = hid;
   const numbers = new Map<unknown, number>();
   const drafts = planned.drafts.map((draft): Draft => {

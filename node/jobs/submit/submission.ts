@@ -52,10 +52,10 @@ export type Around = ReadonlyMap<string, { id: string; hid: number }>;
 
 /** Errors: `jobs/too-large`, `jobs/too-many-outputs` for the first one that would not fit into an entry, or could not end in one. */
 export function checkSizes(submissions: readonly Submission[], first = 0): void {
-  for (const [at, { state, inputs, outputs, collections }] of submissions.entries()) {
+  for (const [at, { state, inputs, outputs, collections, outputChanges }] of submissions.entries()) {
     const index = first + at;
     const names = [...outputs, ...(collections ?? [])].map(({ name }) => [name, '0123456789abcdef']);
-    const bytes = jsonBytes({ state, inputs, names });
+    const bytes = jsonBytes({ state, inputs, names, outputChanges });
     if (bytes > PARAMS_BYTES_MAX) throw jobErrors('too-large', { index: index + 1, bytes, max: PARAMS_BYTES_MAX });
     if (leastOutcomeBytes(outputs) > OUTCOME_BYTES_MAX) {
       throw jobErrors('too-many-outputs', { index: index + 1, count: outputs.length });
@@ -83,6 +83,8 @@ export function planSubmission(
     toolVersion: submission.toolVersion,
     params: submission.state,
     inputs: submission.inputs,
+    ...(submission.outputChanges && { outputChanges: submission.outputChanges as JsonObject }),
+    ...(submission.skipped && { skipped: true }),
     ...(submission.copiedFrom === undefined ? {} : { copiedFrom: submission.copiedFrom }),
   };
   const { history, collections = [] } = submission;
@@ -180,7 +182,10 @@ export function planImplicit(
       return [{ identifiers: names, id: member, kind: isCollection ? 'collection' : 'dataset' }];
     });
     const empty = implicit[index]?.emptyLists ?? [];
-    const members = [...ofJobs, []].flatMap((made, number) => [...empty.filter(({ before }) => before === number).map(emptyList), ...made]);
+    const members = [...ofJobs, []].flatMap((made, number) => [
+      ...empty.filter(({ before }) => before === number).map(emptyList),
+      ...made,
+    ]);
     const collection = { name: output, label, collectionType, hidden, discovered: false, isImplicit: true };
     drafts.push(...collectionDrafts({ ...collection, ...tagged(tags, own) }, place, members, undefined));
   }

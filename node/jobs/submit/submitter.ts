@@ -104,8 +104,8 @@ export class Submitter {
     const running = submissions.filter(({ known }) => known === undefined);
     await inTurns(running, async (some) => {
       refuseUnrunnable(this.deps, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
-      for (const { tool, state: params, inputs } of some) {
-        await this.deps.keeper.operations.operator.check(view, tool, { params, inputs });
+      for (const { tool, state: params, inputs, skipped } of some) {
+        if (!skipped) await this.deps.keeper.operations.operator.check(view, tool, { params, inputs });
       }
     });
     // Known before the first is accepted: the collections around all outputs go into the log with the first batch.

@@ -148,11 +148,7 @@ function implicitOf(
 }
 
 /** Elements are called as those of the first collection, or of the one that the output names (`default_identifier_source`). */
-function shapeOf(
-  tool: Tool,
-  output: string,
-  mapOver: MapOver,
-): Omit<MapOver, 'over'> {
+function shapeOf(tool: Tool, output: string, mapOver: MapOver): Omit<MapOver, 'over'> {
   const source = (tool.outputs ?? []).find(({ name }) => name === output)?.defaultIdentifierSource;
   if (source === undefined) return mapOver;
   const wanted = source.replaceAll('.', '|');

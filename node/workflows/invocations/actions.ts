@@ -2,21 +2,40 @@
  * What a step does with the outputs of its jobs: named, tagged, hidden, given another type. All of it is known before the
  * job runs, so it goes into the submission and is there from the start. Pure.
  */
-import { isObject } from '../../toolbox/parameters/data-reference.js';
+
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { OutputChange } from '../../../protocol/account/kinds/job.js';
 import { tagText } from '../../data/datasets/tag-text.js';
+import { operationOf } from '../../jobs/collection-ops/operations.js';
 import type { ImplicitCollection, Submission } from '../../jobs/job.js';
 import { nameTags } from '../../jobs/submit/name-tags.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
 import type { PostJobAction, WorkflowStep } from '../definition.js';
 
 /** The actions that a step may have. Galaxy accepts the last two, and does nothing for them. */
-export const ACTION_TYPES: ReadonlySet<string> = new Set(['RenameDatasetAction','HideDatasetAction','ChangeDatatypeAction','TagDatasetAction','RemoveTagDatasetAction','ColumnSetAction','EmailAction','DeleteIntermediatesAction','ValidateOutputsAction','DeleteDatasetAction','SetMetadataAction']);
+export const ACTION_TYPES: ReadonlySet<string> = new Set([
+  'RenameDatasetAction',
+  'HideDatasetAction',
+  'ChangeDatatypeAction',
+  'TagDatasetAction',
+  'RemoveTagDatasetAction',
+  'ColumnSetAction',
+  'EmailAction',
+  'DeleteIntermediatesAction',
+  'ValidateOutputsAction',
+  'DeleteDatasetAction',
+  'SetMetadataAction',
+]);
 
 /** The actions of a step, followed by those that the request adds for this invocation alone. */
 export function actionsOf(step: Pick<WorkflowStep, 'actions'>, requested: JsonObject = {}): PostJobAction[] {
   const given = requested.__POST_JOB_ACTIONS__ ?? {};
   const added = (typeof given === 'object' ? Object.values(given) : [given]).map((one): PostJobAction => {
-    const { action_type: type, output_name: output, action_arguments: values } = isObject(one) ? one : ({} as JsonObject);
+    const {
+      action_type: type,
+      output_name: output,
+      action_arguments: values,
+    } = isObject(one) ? one : ({} as JsonObject);
     return { type: String(type), output: String(output ?? ''), arguments: isObject(values) ? values : {} };
   });
   return [...step.actions, ...added];
@@ -57,6 +76,7 @@ export function withActions(planned: Planned, actions: readonly PostJobAction[],
   return {
     submissions: submissions.map((one) => ({
       ...one,
+      ...laterChanges(one, actions, { ...names, inputName: (path) => names.inputName(path, one) }),
       outputs: one.outputs.map(actedIn(one)),
       ...(one.collections ? { collections: one.collections.map(actedIn(one)) } : {}),
     })),
@@ -65,6 +85,27 @@ export function withActions(planned: Planned, actions: readonly PostJobAction[],
       return { ...one, ...made, output: name };
     }),
   };
+}
+
+/** The part of the actions that the job must apply when it ends, to elements that it finds and datasets that it copies. */
+function laterChanges(
+  job: Submission,
+  actions: readonly PostJobAction[],
+  names: NamesFor,
+): Pick<Submission, 'outputChanges'> {
+  const changes = new Map<string, OutputChange>();
+  for (const { name } of [...job.outputs.filter(({ element }) => !element), ...(job.collections ?? [])]) {
+    const own = actions.filter(({ output }) => output === '' || output === name);
+    const blank: Output = { name, label: '', hidden: false };
+    const { label, extension, tags = [] } = own.reduce((made, action) => act(made, action, names), blank);
+    const removedTags = own.flatMap((one) =>
+      one.type === 'RemoveTagDatasetAction' ? tagsIn(one.arguments, names) : [],
+    );
+    const isCopy = operationOf(job.tool) !== undefined && own.length > 0;
+    const ofCopy = isCopy && { ...(label && { name: label }), addedTags: tags, removedTags };
+    if (ofCopy || extension) changes.set(name, { ...ofCopy, ...(extension && { extension }) });
+  }
+  return changes.size > 0 ? { outputChanges: Object.fromEntries(changes) } : {};
 }
 
 /** What a job's inputs pass on to everything that it makes stands at each output, so that one can be without it. */
@@ -102,7 +143,9 @@ function act<T extends Output>(output: T, action: PostJobAction, names: NamesFor
     case 'HideDatasetAction':
       return { ...output, hidden: true };
     case 'ChangeDatatypeAction':
-      return typeof given.newtype === 'string' && given.newtype !== '' ? { ...output, extension: given.newtype } : output;
+      return typeof given.newtype === 'string' && given.newtype !== ''
+        ? { ...output, extension: given.newtype }
+        : output;
     case 'TagDatasetAction':
       return { ...output, tags: [...new Set([...(output.tags ?? []), ...tagsIn(given, names)])] };
     case 'RemoveTagDatasetAction': {

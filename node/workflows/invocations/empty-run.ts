@@ -16,7 +16,9 @@ export function emptyOutputs(
     const payload = { ...base, ...marks, id, name: label, elements: [], implicit: true };
     return [{ type: 'collection.created', payload }, ...levelDrafts(id, levelFrom(emptyLists.map(emptyList)), base)];
   });
-  const steps = { [step]: { jobs: 0, implicit: implicit.map(({ output }) => output), ...(runLevels ? { runLevels } : {}) } };
+  const steps = {
+    [step]: { jobs: 0, implicit: implicit.map(({ output }) => output), ...(runLevels ? { runLevels } : {}) },
+  };
   // Last: who has only a part of the log does not take the step for done.
   return [...drafts, { type: 'invocation.advanced', payload: { id: invocation, steps } }];
 }

@@ -1,20 +1,10 @@
 /** The outcome of the jobs of a skipped workflow step. */
-import type { KnownEnd, Submission } from '../../jobs/job.js';
-
-/** What stands in the datasets of a step that was left out: `null`, as JSON. */
-export const NULL_TEXT = 'null';
-/** The datatype of a dataset that holds one value as JSON. */
-export const VALUE_TYPE = 'expression.json';
+import { nullContent, VALUE_TYPE } from '../../data/datasets/null-content.js';
+import type { Submission } from '../../jobs/job.js';
 
 /** `blob`: the bytes of `NULL_TEXT`. */
 export function leftOut(submission: Submission, blob: string): Submission {
-  const size = NULL_TEXT.length;
-  const content: KnownEnd['outputs'][string] = {
-    state: 'ok',
-    extension: VALUE_TYPE,
-    files: [{ role: 'primary', path: '', blob, size }],
-    ...{ size, peek: NULL_TEXT, blurb: 'skipped', info: '', metadata: {} },
-  };
+  const content = nullContent(blob);
   return {
     ...submission,
     outputs: submission.outputs.map((output) => ({ ...output, extension: VALUE_TYPE, hidden: true })),

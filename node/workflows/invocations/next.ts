@@ -1,13 +1,13 @@
 /** What can be done with a step now. Pure: the log's view in, a word with its reason out. */
 
-import { inputDatasets } from '../../jobs/dispatch/readiness.js';
-import { operationOf } from '../../jobs/collection-ops/operations.js';
-import { type Connection, ORDER_ONLY } from '../definition.js';
-import { VALUE_TYPE } from './known-ends.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord, InvocationInput } from '../../../protocol/account/records.js';
 import { contentOf } from '../../../protocol/account/records.js';
 import { datasetsIn, jobsMaking, populationOf } from '../../data/collections/places.js';
+import { VALUE_TYPE } from '../../data/datasets/null-content.js';
+import { operationOf } from '../../jobs/collection-ops/operations.js';
+import { inputDatasets } from '../../jobs/dispatch/readiness.js';
+import { type Connection, ORDER_ONLY } from '../definition.js';
 import { connectionsOf, type Invocation, innerOf, jobsOf, jobsWithin, type Message, outputOf } from './progress.js';
 
 /** By the path of the parameter. */
@@ -111,7 +111,8 @@ function endOf(invocation: Invocation, step: number, source: number): Awaited | 
   const { view, record, definition } = invocation;
   const inner = innerOf(invocation, source);
   const type = definition.steps[source]?.type;
-  if ((type === 'subworkflow' && !inner?.record.ended) || (type === 'pause' && !record.reviews[source])) return undefined;
+  if ((type === 'subworkflow' && !inner?.record.ended) || (type === 'pause' && !record.reviews[source]))
+    return undefined;
   const jobs = type === 'tool' ? jobsOf(invocation, source) : inner ? jobsWithin(inner) : [];
   if (jobs === undefined) return undefined;
   const failed = jobs.find(cannotSucceed(view));
@@ -165,7 +166,11 @@ function cannotSucceed(view: AccountView): (job: string) => boolean {
     if (job?.outcome) return job.outcome.state !== 'ok' && job.outcome.state !== 'skipped';
     // An operation may exist to filter out failed datasets.
     if (job === undefined || operationOf(job.tool)) return false;
-    if (!known.has(id)) known.set(id, inputDatasets(view, job).some(({ dataset }) => dataset && isFailed(dataset)));
+    if (!known.has(id))
+      known.set(
+        id,
+        inputDatasets(view, job).some(({ dataset }) => dataset && isFailed(dataset)),
+      );
     return known.get(id) === true;
   };
   return test;

@@ -109,7 +109,9 @@ export function outputOf(invocation: Invocation, step: number, output: string): 
       if (value) return { is: 'known', value };
       // The filters of a skipped job may have seen incomplete parameters.
       const isSkipped = (id: string) => invocation.view.get('job', id)?.outcome?.state === 'skipped';
-      return record.skipped || jobIds(record, step).every(isSkipped) ? { is: 'known', value: NOTHING } : { is: 'missing' };
+      return record.skipped || jobIds(record, step).every(isSkipped)
+        ? { is: 'known', value: NOTHING }
+        : { is: 'missing' };
     }
   }
 }

@@ -13,7 +13,14 @@ import { toolAddress } from '../../toolbox/tool-address.js';
 import { isInput, nameOfStep } from '../check.js';
 import { allSteps, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
 import { isOwnWrapper } from '../stand-ins.js';
-import { isControlInput, isEmptyValue, parameterFinder, unplacedConnections, unplacedValues } from '../step-parameters.js';
+import {
+  conditionInput,
+  isControlInput,
+  isEmptyValue,
+  parameterFinder,
+  unplacedConnections,
+  unplacedValues,
+} from '../step-parameters.js';
 import { ACTION_TYPES, actionsOf } from './actions.js';
 import { invocationErrors } from './errors.js';
 import type { Connected } from './next.js';
@@ -98,15 +105,24 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
   const mayBeSkipped = outer.mayBeSkipped || step.when !== undefined;
   const lost = connections.filter(({ input, inner }, position) => {
     if (inner === undefined) return !isControlInput(step, input);
-    return !isInput(definition.steps[inner]?.type ?? 'tool') || connections.findIndex((one) => one.inner === inner) < position;
+    return (
+      !isInput(definition.steps[inner]?.type ?? 'tool') ||
+      connections.findIndex((one) => one.inner === inner) < position
+    );
   });
   const unplaced = Object.entries(requested).filter(([path, value]) => {
     const inner = definition.steps[Number(/^(\d+)\|./.exec(path)?.[1])];
     return !inner?.tool && !inner?.subworkflow && !isEmptyValue(value);
   });
   return [
-    ...listed('has no free input for the connection to', lost.map(({ input }) => input)),
-    ...listed('has no parameter for the requested', unplaced.map(([path]) => path)),
+    ...listed(
+      'has no free input for the connection to',
+      lost.map(({ input }) => input),
+    ),
+    ...listed(
+      'has no parameter for the requested',
+      unplaced.map(([path]) => path),
+    ),
     ...problemsIn({ definition, parameters, inputValue, mayBeSkipped }, check).map((problem) => `> ${problem}`),
   ];
 }
@@ -123,17 +139,31 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
   const stored = parameterFinder(tool.inputs, wanted === tool.version ? undefined : step.state);
   const actions = actionsOf(step, requested);
   const lacksOutput = (name: string) => name !== '' && !tool.outputs.some((output) => output.name === name);
-  const lostActions = actions.filter((action) => lacksOutput(action.output) && !(ignoresLeftovers && step.actions.includes(action)));
+  const lostActions = actions.filter(
+    (action) => lacksOutput(action.output) && !(ignoresLeftovers && step.actions.includes(action)),
+  );
   const takesOnlyData = (path: string) => finder(path).length > 0 && finder(path).every(isData);
   const isValue = (from: { step: number }) => level.definition.steps[from.step]?.type === 'parameter_input';
   const problems = [
     ...listed('has no parameter for the stored', ignoresLeftovers ? [] : unplacedValues(step.state, stored)),
     ...listed('has no parameter for the requested', unplacedValues(requested, finder)),
     ...listed('has no parameter for the connection to', unplacedConnections(step, finder)),
-    ...listed('has both a connection and a requested value for', [...sources.keys()].filter((path) => Object.hasOwn(requested, path) && !isEmptyValue(requested[path] ?? null))),
-    ...listed('needs data, but is connected to a value at', [...sources].filter(([path, from]) => takesOnlyData(path) && from.some(isValue)).map(([path]) => path)),
-    ...listed('has the unknown action', actions.map(({ type }) => type).filter((type) => !ACTION_TYPES.has(type))),
-    ...listed('has an action for the missing output', lostActions.map(({ output }) => output)),
+    ...listed(
+      'has both a connection and a requested value for',
+      [...sources.keys()].filter((path) => Object.hasOwn(requested, path) && !isEmptyValue(requested[path] ?? null)),
+    ),
+    ...listed(
+      'needs data, but is connected to a value at',
+      [...sources].filter(([path, from]) => takesOnlyData(path) && from.some(isValue)).map(([path]) => path),
+    ),
+    ...listed(
+      'has the unknown action',
+      actions.map(({ type }) => type).filter((type) => !ACTION_TYPES.has(type)),
+    ),
+    ...listed(
+      'has an action for the missing output',
+      lostActions.map(({ output }) => output),
+    ),
     ...valueProblems(level, index, tool, check),
   ];
   if (problems.length === 0 || wanted === tool.version) return problems;
@@ -147,9 +177,14 @@ function valueProblems(level: Level, index: number, tool: Tool, check: Check): s
   const connected: Connected = new Map();
   for (const [path, sources] of connectionsOf(level.definition, index)) {
     const values = sources.map((from) => level.inputValue(from.step));
-    connected.set(path, values.every((value) => value !== undefined) ? values.map((one) => (one.kind === 'value' && one.value === null ? UNSET : one)) : []);
+    connected.set(
+      path,
+      values.every((value) => value !== undefined)
+        ? values.map((one) => (one.kind === 'value' && one.value === null ? UNSET : one))
+        : [],
+    );
   }
-  const [condition] = /^\$\(inputs\.when\)$/.test(step.when ?? '') ? (connected.get('when') ?? []) : [];
+  const [condition] = connected.get(conditionInput(step.when ?? '') ?? '') ?? [];
   const isWanted = step.when === undefined || (condition?.kind === 'value' && condition.value === true);
   const isCertain = isWanted && !level.mayBeSkipped;
   const state = stateBeforeData(step.state, requested, connected, tool.inputs);
@@ -164,10 +199,17 @@ function valueProblems(level: Level, index: number, tool: Tool, check: Check): s
     const [parameter] = finder(path);
     const isRequested = Object.hasOwn(requested, path);
     const isStored = !isRequested && (connected.get(path)?.every((value) => value === UNSET) ?? true);
-    if (parameter === undefined || undecided.some((group) => path.startsWith(group)) || connected.get(path)?.length === 0) return [];
-    if (isData(parameter) ? isRequested || connected.has(path) || step.rest.in : dependsOnData(parameter, check)) return [];
+    if (
+      parameter === undefined ||
+      undecided.some((group) => path.startsWith(group)) ||
+      connected.get(path)?.length === 0
+    )
+      return [];
+    if (isData(parameter) ? isRequested || connected.has(path) || step.rest.in : dependsOnData(parameter, check))
+      return [];
     if ((isStored && check.isCorrected) || (!isCertain && !isRequested)) return [];
-    const label = parameter.label && parameter.label !== parameter.name ? ` (The form calls it "${parameter.label}".)` : '';
+    const label =
+      parameter.label && parameter.label !== parameter.name ? ` The form calls it "${parameter.label}"` : '';
     return [`does not take what was given for ${path}: ${reason}${label}`];
   });
 }

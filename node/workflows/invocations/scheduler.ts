@@ -52,6 +52,8 @@ interface Open {
 
 export class Scheduler implements Part {
   private readonly table = new Map<string, Open>();
+  /** By history: the end of the last pass that is queued for it. */
+  private readonly turns = new Map<string, Promise<unknown>>();
   private readonly background: Background;
   private unsubscribe: () => void = () => {};
   private isTaking = false;
@@ -121,7 +123,7 @@ export class Scheduler implements Part {
       try {
         while (one.isWanted && this.table.get(id) === one) {
           one.isWanted = false;
-          await this.advance(one, signal).catch((error: unknown) => this.hindered(one, error, signal));
+          await this.advanceInTurn(one, signal).catch((error: unknown) => this.hindered(one, error, signal));
         }
       } finally {
         one.isBusy = false;
@@ -177,6 +179,17 @@ export class Scheduler implements Part {
     const view = await this.deps.log.view(account);
     const record = view.get('invocation', id);
     return record && invocationOf(view, record, this.deps.definition);
+  }
+
+  /** The invocations of a history take turns, so that the outputs of each run of a batch have consecutive numbers. */
+  private async advanceInTurn(one: Open, signal: AbortSignal): Promise<void> {
+    const history = (await this.deps.log.view(one.account)).get('invocation', one.id)?.history ?? one.id;
+    const pass = (this.turns.get(history) ?? Promise.resolve()).then(() => this.advance(one, signal));
+    const turn = Promise.allSettled([pass]);
+    this.turns.set(history, turn);
+    await turn;
+    if (this.turns.get(history) === turn) this.turns.delete(history);
+    return pass;
   }
 
   /** Every step once, in an order in which each stands after what it takes from. */

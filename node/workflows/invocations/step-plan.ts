@@ -1,11 +1,11 @@
 /** Plans the jobs of a tool step: one for each slice of its mapping, with its own values and its own condition. */
 
-import { isObject, readReferences } from '../../toolbox/parameters/data-reference.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { jsonBytes } from '../../data/datasets/outcome-size.js';
 import type { ImplicitCollection, Submission } from '../../jobs/job.js';
 import { planInTurns } from '../../jobs/submit/tool-run.js';
+import { isObject, readReferences } from '../../toolbox/parameters/data-reference.js';
 import { mappedLevels } from '../../toolbox/parameters/map-over.js';
 import { requestEffort } from '../../toolbox/parameters/scope.js';
 import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
@@ -70,13 +70,19 @@ export class StepPlanner {
     const { context } = this.deps;
     const connected = await this.withValues(new Map([...this.requestedCollections(), ...all]));
     const finder = this.finder(connected);
-    const { slices, mapOver, runLevels } = mappingOf(this.invocation, this.index, connected, context, (path, type, around) => {
-      const parameter = finder(path).find(isData);
-      if (parameter === undefined) return type.split(':').length;
-      // Several collections at one parameter are taken together.
-      if ((connected.get(path)?.length ?? 0) > 1) return around;
-      return mappedLevels(parameter, type, partTaken(parameter, type, around));
-    });
+    const { slices, mapOver, runLevels } = mappingOf(
+      this.invocation,
+      this.index,
+      connected,
+      context,
+      (path, type, around) => {
+        const parameter = finder(path).find(isData);
+        if (parameter === undefined) return type.split(':').length;
+        // Several collections at one parameter are taken together.
+        if ((connected.get(path)?.length ?? 0) > 1) return around;
+        return mappedLevels(parameter, type, partTaken(parameter, type, around));
+      },
+    );
     const jobs: SliceJob[] = [];
     let [bytes, yieldedAt] = [0, 0];
     for (const slice of slices) {
@@ -91,7 +97,12 @@ export class StepPlanner {
     // Without elements there is no job, but the empty outputs need their names and types.
     const unmapped = new Map([...connected].filter(([path]) => !mapOver?.over.some((one) => one.path === path)));
     const pattern = slices.length === 0 ? await this.jobOf({ inputs: unmapped, isSkipped: true }) : undefined;
-    const expansion = { jobs: jobs.map(({ job }) => job), errors: {}, ...(mapOver && { mapOver }), ...(pattern && { pattern: pattern.job }) };
+    const expansion = {
+      jobs: jobs.map(({ job }) => job),
+      errors: {},
+      ...(mapOver && { mapOver }),
+      ...(pattern && { pattern: pattern.job }),
+    };
     const planner = { expand: () => expansion, outputPlan: this.outputPlanner(pattern ? [pattern] : jobs) };
     const plan = await planInTurns(planner, this.tool, {}, context);
     if ('errors' in plan) throw this.refusal(plan.errors);
@@ -105,13 +116,17 @@ export class StepPlanner {
     const state = stepState(step.state, requested, inputs, tool.inputs);
     let { jobs, errors } = toolbox.expand(tool, state, context, this.options);
     const stored = Object.keys(errors).filter((path) => !Object.hasOwn(requested, path) && !inputs.has(path));
-    const reset = [...(this.invocation.record.corrected ? stored : []), ...Object.keys(errors).filter((path) => this.isLeftEmpty(path))];
+    const reset = [
+      ...(this.invocation.record.corrected ? stored : []),
+      ...Object.keys(errors).filter((path) => this.isLeftEmpty(path)),
+    ];
     if (reset.length > 0) {
       for (const path of reset) drop(state, path);
       ({ jobs, errors } = toolbox.expand(tool, state, context, this.options));
     }
     const [job] = jobs;
-    if (jobs.length > 1) throw this.refusal({ inputs: 'A batch of values must be given with the request, not stored in a step.' });
+    if (jobs.length > 1)
+      throw this.refusal({ inputs: 'A batch of values must be given with the request, not stored in a step.' });
     if (job === undefined) throw this.refusal(errors);
     // A connection is in use if some element chooses its case, so only the choices that the workflow fixes count.
     const finder = this.finder(new Map([...inputs.keys()].map((path) => [path, []])));
@@ -155,7 +170,8 @@ export class StepPlanner {
   private async withValues(connected: Slice['inputs']): Promise<Slice['inputs']> {
     const finder = this.finder(connected);
     const unread = [...connected].filter(
-      ([path, all]) => all.some(({ kind }) => kind === 'dataset') && finder(path).length > 0 && !finder(path).some(isData),
+      ([path, all]) =>
+        all.some(({ kind }) => kind === 'dataset') && finder(path).length > 0 && !finder(path).some(isData),
     );
     if (unread.length === 0) return connected;
     const read = new Map(connected);
@@ -185,7 +201,8 @@ export class StepPlanner {
       }
       if (running === undefined) return own;
       const { outputs, collections } = toolbox.outputPlan(tool, running.job, context);
-      const isMissing = ({ name }: { name: string }) => ![...own.outputs, ...own.collections].some((one) => one.name === name);
+      const isMissing = ({ name }: { name: string }) =>
+        ![...own.outputs, ...own.collections].some((one) => one.name === name);
       return {
         outputs: [...own.outputs, ...outputs.filter((one) => !one.element && isMissing(one))],
         collections: [...own.collections, ...collections.filter(isMissing)],
@@ -205,7 +222,8 @@ function declaredOutputs(tool: Tool): OutputPlan {
   const plan: OutputPlan = { outputs: [], collections: [] };
   for (const { name, kind, label, hidden, collectionType = 'list' } of tool.outputs) {
     const common = { name, label: label?.includes('$') === false ? label : tool.name, hidden, extension: 'data' };
-    if (kind === 'collection') plan.collections.push({ ...common, collectionType, genomeBuild: undefined, discover: [] });
+    if (kind === 'collection')
+      plan.collections.push({ ...common, collectionType, genomeBuild: undefined, discover: [] });
     else plan.outputs.push({ ...common, fromWorkDir: undefined });
   }
   return plan;

@@ -1,14 +1,11 @@
 /** Runs one step whose inputs are known: from the workflow's definition to jobs, or to an invocation within this one. */
 
-import { mappingOf } from './mapping.js';
-import { StepPlanner } from './step-plan.js';
-import { StepValues } from './step-values.js';
-import { type ParameterFinder, parameterFinder } from '../step-parameters.js';
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { storeNull } from '../../data/datasets/null-content.js';
 import type { JobService, Submission } from '../../jobs/job.js';
 import type { JobNotices } from '../../jobs/notices.js';
 import { doneBefore } from '../../jobs/submit/job-cache.js';
@@ -21,14 +18,18 @@ import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
 import { ownTool } from '../../toolbox/user-tool/user-tools.js';
 import { ORDER_ONLY, type StepTool, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
 import { toolOfStep } from '../step-model.js';
+import { type ParameterFinder, parameterFinder } from '../step-parameters.js';
 import { actionsOf, withActions } from './actions.js';
 import { emptyOutputs } from './empty-run.js';
 import { invocationErrors } from './errors.js';
-import { leftOut, NULL_TEXT } from './known-ends.js';
+import { leftOut } from './known-ends.js';
+import { mappingOf } from './mapping.js';
 import { type Connected, outputNotFound, within } from './next.js';
 import { beyond } from './parts.js';
 import { type Invocation, innerId, jobId, type Message, replacementsOf, UNSET } from './progress.js';
+import { StepPlanner } from './step-plan.js';
 import { isData, stateBeforeData } from './step-state.js';
+import { StepValues } from './step-values.js';
 import { isWanted } from './when.js';
 
 export interface StepRunDeps {
@@ -79,12 +80,23 @@ export class StepRun {
       );
       return;
     }
-    const nothing = plan.jobs.some(({ isSkipped }) => isSkipped) ? await this.nullBlob() : '';
-    const wanted = named.submissions.map((one, number) => (plan.jobs[number]?.isSkipped ? leftOut(one, nothing) : one));
-    const submissions = record.useCached ? await doneBefore(view, wanted) : wanted;
+    const nothing = plan.jobs.some(({ isSkipped }) => isSkipped) ? await storeNull(this.deps.blobs) : '';
+    const wanted = named.submissions.map((one, number): Submission => {
+      const job = plan.jobs[number];
+      if (!job?.isSkipped) return one;
+      const skipped = leftOut(one, nothing);
+      // Only the operation itself can tell which elements its collections have.
+      const { known: _, outputChanges: __, ...pending } = skipped;
+      return tool.action === 'operation' && one.collections && job.isValid ? { ...pending, skipped: true } : skipped;
+    });
+    const submissions = record.useCached && tool.action !== 'operation' ? await doneBefore(view, wanted) : wanted;
     const jobs = submissions.map((_, number) => jobId(record.id, step, number));
     const isPlain = submissions.length === 1 && implicit.length === 0;
-    const progress = { jobs: jobs.length, implicit: implicit.map(({ output }) => output), ...(runLevels > 0 ? { runLevels } : {}) };
+    const progress = {
+      jobs: jobs.length,
+      implicit: implicit.map(({ output }) => output),
+      ...(runLevels > 0 ? { runLevels } : {}),
+    };
     const drafts: Draft[] = isPlain
       ? []
       : [{ type: 'invocation.advanced', payload: { id: record.id, steps: { [step]: progress } } }];
@@ -100,20 +112,8 @@ export class StepRun {
     return { context, values: new StepValues(context, blobs, (blob) => bringBlob(view.account, blob, signal)) };
   }
 
-  private async nullBlob(): Promise<string> {
-    async function* bytes() {
-      yield Buffer.from(NULL_TEXT);
-    }
-    return (await this.deps.blobs.put(bytes())).blob;
-  }
-
   /** An invocation of its own, which has the inputs that this one has for it. */
-  async subworkflow(
-    invocation: Invocation,
-    step: number,
-    connected: Connected,
-    signal: AbortSignal,
-  ): Promise<string> {
+  async subworkflow(invocation: Invocation, step: number, connected: Connected, signal: AbortSignal): Promise<string> {
     const { view, record, definition } = invocation;
     const { connections, subworkflow, when } = definition.steps[step] as WorkflowStep;
     const { context, values } = this.reader(invocation, signal);
@@ -137,7 +137,10 @@ export class StepRun {
       const [given] = connected.get(input) ?? [];
       if (inner === undefined || given === undefined || given === UNSET) continue;
       // A computed value is read now, because the names of outputs may contain it.
-      inputs[inner] = given.kind === 'dataset' && takesValue(input) ? { kind: 'value', value: await values.read(given.id) } : (given as JsonObject);
+      inputs[inner] =
+        given.kind === 'dataset' && takesValue(input)
+          ? { kind: 'value', value: await values.read(given.id) }
+          : (given as JsonObject);
     }
     const parameters = innerParameters(record.parameters?.[step] ?? {});
     const id = innerId(record.id, step);
@@ -153,7 +156,9 @@ export class StepRun {
     };
     const progress = { type: 'invocation.advanced', payload: { id: record.id, steps: { [step]: { runLevels } } } };
     await this.deps.log.append(view.account, (before) =>
-      before.get('invocation', id) ? [] : [...(runLevels > 0 ? [progress] : []), { type: 'invocation.created', payload }],
+      before.get('invocation', id)
+        ? []
+        : [...(runLevels > 0 ? [progress] : []), { type: 'invocation.created', payload }],
     );
     return id;
   }
@@ -171,7 +176,10 @@ export class StepRun {
         const tool = named && toolOf(this.deps.toolbox, view, named);
         if (tool === undefined) return false;
         const open = new Map(connections.map(({ input }) => [input, []]));
-        finder = parameterFinder(tool.inputs, stateBeforeData(state, record.parameters?.[step] ?? {}, open, tool.inputs));
+        finder = parameterFinder(
+          tool.inputs,
+          stateBeforeData(state, record.parameters?.[step] ?? {}, open, tool.inputs),
+        );
       }
       return !finder(path).some(isData);
     };

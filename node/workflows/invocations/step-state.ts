@@ -28,7 +28,11 @@ export function stepState(
       if (one.kind === 'value') return one.value === null ? [] : [one.value];
       const { id, kind, identifier } = one;
       const src = kind === 'dataset' ? 'hda' : identifier === undefined ? 'hdca' : 'dce';
-      const reference = referenceState({ src, id, ...(identifier === undefined ? {} : { elementIdentifier: identifier }) });
+      const reference = referenceState({
+        src,
+        id,
+        ...(identifier === undefined ? {} : { elementIdentifier: identifier }),
+      });
       const part = src === 'hdca' ? partOf(path, parameter, id) : undefined;
       return [part === undefined ? reference : { ...reference, map_over_type: part }];
     });
@@ -41,7 +45,12 @@ export function stepState(
  * The state with all plain values, which choose the cases of conditionals. A connection that brings data, or whose
  * value is not known yet (an empty list), has a placeholder.
  */
-export function stateBeforeData(state: JsonObject, requested: JsonObject, connected: Inputs, inputs: readonly ToolParameter[]): JsonObject {
+export function stateBeforeData(
+  state: JsonObject,
+  requested: JsonObject,
+  connected: Inputs,
+  inputs: readonly ToolParameter[],
+): JsonObject {
   const whole = withoutPlaceholders(state) as JsonObject;
   for (const [path, value] of Object.entries(withoutPlaceholders(requested) as JsonObject)) put(whole, path, value);
   const inAnyCase = parameterFinder(inputs);
@@ -49,7 +58,8 @@ export function stateBeforeData(state: JsonObject, requested: JsonObject, connec
     const parameters = inAnyCase(path);
     const values = given.flatMap((one) => (one.kind === 'value' && one !== UNSET ? [one.value] : []));
     if (parameters.length === 0) continue;
-    if (given.length === 0 || given.some(({ kind }) => kind !== 'value')) put(whole, path, { __class__: 'ConnectedValue' });
+    if (given.length === 0 || given.some(({ kind }) => kind !== 'value'))
+      put(whole, path, { __class__: 'ConnectedValue' });
     else if (values.length > 0) put(whole, path, values.length > 1 ? values.flat() : (values[0] ?? null));
     // A repeat keeps the instance that the connection names, also without a value.
     else if (path.includes('|')) put(whole, `${path.slice(0, path.lastIndexOf('|'))}|__index__`, null);

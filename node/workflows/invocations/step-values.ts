@@ -4,12 +4,12 @@ import { posix } from 'node:path';
 import { mainFile } from '../../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { VALUE_TYPE } from '../../data/datasets/null-content.js';
 import { extensionOf } from '../../toolbox/dataset-facts.js';
 import { isObject, parseJson } from '../../toolbox/parameters/data-reference.js';
 import type { ToolContext, ToolElement } from '../../toolbox/tool.js';
 import { mentions } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
-import { VALUE_TYPE } from './known-ends.js';
 import type { SliceInput } from './mapping.js';
 
 const VALUE_BYTES_MAX = 1024 * 1024;

@@ -1,6 +1,8 @@
 /** Whether a step runs: the expression that its workflow's author gave, over what the step gets. */
+
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
+import { conditionInput } from '../step-parameters.js';
 import type { Message } from './progress.js';
 
 export class StepFailure extends Error {
@@ -18,14 +20,19 @@ export async function isWanted(
 ): Promise<boolean> {
   const value = plainInput(expression, inputs) ?? (await evaluated(isolate, expression, inputs, step));
   if (typeof value === 'boolean') return value;
-  const details = `"when" must be true or false, and is ${JSON.stringify(value).slice(0, 200)}`;
+  const details = `Type is: ${pythonType(value)}`;
   throw new StepFailure({ reason: 'when_not_boolean', workflow_step_id: step, details });
+}
+
+/** Galaxy's client explains the failure itself, and appends the type as Galaxy names it. */
+function pythonType(value: JsonValue): string {
+  if (typeof value === 'object') return value === null ? 'NoneType' : Array.isArray(value) ? 'list' : 'dict';
+  return typeof value === 'string' ? 'str' : Number.isInteger(value) ? 'int' : 'float';
 }
 
 /** `$(inputs.run)`, as most are, needs no thread. */
 function plainInput(expression: string, inputs: JsonObject): JsonValue | undefined {
-  // An old version of Galaxy's editor wrote braces, and Galaxy still reads them as parentheses.
-  const [, name] = /^\s*\$[({]inputs\.([A-Za-z_]\w*)[)}]\s*$/.exec(expression) ?? [];
+  const name = conditionInput(expression);
   return name !== undefined && Object.hasOwn(inputs, name) ? inputs[name] : undefined;
 }
 

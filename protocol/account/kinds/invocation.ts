@@ -40,7 +40,11 @@ const created = z.object({
   skipped: z.literal(true).optional(),
   /** A mapped subworkflow runs once for each element of these outer levels; `skipped` has one flag for each run. */
   runs: z
-    .object({ collection: entityId, levels: z.number().int().positive(), skipped: z.array(z.boolean()).max(10_000).optional() })
+    .object({
+      collection: entityId,
+      levels: z.number().int().positive(),
+      skipped: z.array(z.boolean()).max(10_000).optional(),
+    })
     .optional(),
 });
 type Created = Omit<z.output<typeof created>, 'id'>;

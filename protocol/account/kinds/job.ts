@@ -18,6 +18,15 @@ import { outcomeRank } from '../outcome-rank.js';
 
 export const jobOutcomeState = z.enum(['ok', 'error', 'deleted', 'failed', 'stopped', 'skipped']);
 
+/** The effect of a workflow step's actions on an output whose datasets, or their properties, appear when the job ends. */
+const outputChange = z.object({
+  name: z.string().max(1024).optional(),
+  extension: z.string().max(255).optional(),
+  addedTags: z.array(z.string()).optional(),
+  removedTags: z.array(z.string()).optional(),
+});
+export type OutputChange = z.output<typeof outputChange>;
+
 const submitted = z.object({
   id: entityId,
   tool: z.string().max(255),
@@ -36,6 +45,9 @@ const submitted = z.object({
   createdAt: time,
   /** The earlier job whose result it took, instead of running. */
   copiedFrom: entityId.optional(),
+  outputChanges: z.record(z.string(), outputChange).optional(),
+  /** A collection operation in a skipped step: its outputs get their structure, and every dataset in them is null. */
+  skipped: z.literal(true).optional(),
   /** PeerId of the node that took it in place of the home, and runs it. */
   standIn: z.string().max(128).optional(),
 });

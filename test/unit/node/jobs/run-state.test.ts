@@ -14,6 +14,7 @@ mkdirSync(stateFolder(folder));
 afterAll(() => rmSync(root, { recursive: true }));
 
 const rule: Required<DiscoverRule> = {
+  fixedFormat: 'bed',
   ...{ pattern: '.*', directory: '', format: 'txt', genomeBuild: 'hg38', sortBy: 'name', sortReverse: false },
   ...{ recurse: true, matchRelativePath: false, visible: true, assignPrimary: false },
   ...{ sortNumeric: false, fromProvidedMetadata: false },

@@ -3,7 +3,7 @@ import type { HandlerPool } from '../../../../../node/jobs/handler/handler-pool.
 import type { Toolbox } from '../../../../../node/toolbox/tool.js';
 import type { PostJobAction } from '../../../../../node/workflows/definition.js';
 import type { NewInvocation } from '../../../../../node/workflows/invocations/invocations.js';
-import { jobId, outputOf } from '../../../../../node/workflows/invocations/progress.js';
+import { innerId, jobId, outputOf } from '../../../../../node/workflows/invocations/progress.js';
 import { wantsTidying } from '../../../../../node/workflows/invocations/tidying.js';
 import type { InvocationInput } from '../../../../../protocol/account/records.js';
 import { collectionTools, removeCollectionTools } from '../../../../fixtures/node/api/collection-tools.js';
@@ -446,7 +446,7 @@ it('leaves out a step that lacks an optional input when its condition is false, 
   });
 });
 
-it('runs no subworkflow for elements whose condition is false, and says that it cannot leave out some', async () => {
+it('skips a subworkflow for exactly the elements whose condition is false', async () => {
   const inner = workflow(step('data_input', { label: 'file' }), toolStep('double', { one: [0, 'output'] }));
   const outer = workflow(
     step('data_collection_input'),
@@ -465,10 +465,10 @@ it('runs no subworkflow for elements whose condition is false, and says that it 
     engine.ended(await engine.run(outer, { inputs: { 0: files, 1: await listOf(words) } }));
   expect(await run('false', 'false ')).toMatchObject({ state: 'scheduled' });
   expect([...(await world.view()).list('job')].map(({ outcome }) => outcome?.state)).toContain('skipped');
-  expect(await run('true', 'false  ')).toMatchObject({
-    state: 'failed',
-    messages: [{ details: expect.stringContaining('true for some elements and false for others') }],
-  });
+  const id = await engine.run(outer, { inputs: { 0: files, 1: await listOf(['true', 'false  ']) } });
+  expect(await engine.ended(id)).toMatchObject({ state: 'scheduled' });
+  const ends = await Promise.all([0, 1].map((number) => world.ended(jobId(innerId(id, 2), 1, number))));
+  expect(ends).toMatchObject([{ state: 'ok' }, { state: 'skipped' }]);
 });
 
 it('takes what earlier jobs have made of the same, step after step, when that is wanted', async () => {

@@ -32,9 +32,9 @@ it.each([
   );
 });
 
-it('leaves to the tool what data decides', () => {
-  const all: JsonObject[] = [{ lineNum: '3' }, { input: { src: 'hda', id: 'x' } }, { unheard: 1 }];
-  for (const said of all) {
-    expect(() => checkParameters(toolbox, view, context, one, { 1: said })).not.toThrow();
-  }
+it('accepts a valid value, and names a requested value that would have no effect', () => {
+  const check = (requested: JsonObject) => () => checkParameters(toolbox, view, context, one, { 1: requested });
+  expect(check({ lineNum: '3' })).not.toThrow();
+  expect(check({ unheard: 1 })).toThrow('has no parameter for the requested "unheard"');
+  expect(check({ input: { src: 'hda', id: 'x' } })).toThrow('both a connection and a requested value for "input"');
 });
