@@ -21,6 +21,11 @@ export class Admins {
     return this.accounts.has(account);
   }
 
+  /** Oldest account first. */
+  list(): string[] {
+    return [...this.accounts].sort();
+  }
+
   async grant(account: string): Promise<void> {
     const value = JSON.stringify({ grantedAt: this.deps.clock.now() });
     await this.deps.store.commit([{ ns: NS, key: account, value }]);

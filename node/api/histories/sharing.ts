@@ -156,7 +156,7 @@ export const sharingRoutes: Routes<Uses> = (app, deps) => {
       return roleNames(accounts, view, sharing.permissions(caller, view, record));
     });
     app.put(path, async (request) => {
-      const caller = requireAccount(request);
+      const caller = requireCaller(request);
       const { id, view } = await readable(request, caller);
       const body = parse(permissionsBody, request.body);
       const permissions = await sharing.setPermissions(

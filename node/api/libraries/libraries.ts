@@ -24,6 +24,16 @@ export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
     librarySummary(owned, rightsOf(libraries, caller, owned, owned.library), clock.now());
   const one = (request: FastifyRequest) => libraries.get(request.caller, entityIdParam(request.params));
 
+  // A library is stored in an account, and the master key has none: it uses that of the node's first administrator.
+  const creator = async (request: FastifyRequest) => {
+    const caller = requireAdmin(request);
+    for (const account of caller.account === undefined ? accounts.admins.list() : []) {
+      if (!accounts.isHome(account) || (await accounts.record(account)).deleted) continue;
+      return { ...caller, account, view: await accounts.servedViewOf(account) };
+    }
+    return requireAccount(request);
+  };
+
   app.get('/api/libraries', async (request) => {
     const { deleted } = parse(z.object({ deleted: flag.optional() }), request.query);
     return (await libraries.list(request.caller, deleted)).map((owned) => summary(request.caller, owned));
@@ -33,16 +43,14 @@ export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
   });
 
   app.post('/api/libraries', async (request) => {
-    requireAdmin(request);
-    const caller = requireAccount(request);
+    const caller = await creator(request);
     const { name, description, synopsis } = parse(creation, request.body);
     const texts = { description: description ?? undefined, synopsis: synopsis ?? undefined };
     return summary(caller, await libraries.create(caller.account, { name, ...texts }));
   });
 
   app.post('/api/libraries/from_store', async (request, reply) => {
-    requireAdmin(request);
-    const caller = requireAccount(request);
+    const caller = await creator(request);
     const said = parse(storeBody, request.body);
     const store = await storeNamed(deps, caller, said, closedSignal(reply), shareOf(request));
     const made = await libraries.importStore(caller.account, store, said.discarded_data ?? undefined);

@@ -8,7 +8,7 @@ import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { linkedBy, uploadNode } from '../../jobs/submit/submission.js';
 import type { PlannedItem } from '../../jobs/upload/planned-item.js';
 import { createLibraryCollection, newCollection } from '../datasets/collections.js';
-import { requireAccount, requireCaller } from '../http/auth.js';
+import { requireCaller } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { jsonField, readForm, releaseAll } from '../http/form-body.js';
 import { tagTexts } from '../http/tag-texts.js';
@@ -76,8 +76,11 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.post('/api/libraries/:library/contents', async (request) => {
-    const caller = requireAccount(request);
-    const { library } = await libraries.get(caller, entityIdParam(request.params, 'library'));
+    const sender = requireCaller(request);
+    // Galaxy goes by `folder_id` alone, so scripts also put the folder's id into the path.
+    const named = folderIdIn((request.params as { library: string }).library);
+    const { library, view } = await libraries.folder(sender, named).catch(() => libraries.get(sender, named));
+    const caller = { ...sender, account: sender.account ?? view.account, view: sender.view ?? view };
     const { fields, files } = await readForm(request, deps.uploads);
     try {
       const body = parse(creation, fields);

@@ -3,9 +3,10 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { datasetsIn } from '../../data/collections/places.js';
 import { datasetErrors } from '../../data/datasets/errors.js';
+import { isUpload } from '../../data/datasets/job-state.js';
 import { type CopySource, foldersByParent, type OwnedFolder, pathOf } from '../../data/libraries/libraries.js';
 import { inertText, originalText } from '../../formats/markup/inert-text.js';
-import { requireAccount, requireCaller } from '../http/auth.js';
+import { requireCaller } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, flag, parse, whole } from '../http/validation.js';
@@ -41,13 +42,15 @@ export const copyBody = z.object({
   ldda_message: z.string().max(4096).nullish(),
 });
 
-/** "F" and 16 digits. Errors: `api/malformed-id`. */
+/** 16 digits, with or without the "F" before them. Errors: `api/malformed-id`. */
 export function folderIdIn(given: unknown): string {
-  if (typeof given === 'string' && /^F[0-9a-f]{16}$/.test(given)) return given.slice(1);
+  if (typeof given === 'string' && /^F?[0-9a-f]{16}$/.test(given)) return given.slice(-16);
   throw apiErrors('malformed-id', { id: String(given).slice(0, 64) });
 }
 
-type Uses = 'libraries' | 'accounts' | 'datasets' | 'datatypes' | 'histories';
+type Uses = 'libraries' | 'accounts' | 'datasets' | 'datatypes' | 'histories' | 'jobs' | 'clock';
+
+const UPLOAD_WAIT_MS = 30_000;
 
 export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
   const { libraries, accounts, datasets } = deps;
@@ -141,7 +144,7 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
   });
 
   app.post('/api/folders/:id/contents', async (request) => {
-    const caller = requireAccount(request);
+    const caller = requireCaller(request);
     const folder = folderIdIn((request.params as Record<string, unknown>).id);
     const copied = await copyIntoLibrary(deps, caller, folder, parse(copyBody, request.body));
     if (copied === undefined) {
@@ -153,7 +156,14 @@ export const libraryFolderRoutes: Routes<Uses> = (app, deps) => {
 
 /** Undefined: the request names nothing of a history. */
 export async function copyIntoLibrary(
-  { libraries, histories, datasets, datatypes }: Pick<ApiDeps, 'libraries' | 'histories' | 'datasets' | 'datatypes'>,
+  {
+    libraries,
+    histories,
+    datasets,
+    datatypes,
+    jobs,
+    clock,
+  }: Pick<ApiDeps, 'libraries' | 'histories' | 'datasets' | 'datatypes'> & Partial<Pick<ApiDeps, 'jobs' | 'clock'>>,
   caller: Caller,
   folder: string,
   { from_hda_id: dataset, from_hdca_id: collection, ldda_message: message }: z.output<typeof copyBody>,
@@ -161,10 +171,15 @@ export async function copyIntoLibrary(
   if (!dataset && !collection) return undefined;
   const place = await libraries.target(caller, folder);
   const sources: CopySource[] = [];
+  const uploaded = (view: CopySource['view'], job: string | undefined) =>
+    jobs && clock && uploadEnd({ jobs, clock }, view, job);
   if (dataset) {
     const view = datasets.held(await histories.holderOf(caller, dataset), dataset);
+    // Only a copy within one account can follow a job that is still running.
+    if (view.account !== place.view.account) await uploaded(view, view.get('dataset', dataset)?.job);
     sources.push({ view, record: datasets.get(view, dataset).record });
   } else if (collection) {
+    if (caller.view) await uploaded(caller.view, caller.view.get('collection', collection)?.job);
     const record = caller.view?.get('collection', collection);
     if (caller.view === undefined || record === undefined) throw datasetErrors('not-found', { id: collection });
     for (const one of datasetsIn(caller.view, record)) sources.push({ view: caller.view, record: one });
@@ -175,6 +190,25 @@ export async function copyIntoLibrary(
     return copiedDataset({ ...place, dataset: record }, facts, className);
   });
   return dataset ? copies[0] : copies;
+}
+
+/** Resolves when the upload has ended, or after `UPLOAD_WAIT_MS`. Other jobs are not waited for. */
+async function uploadEnd(
+  { jobs, clock }: Pick<ApiDeps, 'jobs' | 'clock'>,
+  view: CopySource['view'],
+  id = '',
+): Promise<void> {
+  const job = view.get('job', id);
+  if (job === undefined || job.outcome || !isUpload(job)) return;
+  await new Promise<void>((resolve) => {
+    const end = () => {
+      stopListening();
+      cancelTimer();
+      resolve();
+    };
+    const stopListening = jobs.onChange(() => view.get('job', id)?.outcome && end());
+    const cancelTimer = clock.after(UPLOAD_WAIT_MS, end);
+  });
 }
 
 export function details(owned: OwnedFolder) {

@@ -206,7 +206,7 @@ function groupForms(accounts: Accounts): AdminForm[] {
         const wish = parse(members, body);
         const users = await chosenUsers(accounts, before.users, wish.in_users);
         // Deleted ones are not shown, and may be restored.
-        const unseen = before.roles.filter((one) => roles.get(one)?.deleted);
+        const unseen = before.roles.filter((one) => roles.get(one)?.deleted ?? true);
         await roles.changeGroup(id, { users, roles: [...unseen, ...wish.in_roles.map((one) => role(one).id)] });
         return `The group ${before.name} has ${users.length} users and ${wish.in_roles.length} roles.`;
       },

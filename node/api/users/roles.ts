@@ -26,6 +26,15 @@ const groupChange = z.object({ name: name.nullish(), user_ids: members, role_ids
 
 export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   const { roles } = accounts;
+  // A group may list a user's private role, as in Galaxy. `Roles.of` does not pass it on, so her data stays private.
+  const anyRole = async (id: string) => {
+    const user = roles.get(id) ? undefined : await accounts.person(id);
+    return user ? { id, name: user.email } : roles.get(id);
+  };
+  const knownRoles = async (ids: string[]) => {
+    for (const id of new Set(ids)) existing(await anyRole(id), 'role', id);
+    return ids;
+  };
 
   app.get('/api/roles', async (request) => {
     const { view, admin } = requireCaller(request);
@@ -82,7 +91,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   app.post('/api/groups', async (request) => {
     requireAdmin(request);
     const body = parse(groupBody, request.body);
-    const given = (body.role_ids ?? []).map((id) => existing(roles.get(id), 'role', id).id);
+    const given = await knownRoles(body.role_ids ?? []);
     await requireUsers(accounts, body.user_ids ?? []);
     const wish = { name: body.name, users: [...new Set(body.user_ids)], roles: [...new Set(given)] };
     return [groupAnswer(await roles.createGroup(wish, { ownRole: body.auto_create_role ?? false }))];
@@ -97,7 +106,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   app.put('/api/groups/:id', async (request) => {
     const { id } = group(request);
     const body = parse(groupChange, request.body);
-    const given = body.role_ids?.map((role) => existing(roles.get(role), 'role', role).id);
+    const given = body.role_ids && (await knownRoles(body.role_ids));
     await requireUsers(accounts, body.user_ids ?? []);
     const changed = await roles.changeGroup(id, {
       ...(body.name ? { name: body.name } : {}),
@@ -127,7 +136,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   });
   app.get('/api/groups/:id/roles', async (request) => {
     const { id, roles: given } = group(request);
-    return given.flatMap((role) => roles.get(role) ?? []).map((role) => groupRoleAnswer(id, role));
+    return (await Promise.all(given.map(anyRole))).flatMap((role) => (role ? groupRoleAnswer(id, role) : []));
   });
 
   // Scripts say `users`, Galaxy's own client `user`.
@@ -155,22 +164,23 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
     });
   }
 
-  const groupRole = (request: FastifyRequest) => {
+  const groupRole = async (request: FastifyRequest) => {
+    const found = group(request);
     const id = entityIdParam(request.params, 'role');
-    return { found: group(request), role: existing(roles.get(id), 'role', id) };
+    return { found, role: existing(await anyRole(id), 'role', id) };
   };
   app.get('/api/groups/:id/roles/:role', async (request) => {
-    const { found, role } = groupRole(request);
+    const { found, role } = await groupRole(request);
     if (!found.roles.includes(role.id)) throw apiErrors('not-found', { what: 'role of this group', id: role.id });
     return groupRoleAnswer(found.id, role);
   });
   app.put('/api/groups/:id/roles/:role', async (request) => {
-    const { found, role } = groupRole(request);
+    const { found, role } = await groupRole(request);
     await roles.changeGroup(found.id, { roles: [...new Set([...found.roles, role.id])] });
     return groupRoleAnswer(found.id, role);
   });
   app.delete('/api/groups/:id/roles/:role', async (request) => {
-    const { found, role } = groupRole(request);
+    const { found, role } = await groupRole(request);
     await roles.changeGroup(found.id, { roles: found.roles.filter((id) => id !== role.id) });
     return groupRoleAnswer(found.id, role);
   });
@@ -207,7 +217,7 @@ function groupAnswer({ id, name, deleted }: Group): GroupAnswer & { deleted: boo
   return { model_class: 'Group', id, name, deleted, url, users_url: `${url}/users`, roles_url: `${url}/roles` };
 }
 
-function groupRoleAnswer(group: string, { id, name }: Role) {
+function groupRoleAnswer(group: string, { id, name }: Pick<Role, 'id' | 'name'>) {
   return { id, name, url: `/api/groups/${group}/roles/${id}` };
 }
 

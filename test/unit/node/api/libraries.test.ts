@@ -160,7 +160,7 @@ it('what cannot be understood changes nothing', async () => {
   const answers = [
     await admin.post('/api/libraries', { name: '  ' }),
     await admin.post('/api/libraries', {}),
-    await admin.get(`/api/folders/${root.slice(1)}`),
+    await admin.get(`/api/folders/${root.slice(2)}`),
     await admin.post(`/api/folders/${root}`, { name: '' }),
     await admin.post(contents, { folder_id: root, create_type: 'file' }),
     await admin.post(contents, { folder_id: root, create_type: 'collection' }),

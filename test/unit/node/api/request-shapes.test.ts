@@ -1,6 +1,12 @@
 /** The less obvious forms of requests that Galaxy accepts, and that scripts therefore send. */
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { closeTestApis, openTestApi, type TestApi, type TestUser } from '../../../fixtures/node/api/data-api.js';
+import { afterAll, beforeAll, expect, it, vi } from 'vitest';
+import {
+  closeTestApis,
+  MASTER_KEY,
+  openTestApi,
+  type TestApi,
+  type TestUser,
+} from '../../../fixtures/node/api/data-api.js';
 
 let api: TestApi;
 let anna: TestUser;
@@ -80,4 +86,38 @@ it.each([
     Object.fromEntries(encoded.headers),
   );
   expect(await contents(body.outputs)).toEqual(expected);
+});
+
+const master = (method: string, url: string, body?: object) =>
+  api.anonymous.request(method, url, body, { 'x-api-key': MASTER_KEY });
+
+it('lets the master key fill a library, also with a dataset that is still being uploaded', async () => {
+  expect((await master('POST', '/api/libraries', { name: 'Reads' })).body.err_msg).toContain('needs a user');
+  await api.user('admin', { admin: true });
+  const folder = String((await master('POST', '/api/libraries', { name: 'Reads' })).body.root_folder_id).slice(1);
+  api.jobs.endsUploads = false;
+  const { jobs, outputs } = (await anna.paste(history, 'a\n')).body;
+  api.jobs.endsUploads = true;
+  const listening = vi.spyOn(api.jobs, 'onChange');
+  const copied = master('POST', `/api/libraries/${folder}/contents`, {
+    create_type: 'file',
+    folder_id: folder,
+    from_hda_id: outputs[0].id,
+  });
+  await vi.waitFor(() => expect(listening).toHaveBeenCalled(), 20_000);
+  await api.jobs.finish(anna.account, jobs[0].id, { output0: 'a\n' });
+  expect((await copied).body).toMatchObject({ state: 'ok' });
+});
+
+it("lists a private role in a group, without opening its user's data to the members", async () => {
+  const bert = await api.user('bert');
+  const { id } = (await anna.paste(history, 'a\n')).body.outputs[0];
+  expect((await master('PUT', `/api/datasets/${id}/permissions`, { action: 'make_private' })).status).toBe(200);
+  const { body } = await master('POST', '/api/groups', {
+    name: 'Lab',
+    user_ids: [bert.account],
+    role_ids: [anna.account],
+  });
+  expect((await master('GET', `/api/groups/${body[0].id}/roles`)).body).toMatchObject([{ id: anna.account }]);
+  expect((await bert.get(`/api/datasets/${id}/display`)).status).not.toBe(200);
 });
