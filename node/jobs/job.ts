@@ -78,6 +78,8 @@ export interface Submission extends Pick<JobRecord, 'outputChanges' | 'skipped'>
   known?: KnownEnd;
   /** The earlier job whose end that is. */
   copiedFrom?: string;
+  /** Its outputs are checked against their datatypes before it ends. */
+  validates?: true;
 }
 
 /** By output name, as an outcome says it. */

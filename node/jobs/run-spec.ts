@@ -7,6 +7,7 @@
  * is submitted, and again when it is prepared. The runner sees the decision as `place`.
  */
 import { z } from 'zod';
+import { validation } from '../../protocol/account/content.js';
 import { deferral, type LinkedFile, linkedFile, origin } from '../../protocol/account/entries.js';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { FileSource } from '../data/file-sources/file-sources.js';
@@ -90,6 +91,8 @@ export type RunWork =
       command: PreparedCommand;
       outputs: RunOutput[];
       collections?: RunCollection[];
+      /** Every output is checked against its datatype. */
+      validates?: boolean;
       links?: RunLink[];
       /** HOME of tools that share one; absolute. */
       sharedHome?: string;
@@ -231,6 +234,7 @@ const runOutputResult = z.object({
   /** Where the bytes of an upload come from. */
   origin: origin.optional(),
   deferred: deferral.optional(),
+  validation: validation.optional(),
   state: z.enum(['ok', 'empty', 'error', 'failed_metadata']),
   extension: z.string(),
   peek: z.string(),

@@ -51,6 +51,14 @@ export const deferral = z.object({
   autoDecompress: z.boolean(),
 });
 
+/** The result of checking a whole file. It holds as long as the dataset has this extension. */
+export const validation = z.object({
+  extension: z.string().max(255),
+  state: z.enum(['ok', 'invalid', 'unknown']),
+  message: z.string().max(255),
+});
+export type Validation = z.output<typeof validation>;
+
 /** Decided by a job's outcome, or fixed at creation for a copy. Safe when all its files are. */
 export const content = z.object({
   state: z.enum(['ok', 'empty', 'error', 'failed_metadata', 'discarded']),
@@ -61,6 +69,7 @@ export const content = z.object({
   origin: origin.optional(),
   /** Nothing was fetched: there are no files, whatever the state says to those who do not know this. */
   deferred: deferral.optional(),
+  validation: validation.optional(),
   size: z.number().int().nonnegative(),
   /** The first lines as plain text, at most 4 KiB; the door makes HTML of it. */
   peek: z.string().max(8192),
@@ -83,6 +92,7 @@ export const inspected = z.object({
   peek: z.string().max(8192),
   blurb: z.string().max(1024),
   metadata: jsonObject,
+  validation: validation.optional(),
 });
 export type Inspected = z.output<typeof inspected>;
 

@@ -63,7 +63,13 @@ export function contentOf(view: AccountView, dataset: DatasetRecord): Content | 
   const seen = dataset.inspected;
   if (made === undefined || seen === undefined || seen.extension !== dataset.extension) return made;
   if (mainFile(made)?.id !== seen.blob) return made;
-  return { ...made, peek: seen.peek, blurb: seen.blurb, metadata: seen.metadata };
+  return {
+    ...made,
+    peek: seen.peek,
+    blurb: seen.blurb,
+    metadata: seen.metadata,
+    ...(seen.validation ? { validation: seen.validation } : {}),
+  };
 }
 
 /** The datatype's metadata: what the bytes say, and over it what users say. */

@@ -239,7 +239,7 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
     const caller = requireHistory(request);
     const { id: history } = await histories.changeable(caller, entityIdParam(request.params, 'history'));
     const { id } = datasets.get(caller.view, entityIdParam(request.params), history);
-    await datasets.detectMetadata(caller.account, id);
+    await datasets.detectMetadata(caller.account, id, { validates: true });
     return {};
   });
 

@@ -61,6 +61,7 @@ export function datasetDetailed(
 ): HDADetailed & MetadataFields {
   const { record, content } = facts;
   const url = datasetUrl(facts);
+  const validation = content?.validation?.extension === facts.extension ? content.validation : undefined;
   // V8 takes six times as long for a literal that begins with a spread and adds this many fields.
   return Object.assign(datasetSummary(facts), metadataFields(facts), {
     type: 'file',
@@ -95,8 +96,8 @@ export function datasetDetailed(
     resubmitted: false,
     sources: sourcesOf(facts),
     uuid: record.uuid,
-    validated_state: 'unknown',
-    validated_state_message: null,
+    validated_state: validation?.state ?? 'unknown',
+    validated_state_message: validation?.message ?? null,
   } satisfies Partial<HDADetailed>);
 }
 

@@ -139,9 +139,9 @@ export class Datasets {
   }
 
   /** Forgets what was said of its metadata by hand: its bytes say it. Errors: as `detectDatatype`. */
-  async detectMetadata(account: string, id: string): Promise<DatasetFacts> {
+  async detectMetadata(account: string, id: string, { validates = false } = {}): Promise<DatasetFacts> {
     const { file, facts } = await this.looked(account, id);
-    return this.write(account, id, {}, await look(this.deps, file, facts.extension));
+    return this.write(account, id, {}, await look(this.deps, file, facts.extension, validates));
   }
 
   /**

@@ -34,14 +34,20 @@ export interface SeenFile {
 }
 
 /** `auto`: as the datatype that the bytes speak for. */
-export async function look({ datatypes }: LooksDeps, file: SeenFile, extension: string): Promise<Inspected> {
-  const seen = await datatypes.inspect(file.path, extension, LIMITS);
+export async function look(
+  { datatypes }: LooksDeps,
+  file: SeenFile,
+  extension: string,
+  validates = false,
+): Promise<Inspected> {
+  const seen = await datatypes.inspect(file.path, extension, validates ? { ...LIMITS, validates } : LIMITS);
   return {
     extension: extension === 'auto' ? seen.extension : extension,
     blob: file.id,
     peek: seen.peek.slice(0, PEEK_CHARS_MAX),
     blurb: seen.blurb.slice(0, BLURB_CHARS_MAX),
     metadata: seen.metadata,
+    ...(seen.validation ? { validation: seen.validation } : {}),
   };
 }
 

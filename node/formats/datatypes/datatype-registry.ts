@@ -3,6 +3,7 @@ import type { Datatype, Datatypes, InspectLimits } from './datatypes.js';
 import { DATATYPE_TABLE, type TableRow } from './datatypes-table.js';
 import { INSPECT_DEFAULTS, inspectFile, unpackedType } from './inspect.js';
 import { sniffFile } from './sniff.js';
+import { validateFile } from './validation.js';
 
 /** Not known yet: decided when the bytes are there. */
 const UNDECIDED = new Set(['', 'auto', '_sniff_']);
@@ -23,7 +24,9 @@ export function createDatatypes(defaults: InspectLimits = INSPECT_DEFAULTS): Dat
     sniff: sniffFile,
     async inspect(file, extension, limits = defaults) {
       const decided = UNDECIDED.has(extension) ? await sniffFile(file) : extension;
-      return inspectFile(file, { extension: decided, lineage: lineage(unpackedType(decided.toLowerCase())) }, limits);
+      const kind = { extension: decided, lineage: lineage(unpackedType(decided.toLowerCase())) };
+      const seen = await inspectFile(file, kind, limits);
+      return limits.validates ? { ...seen, validation: await validateFile(file, kind, limits.countedBytesMax) } : seen;
     },
   };
 }

@@ -2,6 +2,8 @@
  * Datatypes: names, what the client and BioBlend are told of them, sniffing, metadata and peeks. Reads only through the
  * path it is given; the first pass over a large file is bounded.
  */
+
+import type { Validation } from '../../../protocol/account/content.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 
 export interface Datatype {
@@ -23,6 +25,8 @@ export interface InspectLimits {
   countedBytesMax: number;
   /** The same for what a gzip file decompresses to: a small file may hold terabytes. */
   decompressedBytesMax: number;
+  /** Also checks the file against its datatype, up to `countedBytesMax` of text. */
+  validates?: boolean;
   /** Is given each part of a text that is counted, in UTF-8: who wants to know more of it needs no pass of his own. */
   onText?: (part: Uint8Array) => void;
 }
@@ -36,6 +40,7 @@ export interface Inspection {
   metadata: JsonObject;
   /** What is wrong with the bytes, in a sentence: they are damaged, or end too early. */
   fault?: string;
+  validation?: Validation;
 }
 
 export interface Datatypes {

@@ -178,6 +178,7 @@ export async function prepareRun(
   const work: RunWork = {
     kind: 'command',
     command,
+    ...(job.validates ? { validates: true } : {}),
     outputs,
     ...(collections.length > 0 ? { collections } : {}),
     ...(links.length > 0 ? { links } : {}),

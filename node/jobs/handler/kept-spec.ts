@@ -151,6 +151,7 @@ export const keptSpec: z.ZodType<RunSpec> = z.looseObject({
     collections: z.array(collection).optional(),
     links: z.array(link).optional(),
     sharedHome: z.string().optional(),
+    validates: z.boolean().optional(),
     setUp: z.string().optional(),
     environment: textsByName.optional(),
     place: place.optional(),

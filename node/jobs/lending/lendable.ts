@@ -130,6 +130,7 @@ export async function pack(
 }
 
 function whyNotInputs(deps: LendableDeps, view: AccountView, job: JobRecord): string | undefined {
+  if (job.validates) return 'its outputs must be validated, which an older node would not do';
   const inputs = inputDatasets(view, job);
   if (inputs.length > LOAN_ITEMS_MAX) return TOO_MANY;
   if (inputs.some(({ dataset }) => dataset && contentOf(view, dataset)?.linked)) {

@@ -12,6 +12,7 @@ import { z } from 'zod';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { INSPECT_DEFAULTS } from '../../formats/datatypes/inspect.js';
 import type { Failure } from '../destination.js';
 import { type Filler, fillerOf, isDiskFull } from '../handler/full-disk.js';
 import { environmentOf } from '../handler/run-environment.js';
@@ -218,7 +219,11 @@ export class Collector {
     const provided: Provided = await readProvided(spec.folder, providedMetadataFile, byPath);
     const hasRules = collections.length > 0 || outputs.some((output) => output.discover !== undefined);
     const beforeMove = (from: string, to: string) => appendLine(spec.folder, MOVES, [from, to]);
-    const deps = { datatypes: this.deps.datatypes, inRoom, beforeMove };
+    const deps = {
+      datatypes: work.validates ? validating(this.deps.datatypes) : this.deps.datatypes,
+      inRoom,
+      beforeMove,
+    };
     let found: Discovered | undefined;
     if (verdict.state === 'ok' && hasRules) {
       found = await discover(deps, spec.folder, { outputs, collections }, provided);
@@ -289,6 +294,14 @@ export class Collector {
     }
     return { ...verdict, failure: exitCode === null ? 'unknown_error' : 'tool_detected_failure' };
   }
+}
+
+function validating(datatypes: Datatypes): Datatypes {
+  return {
+    ...datatypes,
+    inspect: (file, extension, limits = INSPECT_DEFAULTS) =>
+      datatypes.inspect(file, extension, { ...limits, validates: true }),
+  };
 }
 
 function withoutOutputs({ outputs }: CommandWork, message: string) {

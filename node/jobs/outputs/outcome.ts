@@ -98,6 +98,7 @@ export function fromRun(base: OutcomeBase, result: RunResult, facts: RunFacts): 
       extension: output.extension,
       ...(adopted ? heldIn(adopted) : { files: [], size: 0 }),
       ...(output.origin ? { origin: output.origin } : {}),
+      ...(output.validation ? { validation: output.validation } : {}),
       ...(output.deferred ? { deferred: output.deferred } : {}),
       peek: clip(output.peek, 8192),
       blurb: clip(output.blurb, 1024),

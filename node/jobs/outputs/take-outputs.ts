@@ -108,6 +108,7 @@ class Taker {
         extension: clip(found.extension, 255),
         ...heldIn(taken),
         ...(found.origin ? { origin: found.origin } : {}),
+        ...(found.validation ? { validation: found.validation } : {}),
         ...(found.deferred ? { deferred: found.deferred } : {}),
         peek: clip(found.peek, 4096),
         blurb: clip(found.blurb, 1024),

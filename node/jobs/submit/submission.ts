@@ -85,12 +85,14 @@ export function planSubmission(
     inputs: submission.inputs,
     ...(submission.outputChanges && { outputChanges: submission.outputChanges as JsonObject }),
     ...(submission.skipped && { skipped: true }),
+    ...(submission.validates ? { validates: true } : {}),
     ...(submission.copiedFrom === undefined ? {} : { copiedFrom: submission.copiedFrom }),
   };
   const { history, collections = [] } = submission;
   const ids = new Map(collections.map(({ name }) => [name, identity.output(`collection/${name}`)]));
   if (ids.size > 0) job.outputCollections = Object.fromEntries(ids);
-  const planned = plan(history, job, datasets, identity, hid + collections.length, now);
+  // As in Galaxy, a job's collections are numbered after its datasets.
+  const planned = plan(history, job, datasets, identity, hid, now);
   const place = { history, createdAt: now, job: identity.job };
   for (const [index, collection] of collections.entries()) {
     const outer = around.get(collection.name);
@@ -99,7 +101,7 @@ export function planSubmission(
         ? [{ identifiers: element.identifiers, id: planned.submitted.outputs[name] ?? '', kind: 'dataset' as const }]
         : [],
     );
-    const at = { ...place, id: ids.get(collection.name) ?? '', hid: outer?.hid ?? hid + index };
+    const at = { ...place, id: ids.get(collection.name) ?? '', hid: outer?.hid ?? hid + datasets.length + index };
     planned.drafts.push(
       ...collectionDrafts({ ...collection, ...tagged(submission.tags, collection.tags) }, at, members, outer?.id),
     );

@@ -77,6 +77,7 @@ export function withActions(planned: Planned, actions: readonly PostJobAction[],
     submissions: submissions.map((one) => ({
       ...one,
       ...laterChanges(one, actions, { ...names, inputName: (path) => names.inputName(path, one) }),
+      ...(actions.some(({ type }) => type === 'ValidateOutputsAction') ? { validates: true as const } : {}),
       outputs: one.outputs.map(actedIn(one)),
       ...(one.collections ? { collections: one.collections.map(actedIn(one)) } : {}),
     })),

@@ -48,6 +48,8 @@ const submitted = z.object({
   outputChanges: z.record(z.string(), outputChange).optional(),
   /** A collection operation in a skipped step: its outputs get their structure, and every dataset in them is null. */
   skipped: z.literal(true).optional(),
+  /** Its outputs are checked against their datatypes before it ends. */
+  validates: z.literal(true).optional(),
   /** PeerId of the node that took it in place of the home, and runs it. */
   standIn: z.string().max(128).optional(),
 });

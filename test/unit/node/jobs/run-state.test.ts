@@ -20,6 +20,7 @@ const rule: Required<DiscoverRule> = {
   ...{ sortNumeric: false, fromProvidedMetadata: false },
 };
 const work: Required<Extract<RunWork, { kind: 'command' }>> = {
+  validates: true,
   ...{ kind: 'command', sharedHome: '/home', setUp: 'true', environment: { A: 'b' } },
   isolation: {
     bubblewrap: { program: '/usr/bin/bwrap', ignoresSignals: true, disablesUserNamespaces: false },

@@ -1,0 +1,104 @@
+/** Checks a whole file against its datatype, for the formats that Galaxy validates: FASTQ, VCF and BAM. */
+import { createReadStream } from 'node:fs';
+import type { Validation } from '../../../protocol/account/content.js';
+import { niceSize } from '../../../protocol/runtime/text/amounts.js';
+import { PackedDataError } from '../archives/packed-data-error.js';
+import { endsAsBgzf, unpack } from '../archives/unpack.js';
+import type { Kind } from './inspect.js';
+import { COMPRESSION_HEAD_BYTES, compressionOf, readPackedPrefix, readPrefix } from './prefix.js';
+
+/** Longer than the longest sequencing reads. */
+const LINE_CHARS_MAX = 16 * 1024 ** 2;
+const BAM_PREFIX_BYTES = 64 * 1024;
+/** Each pattern matches a character outside the range of quality scores (Cock et al. 2010, table 1). */
+const BAD_QUALITY = { fastqillumina: /[^@-~]/, fastqsolexa: /[^;-~]/, fastq: /[^!-~]/ };
+
+/** Returns the fault of the next line. It is called without a line at the end of the file. */
+type LineCheck = (line?: string) => string | undefined;
+
+class TooLong extends Error {}
+
+/** A file that has more than `bytesMax` of text, and no fault before that, stays `unknown`. */
+export async function validateFile(file: string, { extension, lineage }: Kind, bytesMax: number): Promise<Validation> {
+  const isBam = extension === 'bam' || extension.endsWith('.bam');
+  const isVcf = lineage.includes('vcf') || extension === 'vcf_bgzip';
+  const check = lineage.includes('fastq') ? fastqCheck(lineage) : isVcf ? vcfCheck : undefined;
+  if (!check && !isBam) return { extension, state: 'unknown', message: 'This datatype has no validator.' };
+  try {
+    const fault = check ? await textFault(file, check, bytesMax) : await bamFault(file, extension);
+    return { extension, state: fault ? 'invalid' : 'ok', message: fault ?? 'The content fits the datatype.' };
+  } catch (error) {
+    if (error instanceof TooLong) return { extension, state: 'unknown', message: error.message };
+    if (error instanceof PackedDataError)
+      return { extension, state: 'invalid', message: 'The compressed data is damaged or incomplete.' };
+    throw error;
+  }
+}
+
+async function textFault(file: string, check: LineCheck, bytesMax: number): Promise<string | undefined> {
+  const packing = compressionOf((await readPrefix(file, COMPRESSION_HEAD_BYTES)).bytes);
+  const chunks: AsyncIterable<Buffer> =
+    packing === 'gzip' || packing === 'bzip2' ? unpack(file, packing) : createReadStream(file);
+  let [rest, bytes, count] = ['', 0, 0];
+  const faultOf = (line?: string) => {
+    count += 1;
+    const fault = check(line?.endsWith('\r') ? line.slice(0, -1) : line);
+    return fault && `Line ${count} ${fault}.`;
+  };
+  for await (const chunk of chunks) {
+    if (bytes > bytesMax || rest.length > LINE_CHARS_MAX)
+      throw new TooLong(`Only the first ${niceSize(bytes)} were checked. They have no fault.`);
+    bytes += chunk.length;
+    const lines = chunk.toString('latin1').split('\n');
+    lines[0] = rest + lines[0];
+    rest = lines.pop() as string;
+    for (const line of lines) {
+      const fault = faultOf(line);
+      if (fault) return fault;
+    }
+  }
+  return (rest && faultOf(rest)) || faultOf();
+}
+
+function fastqCheck(lineage: readonly string[]): LineCheck {
+  const badQuality = Object.entries(BAD_QUALITY).find(([type]) => lineage.includes(type))?.[1];
+  const isColorSpace = lineage.includes('fastqcssanger');
+  let [position, length, hasColors] = [0, 0, false];
+  return (line) => {
+    if (!line && position % 4 === 0) return undefined;
+    if (line === undefined) return 'is missing from the last record';
+    switch (position++ % 4) {
+      case 0:
+        return line.startsWith('@') ? undefined : 'does not start with "@"';
+      case 1:
+        length = line.length;
+        hasColors = (isColorSpace || lineage[0] === 'fastq') && /^[ACGTN][0-3.]*$/i.test(line);
+        if (isColorSpace) return hasColors ? undefined : 'is not a sequence in color space';
+        return hasColors || !/[^ACGTUNRYKMSWBDHV.]/i.test(line) ? undefined : 'is not a sequence of bases';
+      case 2:
+        return line.startsWith('+') ? undefined : 'does not start with "+"';
+      default:
+        if (badQuality?.test(line)) return 'has a quality score outside the range of the datatype';
+        // In color space, the adapter base may have no score.
+        return line.length === length || (hasColors && line.length === length - 1)
+          ? undefined
+          : 'does not have one quality score for each base';
+    }
+  };
+}
+
+const vcfCheck: LineCheck = (line) =>
+  line && !line.startsWith('#') && line.split('\t', 8).length < 8 ? 'has fewer than 8 columns' : undefined;
+
+async function bamFault(file: string, extension: string): Promise<string | undefined> {
+  const header = (await readPackedPrefix(file, 'gzip', BAM_PREFIX_BYTES).catch(() => undefined))?.bytes.toString(
+    'latin1',
+  );
+  if (!header?.startsWith('BAM\u0001')) return 'This is not a BAM file.';
+  if (!(await endsAsBgzf(file))) return 'The end of the BAM file is missing.';
+  const wanted = { bam: 'coordinate', 'qname_sorted.bam': 'queryname' }[extension];
+  const order = /\tSO:(coordinate|queryname|unsorted)/.exec(header)?.[1];
+  return wanted && order && order !== wanted
+    ? `The sort order is ${order}, and the datatype needs ${wanted}.`
+    : undefined;
+}
