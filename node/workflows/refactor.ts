@@ -3,7 +3,10 @@ import { z } from 'zod';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import { badStep, nameOfStep } from './check.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
+import { StepChanges } from './editing/step-changes.js';
 import { workflowErrors } from './errors.js';
+import { inputFields } from './format2-inputs.js';
+import type { StepModelDeps } from './step-model.js';
 
 const position = z.object({ left: z.number(), top: z.number() }).nullish();
 const step = z.union([z.object({ order_index: z.number().int().nonnegative() }), z.object({ label: z.string() })]);
@@ -37,6 +40,13 @@ export const refactorAction = z.discriminatedUnion('action_type', [
     position,
     tool_state: state,
   }),
+  z.object({ action_type: z.literal('extract_input'), input, label: z.string().max(1024).nullish(), position }),
+  z.object({
+    action_type: z.literal('extract_untyped_parameter'),
+    name: z.string().max(1024),
+    label: z.string().max(1024).nullish(),
+    position,
+  }),
   z.object({ action_type: z.literal('connect'), input, output }),
   z.object({ action_type: z.literal('disconnect'), input, output }),
   z.object({ action_type: z.literal('upgrade_tool'), step, tool_version: z.string().max(255).nullish() }),
@@ -49,10 +59,18 @@ export const refactorAction = z.discriminatedUnion('action_type', [
 export type RefactorAction = z.output<typeof refactorAction>;
 
 export interface RefactorDeps {
+  /** Without these, the values and connections of tool steps are not adjusted. */
+  tools?: StepModelDeps;
+  /** Charges the request for what an action reads or produces. */
+  count?(value: unknown): void;
+  /** Called after each action, with what it changed beyond what was asked. */
+  report?(action: RefactorAction, messages: JsonObject[]): void;
   /** The version of a tool that is used here for a step. */
   newestVersion(tool: string): string | undefined;
   /** The newest version of a workflow, by the id that a step has of it. */
   newestWorkflow(id: string): { id: string; definition: WorkflowDefinition } | undefined;
+  /** The very version that an id names. */
+  namedWorkflow?: RefactorDeps['newestWorkflow'];
 }
 
 /** As Galaxy's own file, to be read and checked as any other. Errors: `workflows/bad-step`, `workflows/not-found`. */
@@ -64,6 +82,7 @@ export function refactored(
 ): JsonObject {
   const steps = Object.values(file.steps as JsonObject) as JsonObject[];
   const done = { ...file };
+  const changes = new StepChanges(deps.tools, steps, deps.count);
   const indexOf = (wanted: z.output<typeof step>): number => {
     const index = 'label' in wanted ? steps.findIndex(({ label }) => label === wanted.label) : wanted.order_index;
     if (steps[index]) return index;
@@ -75,17 +94,24 @@ export function refactored(
   const at = (wanted: z.output<typeof step>) => steps[indexOf(wanted)] as JsonObject;
   const upgrade = (one: JsonObject, to?: string | null, content?: string | null) => {
     if (one.type === 'subworkflow') {
-      const newest = deps.newestWorkflow(content ?? String(one.workflow_id ?? ''));
+      const newest = content
+        ? (deps.namedWorkflow ?? deps.newestWorkflow)(content)
+        : deps.newestWorkflow(String(one.workflow_id ?? ''));
+      if (!newest && content) throw workflowErrors('not-found', { what: 'workflow', id: content });
       if (!newest) return;
       one.content_id = newest.id;
       one.workflow_id = newest.id;
       delete one.subworkflow;
+      changes.subworkflowUpgraded(one, newest.definition);
     } else if (one.type === 'tool') {
       const version = to ?? deps.newestVersion(String(one.tool_id));
       if (version === undefined) return;
       // The version is a part of a whole address.
       const id = String(one.tool_id).replace(/(\/repos\/[^/]+\/[^/]+\/[^/]+\/)[^/]+$/, `$1${version}`);
+      // The recorded revision holds the old version.
+      if (version !== one.tool_version) delete one.tool_shed_repository;
       Object.assign(one, { tool_id: id, content_id: id, tool_version: version });
+      changes.toolUpgraded(one);
     }
   };
   const add = (fields: JsonObject) => {
@@ -94,6 +120,16 @@ export function refactored(
   const connections = (one: JsonObject, name: string): JsonObject[] => {
     const given = (one.input_connections as JsonObject)[name];
     return (Array.isArray(given) ? given : given ? [given] : []) as JsonObject[];
+  };
+  const addInput = (settings: Record<string, unknown>, label?: string | null, place?: z.output<typeof position>) => {
+    const given = Object.fromEntries(Object.entries(settings).filter(([, value]) => value != null));
+    add({ ...(inputFields(given, 'the new input') as JsonObject), label: label ?? null, position: place ?? null });
+  };
+  const connectNewest = (one: JsonObject, path: string) => {
+    one.input_connections = {
+      ...(one.input_connections as JsonObject),
+      [path]: { id: steps.length - 1, output_name: 'output' },
+    };
   };
   for (const action of actions) {
     switch (action.action_type) {
@@ -129,13 +165,28 @@ export function refactored(
         break;
       }
       case 'add_input': {
-        const { action_type: _, type, label, position: place, ...given } = action;
-        const isData = ['data', 'data_input', 'data_collection', 'collection', 'data_collection_input'].includes(type);
-        const kind = !isData ? 'parameter_input' : /collection/.test(type) ? 'data_collection_input' : 'data_input';
-        const said = Object.entries(given).filter(([, value]) => value != null);
-        const asked = Object.fromEntries(said) as JsonObject;
-        const parameter: JsonObject = isData ? {} : { parameter_type: type === 'string' ? 'text' : type };
-        add({ type: kind, label: label ?? null, position: place ?? null, tool_state: { ...asked, ...parameter } });
+        const {
+          action_type: _,
+          type,
+          label,
+          position: place,
+          restrict_on_connections: restrictOnConnections,
+          ...given
+        } = action;
+        addInput({ restrictOnConnections, ...given, type: type.replace(/^dataset/, 'data') }, label, place);
+        break;
+      }
+      case 'extract_input': {
+        const one = at(action.input);
+        addInput(changes.inputFor(one, action.input.input_name), action.label, action.position);
+        connectNewest(one, action.input.input_name);
+        break;
+      }
+      case 'extract_untyped_parameter': {
+        const label = action.label || action.name;
+        const { type, uses } = changes.extractVariable(action.name, label);
+        addInput({ type }, label, action.position);
+        for (const use of uses) connectNewest(use.step, use.path);
         break;
       }
       case 'add_step':
@@ -178,11 +229,15 @@ export function refactored(
           one.workflow_outputs = (one.workflow_outputs as JsonObject[]).filter(({ label }) => label);
         }
         break;
-      // A parameter that says nothing has its default whenever its form is made.
       case 'fill_defaults':
+        for (const one of steps) changes.fillDefaults(one);
+        break;
       case 'fill_step_defaults':
+        changes.fillDefaults(at(action.step));
         break;
     }
+    const messages = changes.finish();
+    deps.report?.(action, messages);
   }
   return { ...done, steps: Object.fromEntries(steps.entries()) };
 }

@@ -3,22 +3,87 @@ import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { Datatypes } from '../formats/datatypes/datatypes.js';
 import { inertText } from '../formats/markup/inert-text.js';
 import type { LoadedParameter } from '../toolbox/loaded.js';
+import { isObject } from '../toolbox/parameters/data-reference.js';
 import { ParameterModels } from '../toolbox/parameters/parameter-model.js';
 import { givenOf } from '../toolbox/parameters/parameters.js';
 import type { ToolContext, ToolOption } from '../toolbox/tool.js';
 import type { WorkflowDefinition, WorkflowStep } from './definition.js';
-import { listedChoices } from './input-state.js';
+import { type Choice, isTrue, listedChoices } from './input-state.js';
+import { isDataDefault } from './step-defaults.js';
+import { type StepModelDeps, toolOfStep } from './step-model.js';
+import { toolStepForm } from './tool-form.js';
 
-/** The form of an input step has one field, called `input`. */
+/** The form of an input step has one field, called `input`. `choices` replace the input's own restrictions. */
 export function runInput(
   { steps }: Pick<WorkflowDefinition, 'steps'>,
   index: number,
   deps: { datatypes: Pick<Datatypes, 'accepts' | 'get'>; context: ToolContext },
   formats: readonly string[],
+  choices?: readonly Choice[],
 ): JsonObject[] {
   const step = steps[index] as WorkflowStep;
-  const inputs = new ParameterModels(deps).group([parameterOf(step, formats)], givenOf({}));
+  const inputs = new ParameterModels(deps).group([parameterOf(step, formats, choices)], givenOf({}));
+  // The client checks these while the user types.
+  if (Array.isArray(step.state.validators)) for (const input of inputs) input.validators = step.state.validators;
   return step.type === 'data_collection_input' ? inputs.map((input) => ({ ...input, ...wantedOf(step) })) : inputs;
+}
+
+/** Gives the form fields of a tool step by path. Those of a conditional belong to its chosen case. */
+export type FieldsOf = (step: WorkflowStep) => ReadonlyMap<string, JsonObject>;
+
+export function stepFields(deps: StepModelDeps): FieldsOf {
+  // No input has been chosen yet, so choices must not come from a dataset that happens to be in the history.
+  const context = { ...deps.context, choices: () => [], collections: () => [] };
+  const known = new Map<WorkflowStep, Map<string, JsonObject>>();
+  return (step) => {
+    const { tool } = toolOfStep(step, deps);
+    const connected = new Set(step.connections.map(({ input }) => input));
+    if (tool && !known.has(step))
+      known.set(step, toolStepForm(deps.toolbox, tool, context, step.state, connected).fields);
+    return known.get(step) ?? new Map();
+  };
+}
+
+/**
+ * For `restrictOnConnections`: the choices that all selects fed by an input have in common, also within subworkflows.
+ * Returns undefined if it feeds no select whose choices are known before the run.
+ */
+export function connectedChoices(
+  { steps }: WorkflowDefinition,
+  index: number,
+  fieldsOf: FieldsOf,
+): Choice[] | undefined {
+  const lists = steps.flatMap((step) =>
+    step.connections.flatMap(({ from, input, inner = -1 }): Choice[][] => {
+      if (from.step !== index) return [];
+      const { type, options } = fieldsOf(step).get(input) ?? {};
+      const own =
+        (type === 'select' || type === 'genomebuild') && Array.isArray(options)
+          ? (options as [string, string][]).map(([label, value]) => ({ value, label }))
+          : listedChoices(step.subworkflow?.steps[inner]?.state.restrictions);
+      const within = step.subworkflow && connectedChoices(step.subworkflow, inner, fieldsOf);
+      return [...(own.length > 0 ? [own] : []), ...(within ? [within] : [])];
+    }),
+  );
+  const labels = lists.map((list) => new Map(list.map(({ value, label }) => [value, label ?? value])));
+  return lists[0]
+    ?.filter(({ value }) => labels.every((known) => known.has(value)))
+    .map(({ value }) => ({ value, label: [...new Set(labels.map((known) => known.get(value)))].join(', ') }));
+}
+
+/** The values that the tools of a subworkflow ask for at run time, named as a request sets them: `2|lines`. */
+export function runtimeFields({ subworkflow }: WorkflowStep, fieldsOf: FieldsOf, prefix = ''): JsonObject[] {
+  return (subworkflow?.steps ?? []).flatMap((step, index) => [
+    ...[...fieldsOf(step)].flatMap(([path, field]) => {
+      const isAsked =
+        isObject(field.value) && field.value.__class__ === 'RuntimeValue' && field.extensions === undefined;
+      const label = `${step.label ?? `Step ${index + 1}`}: ${field.label || path}`;
+      return isAsked
+        ? [{ ...field, name: `${prefix}${index}|${path}`, label, value: field.default_value ?? null }]
+        : [];
+    }),
+    ...runtimeFields(step, fieldsOf, `${prefix}${index}|`),
+  ]);
 }
 
 /** What the form that makes a fitting collection asks for: the columns of a sample sheet, the parts of a record. */
@@ -27,12 +92,17 @@ function wantedOf({ state: { column_definitions: columns, fields } }: WorkflowSt
 }
 
 /** `formats`: what the steps take that it goes to, where the input itself does not say. */
-function parameterOf({ type, label, state, annotation }: WorkflowStep, formats: readonly string[]): LoadedParameter {
+function parameterOf(
+  { type, label, state, annotation }: WorkflowStep,
+  formats: readonly string[],
+  choices?: readonly Choice[],
+): LoadedParameter {
+  const hasData = isDataDefault(state.default);
   const common = {
     name: 'input',
     label: label ?? '',
-    help: inertText(annotation),
-    optional: state.optional === true,
+    help: inertText(hasData ? `${annotation} Leave this empty to use the workflow's default data.`.trim() : annotation),
+    optional: state.optional === true || hasData,
     attributes: (typeof state.tag === 'string' ? { tag: state.tag } : {}) as Record<string, string>,
     spot: { file: 'workflow', line: 1 },
     validators: [],
@@ -48,11 +118,12 @@ function parameterOf({ type, label, state, annotation }: WorkflowStep, formats: 
       collectionTypes: [String(state.collection_type ?? 'list')],
     };
   }
-  return { ...common, ...valueField(state) };
+  return { ...common, ...valueField(state, choices) };
 }
 
 function valueField(
   state: JsonObject,
+  choices: readonly Choice[] | undefined,
 ): Pick<LoadedParameter, 'type' | 'value' | 'options' | 'multiple' | 'min' | 'max'> {
   const value = state.default ?? null;
   const said = value === null ? {} : { value };
@@ -68,13 +139,13 @@ function valueField(
       };
     }
     case 'boolean':
-      return { type: 'boolean', value: value === true };
+      return { type: 'boolean', value: isTrue(value) };
     case 'color':
       return { type: 'color', ...said };
     default: {
-      const options = optionsOf(state.restrictions, value);
-      if (options.length > 0) return { type: 'select', options, multiple: state.multiple === true, ...said };
-      return { type: 'text', options: optionsOf(state.suggestions, value), ...said };
+      const options = optionsOf(choices ?? listedChoices(state.restrictions), value);
+      if (choices || options.length > 0) return { type: 'select', options, multiple: state.multiple === true, ...said };
+      return { type: 'text', options: optionsOf(listedChoices(state.suggestions), value), ...said };
     }
   }
 }
@@ -84,10 +155,11 @@ function rangeOf({ validators }: JsonObject): JsonObject {
   return all.find((one) => one?.type === 'in_range') ?? {};
 }
 
-function optionsOf(choices: JsonValue | undefined, chosen: JsonValue): ToolOption[] {
-  return listedChoices(choices).map(({ value, label }) => ({
+function optionsOf(choices: readonly Choice[], chosen: JsonValue): ToolOption[] {
+  const selected = new Set((Array.isArray(chosen) ? chosen : chosen === null ? [] : [chosen]).map(String));
+  return choices.map(({ value, label }) => ({
     value,
     label: label || value,
-    selected: value === chosen,
+    selected: selected.has(value),
   }));
 }

@@ -5,7 +5,7 @@ import { innerInputs, isInput } from './check.js';
 import type { WorkflowStep } from './definition.js';
 
 /** Whether a default names data that must be fetched when the workflow is invoked. */
-export function isDataDefault(value: JsonValue | undefined): value is JsonObject {
+export function isDataDefault(value: JsonValue | undefined): value is JsonObject & { class: 'File' | 'Collection' } {
   return isObject(value) && (value.class === 'File' || value.class === 'Collection');
 }
 
@@ -44,15 +44,26 @@ export function withDefaults(step: WorkflowStep): WorkflowStep {
 
 /** Sets a parameter in a nested state. If the state lacks its group, the value is stored under its whole path. */
 export function setValue(state: JsonObject, path: string, value: JsonValue): void {
+  const { group, name } = placeOf(state, path);
+  if (name !== '__proto__') group[name] = value;
+}
+
+export function getValue(state: JsonObject, path: string): JsonValue | undefined {
+  const { group, name } = placeOf(state, path);
+  return own(group, name);
+}
+
+function placeOf(state: JsonObject, path: string): { group: JsonObject; name: string } {
   const names = path.split('|');
   const last = names.pop() as string;
-  const own = (group: JsonValue | undefined, name: string) =>
-    isObject(group) && Object.hasOwn(group, name) ? group[name] : undefined;
   const group = names.reduce<JsonValue | undefined>((outer, name) => {
     const cut = name.lastIndexOf('_');
     const instances = own(outer, name.slice(0, cut));
     return own(outer, name) ?? (Array.isArray(instances) ? instances[Number(name.slice(cut + 1))] : undefined);
   }, state);
-  if (!isObject(group)) state[path] = value;
-  else if (last !== '__proto__') group[last] = value;
+  return isObject(group) ? { group, name: last } : { group: state, name: path };
+}
+
+function own(group: JsonValue | undefined, name: string): JsonValue | undefined {
+  return isObject(group) && Object.hasOwn(group, name) ? group[name] : undefined;
 }

@@ -9,6 +9,7 @@ import type { Tool, Toolbox, ToolContext } from '../toolbox/tool.js';
 import { shortToolId, toolAddress } from '../toolbox/tool-address.js';
 import { isInput } from './check.js';
 import type { StepType, WorkflowDefinition, WorkflowStep } from './definition.js';
+import { resolvedOutputs } from './editing/output-types.js';
 import { inputForm } from './input-form.js';
 import { standIn } from './stand-ins.js';
 import { parameterFinder, unplacedValues } from './step-parameters.js';
@@ -198,9 +199,10 @@ function nestedModel(
     if (step.type === 'data_input') return [{ ...common, input_type: 'dataset' }];
     return [{ ...common, input_type: 'dataset_collection', collection_type: output?.collection_type ?? 'list' }];
   });
+  const resolved = resolvedOutputs(steps, models);
   const outputs = steps.flatMap((step, index) =>
     step.outputs.flatMap(({ output, label }) => {
-      const found = models[index]?.outputs.find((one) => one.name === output);
+      const found = resolved[index]?.find((one) => one.name === output);
       return found ? [{ ...found, name: label ?? `${index}:${output}` }] : [];
     }),
   );

@@ -27,6 +27,9 @@ export interface ToolStepForm {
   /** Nested, with a value for each parameter. */
   state: JsonObject;
   inputs: StepInput[];
+  /** The fields of the chosen cases, and what is wrong with their values, by path. */
+  fields: Map<string, JsonObject>;
+  errors: JsonObject;
 }
 
 /** `given`: nested, or flat as a form sends it. `connected`: paths of parameters that another step feeds. */
@@ -40,7 +43,9 @@ export function toolStepForm(
   const open = new Map<string, Placeholder>();
   const form = toolbox.form(tool, context, withoutPlaceholders(given, open, ''));
   const inputs: StepInput[] = [];
+  const fields = new Map<string, JsonObject>();
   const state = nestedState(form.inputs as JsonObject[], (model, path): JsonValue => {
+    fields.set(path, model);
     const input = inputOf(model, path);
     const isData = input.input_type !== 'parameter';
     const found = connected.has(path) ? 'ConnectedValue' : (open.get(path) ?? (isData ? 'RuntimeValue' : undefined));
@@ -49,7 +54,7 @@ export function toolStepForm(
     return model.value ?? null;
   });
   // What is not chosen yet is no mistake here.
-  return { form: { ...form, errors: {} }, state, inputs };
+  return { form: { ...form, errors: {} }, state, inputs, fields, errors: isObject(form.errors) ? form.errors : {} };
 }
 
 function inputOf(model: JsonObject, name: string): StepInput {

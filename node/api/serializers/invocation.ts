@@ -9,7 +9,9 @@ import {
 } from '../../../protocol/account/records.js';
 import { uuidOf } from '../../formats/uuid.js';
 import type { JobService } from '../../jobs/job.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { isInput } from '../../workflows/check.js';
+import { withDefaultData } from '../../workflows/invocations/default-data.js';
 import { inputRules } from '../../workflows/invocations/input-rules.js';
 import {
   type Invocation,
@@ -253,6 +255,32 @@ function statesOf({ view }: Invocation, ids: readonly string[], jobs: Jobs): Job
   return states;
 }
 
+/** Another run fetches the default data again, and may not set it as a parameter. */
+function withoutDefaultData(
+  { parameters = {}, fetched = [], inputs }: InvocationRecord,
+  definition: Invocation['definition'],
+) {
+  const given = Object.entries(inputs).flatMap(([index, one]) =>
+    one.kind === 'value' ? [] : [[index, { src: srcOf(one), id: one.id }]],
+  );
+  const defaults = withDefaultData(definition, {
+    inputs: Object.fromEntries(given),
+    parameters: {},
+    chosen: [],
+  }).parameters;
+  const ids = new Set<unknown>(fetched.flatMap(({ data }) => (data.kind === 'value' ? [] : data.id)));
+  return Object.fromEntries(
+    Object.entries(parameters).map(([index, values]) => [
+      index,
+      Object.fromEntries(
+        Object.entries(values).filter(
+          ([path, value]) => !(defaults[index]?.[path] && isObject(value) && ids.has(value.id)),
+        ),
+      ),
+    ]),
+  );
+}
+
 /** The request that would run it again. The client fills its form by these names: the label, else the number of the step. */
 export function invocationRequest({ view, record, definition }: Invocation): Schemas['WorkflowInvocationRequestModel'] {
   const inputs: { [name: string]: unknown } = {};
@@ -267,7 +295,7 @@ export function invocationRequest({ view, record, definition }: Invocation): Sch
     instance: true,
     inputs,
     inputs_by: 'name|step_index',
-    parameters: record.parameters ?? null,
+    parameters: record.parameters ? withoutDefaultData(record, definition) : null,
     parameters_normalized: true,
     replacement_params: record.replacements ?? null,
     resource_params: {},

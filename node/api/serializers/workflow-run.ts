@@ -8,7 +8,7 @@ import { installHint } from '../../toolbox/shed/names.js';
 import { isInput } from '../../workflows/check.js';
 import type { PostJobAction, WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { workflowErrors } from '../../workflows/errors.js';
-import { runInput } from '../../workflows/run-form.js';
+import { connectedChoices, runInput, runtimeFields, stepFields } from '../../workflows/run-form.js';
 import { missingTools, type StepModel, type StepModelDeps, stepModel } from '../../workflows/step-model.js';
 import type { Workflow } from '../../workflows/workflows.js';
 
@@ -27,9 +27,13 @@ export function runnableWorkflow(
     throw workflowErrors('tools-missing', { tools, install: installHint(missing.map(({ id }) => id)) });
   }
   const models = steps.map((step) => stepModel(step, deps));
+  const fieldsOf = stepFields(deps);
   const shown = steps.map((step, index): JsonObject => {
     const model = models[index] as StepModel;
-    const inputs = isInput(step.type) ? runInput(definition, index, deps, formatsAsked(steps, models, index)) : [];
+    const choices = step.state.restrictOnConnections ? connectedChoices(definition, index, fieldsOf) : undefined;
+    const inputs = isInput(step.type)
+      ? runInput(definition, index, deps, formatsAsked(steps, models, index), choices)
+      : runtimeFields(step, fieldsOf);
     return {
       ...(step.type === 'tool' ? model.form : { inputs }),
       ...(step.type === 'tool' ? { post_job_actions: step.actions.map(shownAction) } : {}),
@@ -58,7 +62,7 @@ export function runnableWorkflow(
     id: record.id,
     workflow_id: versions[version]?.id ?? null,
     history_id: deps.context.historyId || null,
-    name: record.name,
+    name: definition.name,
     owner: view.get('account', view.account)?.username ?? '',
     steps: shown,
     step_version_changes: changes,

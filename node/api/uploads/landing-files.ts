@@ -3,6 +3,7 @@
  * Galaxy's client do. Pure.
  */
 import { z } from 'zod';
+import { HASH_NAMES } from '../../../protocol/account/content.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { flag } from '../http/validation.js';
 
@@ -15,6 +16,9 @@ const file = z
     location: text.optional(),
     ext: z.string().max(255).nullish(),
     filetype: z.string().max(255).nullish(),
+    // The default of a workflow's input has CWL's names.
+    format: z.string().max(255).nullish(),
+    basename: z.string().max(1024).nullish(),
     identifier: z.string().max(1024).nullish(),
     name: z.string().max(1024).nullish(),
     dbkey: z.string().max(255).nullish(),
@@ -68,7 +72,13 @@ function inner(one: RemoteThing): JsonObject {
 function element(one: z.output<typeof file>, name: string | null | undefined): JsonObject {
   const { dbkey, info, tags, hashes, deferred, space_to_tab, to_posix_lines } = one;
   return said({
-    ...{ src: 'url', url: one.url ?? one.location, ext: one.ext ?? one.filetype, name },
+    ...{
+      src: 'url',
+      url: one.url ?? one.location,
+      ext: one.ext ?? one.filetype ?? one.format,
+      name: name ?? one.basename,
+    },
+    ...Object.fromEntries(Object.values(HASH_NAMES).map((hash) => [hash, one[hash]])),
     ...{ dbkey, info, tags, hashes, deferred, space_to_tab, to_posix_lines },
   });
 }

@@ -4,6 +4,8 @@ import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
+import { checkJsonValue } from '../../../protocol/runtime/input/json.js';
+import { Budget } from '../../../protocol/runtime/input/limits.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
 import { checkShape } from '../../jobs/upload/plan.js';
@@ -11,12 +13,14 @@ import { readReferences } from '../../toolbox/parameters/data-reference.js';
 import { installHint } from '../../toolbox/shed/names.js';
 import { toolAddress } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
+import { withDefaultData } from '../../workflows/invocations/default-data.js';
 import { invocationErrors } from '../../workflows/invocations/errors.js';
 import type { NewInvocation } from '../../workflows/invocations/invocations.js';
 import { type RequestedRun, requestedRuns } from '../../workflows/invocations/request.js';
 import { checkParameters } from '../../workflows/invocations/said-parameters.js';
 import { toolOf } from '../../workflows/invocations/step-run.js';
 import { wantsTidying } from '../../workflows/invocations/tidying.js';
+import { isDataDefault } from '../../workflows/step-defaults.js';
 import { definitionOf, draftsOfVersion } from '../../workflows/versions.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
@@ -95,17 +99,21 @@ export async function askedInvocations(
       isCorrected: asked.allow_tool_state_corrections ?? false,
     });
   }
+  const complete = runs.map((run) => withDefaultData(definition, run));
+  await checkRemoteData(deps, caller, complete);
   const invocations: NewInvocation[] = [];
-  for (const run of runs) {
+  for (const run of complete) {
     const history = await historyFor(deps, caller, asked, record.name, run);
     invocations.push({
-      ...{ workflow: record.id, history, replacements, parameters: run.parameters },
+      workflow: record.id,
+      history,
+      replacements,
       // The caller keeps the version that she runs of somebody else's workflow.
       version: view.account === caller.account ? version : derivedId(caller.account, version),
-      inputs: await inputsFor(deps, request, definition, run, {
+      ...(await dataFor(deps, request, definition, run, {
         history,
         isCopied: !('no_add_to_history' in (request.body as object)),
-      }),
+      })),
       useCached: asked.use_cached_job ?? false,
       isCorrected: asked.allow_tool_state_corrections ?? false,
       isTidy: wantsTidying(definition),
@@ -269,19 +277,49 @@ function wrongKind(
   return type === 'data_collection_input' && src === 'hda' ? 'takes a collection, and was given a dataset' : undefined;
 }
 
-async function inputsFor(
+/** Refuses a bad address or datatype before anything has been fetched. */
+async function checkRemoteData(
+  deps: Pick<ApiDeps, RequestUses>,
+  caller: ReturnType<typeof requireAccount>,
+  runs: readonly RequestedRun[],
+): Promise<void> {
+  // A batch repeats the workflow's default data for each run.
+  const budget = new Budget('request', 'The data to fetch');
+  for (const { inputs, parameters } of runs) {
+    for (const value of [inputs, ...Object.values(parameters)].flatMap(Object.values)) {
+      const remote = remoteInput(value);
+      if (remote === undefined) continue;
+      checkJsonValue(remote, budget);
+      await plannedFetch(deps, caller, remote);
+    }
+  }
+}
+
+/** The inputs and parameters of a run, with their data in its history. */
+async function dataFor(
   deps: Pick<ApiDeps, RequestUses>,
   request: FastifyRequest,
   { steps }: WorkflowDefinition,
   run: RequestedRun,
   to: { history: string; isCopied: boolean },
-): Promise<NewInvocation['inputs']> {
+): Promise<Pick<NewInvocation, 'inputs' | 'parameters' | 'fetched'>> {
+  const fetched: NewInvocation['fetched'] = [];
   const inputs: NewInvocation['inputs'] = {};
   for (const [index, value] of Object.entries(run.inputs)) {
     const isValue = steps[Number(index)]?.type === 'parameter_input' || value === null;
     inputs[index] = isValue ? { kind: 'value', value } : await thingFor(deps, request, value, to);
+    if (remoteInput(value)) fetched.push({ step: Number(index), data: inputs[index] });
   }
-  return inputs;
+  const parameters = structuredClone(run.parameters);
+  for (const [index, values] of Object.entries(parameters)) {
+    for (const [path, value] of Object.entries(values)) {
+      const data = remoteInput(value) && (await thingFor(deps, request, value, to));
+      if (data === undefined || data.kind === 'value') continue;
+      values[path] = { src: data.kind === 'dataset' ? 'hda' : 'hdca', id: data.id };
+      fetched.push({ step: Number(index), data });
+    }
+  }
+  return { inputs, parameters, ...(fetched.length > 0 ? { fetched } : {}) };
 }
 
 /** One of another history is copied into that of the invocation, as in Galaxy. */
@@ -294,7 +332,7 @@ async function thingFor(
   const { histories, datasets, collections, libraries } = deps;
   const caller = requireAccount(request);
   const remote = remoteInput(value);
-  if (remote) return fetched(deps, caller, history, remote);
+  if (remote) return startFetch(deps, caller, history, remote);
   const place = libraryDataset(value);
   if (place !== undefined) {
     const found = await libraries.dataset(caller, parse(entityId, place));
@@ -318,21 +356,30 @@ async function thingFor(
 /** A file or collection at addresses: `src: url`, or as landing requests and CWL have it (`class: File`). */
 function remoteInput(value: JsonValue): RemoteThing | undefined {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return undefined;
-  return remoteThing.safeParse(value.src === 'url' ? { to_posix_lines: true, ...value, class: 'File' } : value).data;
+  if (value.src === 'url') return parse(remoteThing, { to_posix_lines: true, ...value, class: 'File' });
+  return value.src === undefined && isDataDefault(value) ? parse(remoteThing, value) : undefined;
+}
+
+async function plannedFetch(
+  deps: Pick<ApiDeps, RequestUses>,
+  caller: ReturnType<typeof requireAccount>,
+  remote: RemoteThing,
+) {
+  const { items: planned, collections } = planTargets({ targets: targetsOf([remote]) });
+  const items = await resolveItems(deps, caller, planned, {}, new Map());
+  for (const { name, collectionType } of collections) checkShape(name, collectionType, items);
+  return { items, collections };
 }
 
 /** Fetched by an upload; the steps that read it wait for that. */
-async function fetched(
+async function startFetch(
   deps: Pick<ApiDeps, RequestUses>,
   caller: ReturnType<typeof requireAccount>,
   history: string,
   remote: RemoteThing,
 ): Promise<InvocationInput> {
-  const { items: planned, collections } = planTargets({ targets: targetsOf([remote]) });
-  const files = new Map();
-  const items = await resolveItems(deps, caller, planned, {}, files);
-  for (const { name, collectionType } of collections) checkShape(name, collectionType, items);
-  const made = await submitUpload(deps, caller, { history, tool: '__DATA_FETCH__', items, collections }, files);
+  const { items, collections } = await plannedFetch(deps, caller, remote);
+  const made = await submitUpload(deps, caller, { history, tool: '__DATA_FETCH__', items, collections }, new Map());
   const [collection] = made.output_collections;
   return collection ? { kind: 'collection', id: collection.id } : { kind: 'dataset', id: made.outputs[0]?.id ?? '' };
 }

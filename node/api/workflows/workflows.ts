@@ -9,9 +9,9 @@ import { originalText } from '../../formats/markup/inert-text.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
 import { lineageOf } from '../../toolbox/tool-address.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
-import { forExport } from '../../workflows/exported.js';
+import { forExport } from '../../workflows/editing/exported.js';
 import { format2Text, toFormat2 } from '../../workflows/format2-write.js';
-import { findIn, isFromEditor, newestOf, withUnshown } from '../../workflows/from-editor.js';
+import { definitionFor, findIn, isFromEditor, newestOf, withUnshown } from '../../workflows/from-editor.js';
 import { writeGa } from '../../workflows/ga.js';
 import { missingRepositories } from '../../workflows/missing.js';
 import { pictureOf } from '../../workflows/picture.js';
@@ -249,7 +249,15 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
       checkJsonValue(found, budget);
       return found;
     };
+    const executions: object[] = [];
     const file = refactored(writeGa(before), before, actions, {
+      tools: stepModelDeps(deps, request.caller),
+      count: counted,
+      report: (action, messages) => executions.push({ action, messages }),
+      namedWorkflow: (one) =>
+        counted(
+          view.get('workflowVersion', one) ? { id: one, definition: definitionFor(view, one) } : newestOf(view, one),
+        ),
       newestVersion: (tool) => counted(deps.toolbox.tool(lineageOf(counted(tool)))?.version),
       newestWorkflow: (one) => counted(newestOf(view, one)),
     });
@@ -260,7 +268,7 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
     }
     const changed = isTrial ? { version, definition } : workflows.definition(view, id);
     return {
-      action_executions: actions.map((action) => ({ action, messages: [] })),
+      action_executions: executions,
       workflow:
         style === 'editor'
           ? editorWorkflow(changed, stepModelDeps(deps, request.caller))

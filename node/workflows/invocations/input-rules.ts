@@ -12,6 +12,7 @@ export interface InputRules {
   multiple: boolean;
   /** The only values that it takes. */
   restrictions: string[] | undefined;
+  validators?: JsonValue[];
 }
 
 export function inputRules({ type, state }: Pick<WorkflowStep, 'type' | 'state'>): InputRules {
@@ -21,6 +22,7 @@ export function inputRules({ type, state }: Pick<WorkflowStep, 'type' | 'state'>
     default: state.default ?? undefined,
     type: type === 'parameter_input' ? String(state.parameter_type ?? 'text') : type,
     multiple: isTrue(state.multiple),
-    restrictions: allowed.length > 0 ? allowed : undefined,
+    restrictions: allowed.length > 0 && !state.restrictOnConnections ? allowed : undefined,
+    ...(Array.isArray(state.validators) ? { validators: state.validators } : {}),
   };
 }

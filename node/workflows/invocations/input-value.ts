@@ -1,17 +1,57 @@
 /** Values that people give for the parameters of a workflow, as the type of each wants them. Pure. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { checkPatterns } from '../../toolbox/parameters/pattern-limit.js';
+import { requestEffort } from '../../toolbox/parameters/scope.js';
+import { parseValidator } from '../../toolbox/parameters/validator.js';
 import { invocationErrors } from './errors.js';
 import type { InputRules } from './input-rules.js';
 
+/** Anybody can write a workflow, so validators that evaluate code or read the node's tables are not run. */
+const VALIDATORS = ['regex', 'in_range', 'length', 'empty_field', 'no_options'];
+
+type Scalar = string | number | boolean | null;
+
 /** Errors: `invocations/cannot-run`, naming the input. */
 export function checkedValue(value: JsonValue, rules: InputRules, name: string): JsonValue {
+  return valueChecker(rules, name)(value);
+}
+
+/** As `checkedValue`, for many values. `effort` bounds the patterns of a whole request. */
+export function valueChecker(
+  rules: InputRules,
+  name: string,
+  effort = requestEffort(),
+): (value: JsonValue) => JsonValue {
   const wrong = (reason: string) => invocationErrors('cannot-run', { reason: `the input ${name} ${reason}` });
-  if (isObject(value)) throw wrong('is a parameter: give its value directly, and no object');
-  if (Array.isArray(value)) {
-    if (!rules.multiple) throw wrong('takes one value');
-    return value.map((one) => checkedValue(one, { ...rules, multiple: true }, name));
-  }
+  checkPatterns(rules.validators ?? [], `The input ${name}`);
+  const validators = (rules.validators ?? []).map((given) => {
+    const set = Object.entries(isObject(given) ? given : {}).filter(([, one]) => typeof one !== 'object' && one !== '');
+    const attributes = Object.fromEntries(set.map(([key, one]) => [key, String(one)]));
+    if (!VALIDATORS.includes(attributes.type ?? ''))
+      throw wrong(`has a validator that is none of ${VALIDATORS.join(', ')}`);
+    return parseValidator({ name: 'validator', attributes, children: [], file: `the input ${name}`, line: 1 });
+  });
+  const check = (value: JsonValue): JsonValue => {
+    if (isObject(value)) throw wrong('is a parameter: give its value directly, and no object');
+    if (Array.isArray(value)) {
+      if (!rules.multiple) throw wrong('takes one value');
+      return value.map(check);
+    }
+    // A form sends an empty field as an empty string.
+    if (value === '' && rules.optional) return rules.type === 'text' ? '' : null;
+    const typed = typedValue(value, rules, wrong);
+    for (const validator of validators) {
+      const problem = validator.on === 'value' ? validator.check(typed, undefined, effort) : undefined;
+      if (problem !== undefined)
+        throw wrong(`is "${String(value).slice(0, 100)}": ${problem.slice(0, 500).replace(/\.$/, '')}`);
+    }
+    return typed;
+  };
+  return check;
+}
+
+function typedValue(value: Scalar, rules: InputRules, wrong: (reason: string) => Error): Scalar {
   const { restrictions } = rules;
   if (restrictions && !restrictions.includes(String(value))) {
     throw wrong(`is "${String(value).slice(0, 100)}"; possible are ${restrictions.join(', ').slice(0, 500)}`);

@@ -29,6 +29,7 @@ export interface NewInvocation {
   parameters: { [step: string]: JsonObject };
   replacements: Record<string, string>;
   useCached: boolean;
+  fetched?: NonNullable<InvocationRecord['fetched']>;
   /** Values that a tool no longer takes give way to its defaults. */
   isCorrected?: boolean;
   /** Some step wants what only the steps needed to be deleted at the end. */

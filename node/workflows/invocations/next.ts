@@ -53,6 +53,11 @@ export function nextOf(invocation: Invocation, step: number, takesValue: (path: 
     default:
       return { is: 'done' };
   }
+  for (const { step: source, data } of record.fetched ?? []) {
+    const known = inputOf(invocation, data, { step, source, isRead: true });
+    if (known.is === 'failed') return known;
+    if (known.jobs.length > 0) return { is: 'waiting', jobs: known.jobs };
+  }
   const connected: Connected = new Map();
   const jobs: string[] = [];
   let isOpen = false;

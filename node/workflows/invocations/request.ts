@@ -4,11 +4,14 @@
  */
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { checkPatterns } from '../../toolbox/parameters/pattern-limit.js';
+import { requestEffort } from '../../toolbox/parameters/scope.js';
 import { isInput } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import { isDataDefault } from '../step-defaults.js';
 import { invocationErrors } from './errors.js';
 import { inputRules } from './input-rules.js';
-import { checkedValue } from './input-value.js';
+import { valueChecker } from './input-value.js';
 
 export interface InvocationRequest {
   /** Undefined: nothing was said of inputs. */
@@ -34,6 +37,14 @@ const DEFAULT_INPUTS_BY = 'step_index|step_uuid';
 export function requestedRuns(definition: WorkflowDefinition, request: InvocationRequest): RequestedRun[] {
   if (definition.steps.length === 0) throw cannotRun('it does not have any steps');
   const parameters = parametersByStep(definition, request.parameters ?? {}, request.isNormalized ?? false);
+  checkPatterns(
+    definition.steps.map((step) => inputRules(step).validators ?? []),
+    'The workflow',
+  );
+  const effort = requestEffort();
+  const checkers = definition.steps.map((step, index) =>
+    step.type === 'parameter_input' ? valueChecker(inputRules(step), nameOf(index, step), effort) : undefined,
+  );
   return expandBatches(request.inputs ?? {}, parameters).map(({ inputs: given, parameters: said, chosen }) => {
     const inputs = inputsByStep(definition, given, request.inputsBy || DEFAULT_INPUTS_BY);
     for (const [index, step] of definition.steps.entries()) {
@@ -43,14 +54,14 @@ export function requestedRuns(definition: WorkflowDefinition, request: Invocatio
       if (own !== undefined && inputs[index] === undefined) inputs[index] = inputAmong(own, index, step);
       delete said[index];
       const value = inputs[index];
+      const check = checkers[index];
       if (value === undefined || value === null) {
         const { optional, default: otherwise } = inputRules(step);
         if (otherwise === undefined && !optional) {
           throw cannotRun(`the input ${nameOf(index, step)} is not optional and no input provided`);
         }
         if (value === undefined) delete inputs[index];
-      } else if (step.type === 'parameter_input')
-        inputs[index] = checkedValue(value, inputRules(step), nameOf(index, step));
+      } else if (check) inputs[index] = check(value);
     }
     return { inputs, parameters: said, chosen };
   });
@@ -70,16 +81,16 @@ function inputsByStep({ steps }: WorkflowDefinition, given: JsonObject, by: stri
   for (const [index, step] of steps.entries()) {
     for (const way of ways) {
       const key = keyOf(step, index, way);
-      if (key === undefined || !Object.hasOwn(given, key)) continue;
+      if (!isInput(step.type) || key === undefined || !Object.hasOwn(given, key)) continue;
       known.add(key);
-      if (isInput(step.type)) inputs[index] = given[key] as JsonValue;
+      inputs[index] = given[key] as JsonValue;
     }
   }
   const unknown = Object.keys(given).find((key) => !known.has(key));
   if (unknown !== undefined) {
     const labels = steps.flatMap((step, index) => (isInput(step.type) ? [nameOf(index, step)] : []));
     const possible = labels.length > 0 ? `its inputs are ${labels.join(', ').slice(0, 500)}` : 'it has no inputs';
-    throw cannotRun(`an input is given for "${unknown.slice(0, 100)}", which is no step of it; ${possible}`);
+    throw cannotRun(`an input is given for "${unknown.slice(0, 100)}", which is no input step of it; ${possible}`);
   }
   return inputs;
 }
@@ -108,9 +119,16 @@ function parametersByStep(
   const known = new Set<string>();
   for (const [index, step] of steps.entries()) {
     const keys = isNormalized ? [String(index)] : [step.tool?.id ?? '', String(index), step.uuid];
-    for (const key of keys) known.add(key);
+    for (const key of keys) if (key !== '') known.add(key);
     const said: JsonObject = {};
-    for (const key of keys) if (key !== '' && isObject(given[key])) Object.assign(said, given[key]);
+    for (const key of keys) {
+      const values = key !== '' && Object.hasOwn(given, key) ? (given[key] ?? {}) : {};
+      if (!isObject(values))
+        throw cannotRun(`the parameters for "${key.slice(0, 200)}" must be an object of names and values`);
+      Object.assign(said, values);
+    }
+    if (step.type === 'pause' && Object.keys(said).length > 0)
+      throw cannotRun(`step ${index + 1} is a pause, which has no parameters`);
     // One parameter, as it was said long ago.
     if (typeof said.param === 'string' && Object.hasOwn(said, 'value')) {
       const { param, value, ...rest } = said;
@@ -131,7 +149,14 @@ function parametersByStep(
 function flat(said: JsonObject, prefix = '', depth = 0): JsonObject {
   const all: JsonObject = {};
   for (const [name, value] of Object.entries(said)) {
-    const isWhole = !isObject(value) || 'src' in value || 'values' in value || '__class__' in value || depth > 20;
+    const isWhole =
+      !isObject(value) ||
+      'src' in value ||
+      'values' in value ||
+      isDataDefault(value) ||
+      Array.isArray(value.rules) ||
+      '__class__' in value ||
+      depth > 20;
     if (isWhole || name === '__POST_JOB_ACTIONS__') all[prefix + name] = value as JsonValue;
     else Object.assign(all, flat(value, `${prefix}${name}|`, depth + 1));
   }
@@ -178,7 +203,7 @@ function expandBatches(inputs: JsonObject, parameters: { [step: string]: JsonObj
     linked.map((batch) => ({ batch, value: batch.values[at] ?? null })),
   );
   for (const batch of batches.filter(({ isLinked }) => !isLinked)) {
-    if (runs.length * batch.values.length > RUNS_MAX) break;
+    if (runs.length * batch.values.length > RUNS_MAX) throw cannotRun(`one request may run it ${RUNS_MAX} times`);
     runs = runs.flatMap((run) => batch.values.map((value) => [...run, { batch, value }]));
   }
   if (runs.length > RUNS_MAX) throw cannotRun(`one request may run it ${RUNS_MAX} times`);

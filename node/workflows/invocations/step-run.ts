@@ -12,16 +12,20 @@ import { doneBefore } from '../../jobs/submit/job-cache.js';
 import { notMadeYet } from '../../jobs/submit/submission.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { installHint } from '../../toolbox/shed/names.js';
 import type { Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
 import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
 import { ownTool } from '../../toolbox/user-tool/user-tools.js';
+import { isInput } from '../check.js';
 import { ORDER_ONLY, type StepTool, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
 import { toolOfStep } from '../step-model.js';
 import { type ParameterFinder, parameterFinder } from '../step-parameters.js';
 import { actionsOf, withActions } from './actions.js';
 import { emptyOutputs } from './empty-run.js';
 import { invocationErrors } from './errors.js';
+import { inputRules } from './input-rules.js';
+import { checkedValue } from './input-value.js';
 import { leftOut } from './known-ends.js';
 import { mappingOf } from './mapping.js';
 import { type Connected, outputNotFound, within } from './next.js';
@@ -143,6 +147,18 @@ export class StepRun {
           : (given as JsonObject);
     }
     const parameters = innerParameters(record.parameters?.[step] ?? {});
+    for (const [index, inner] of subworkflow?.steps.entries() ?? []) {
+      if (!isInput(inner.type)) continue;
+      // The request has fetched the default data of an input that gets none from a connection.
+      const data = (parameters[index] as JsonObject | undefined)?.input;
+      if (isObject(data) && data.id)
+        inputs[index] = { kind: data.src === 'hdca' ? 'collection' : 'dataset', id: data.id };
+      const rules = inputRules(inner);
+      const value = inputs[index]?.value;
+      if (value != null && rules.validators?.length && !isSkipped) {
+        checkedValue(value, { ...rules, restrictions: undefined }, `"${inner.label ?? index + 1}" of the subworkflow`);
+      }
+    }
     const id = innerId(record.id, step);
     const { workflow, version, history, replacements, useCached, corrected } = record;
     const payload: JsonObject = {

@@ -36,7 +36,16 @@ export function stepState(
       const part = src === 'hdca' ? partOf(path, parameter, id) : undefined;
       return [part === undefined ? reference : { ...reference, map_over_type: part }];
     });
-    put(whole, path, references.length > 0 ? { values: references } : null);
+    // An omitted optional input gives way to the step's default data, which the request has fetched.
+    put(
+      whole,
+      path,
+      references.length > 0
+        ? { values: references }
+        : isPlaceholder(requested[path])
+          ? null
+          : (requested[path] ?? null),
+    );
   }
   return whole;
 }

@@ -28,6 +28,8 @@ const created = z.object({
   /** For `${name}` in the names that steps give. */
   replacements: z.record(z.string().max(255), z.string().max(4096)).optional(),
   useCached: z.boolean().optional(),
+  /** The data that the request named by URL, each with its step. No job is planned before all of it has arrived. */
+  fetched: z.array(z.object({ step: z.number().int().nonnegative(), data: invocationInput })).optional(),
   /** What a tool does not take of a step's own values, because it has changed since, gives way to its default. */
   corrected: z.literal(true).optional(),
   /** What only its own steps needed is deleted when all jobs have ended well. */

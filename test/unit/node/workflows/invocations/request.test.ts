@@ -29,7 +29,9 @@ it('reads parameters of steps in every form that clients have sent', () => {
 it('names what is given for no step', () => {
   const reads = { 0: 'x' };
   const wrong = (request: JsonObject) => () => requestedRuns(plain, request);
-  expect(wrong({ inputs: { ...reads, 7: 'y' } })).toThrow('for "7", which is no step of it; its inputs are "reads"');
+  expect(wrong({ inputs: { ...reads, 7: 'y' } })).toThrow(
+    'for "7", which is no input step of it; its inputs are "reads"',
+  );
   expect(wrong({ inputs: reads, parameters: { cutt: { lines: 3 } } })).toThrow('for "cutt", which is no step or tool');
 });
 

@@ -1,0 +1,64 @@
+/** The editor cannot see into a subworkflow, so the types of its outputs are worked out along its connections. Pure. */
+import type { WorkflowStep } from '../definition.js';
+
+interface Input {
+  name: string;
+  input_type: string;
+  multiple: boolean;
+  collection_types?: string[];
+  collection_type?: string;
+}
+interface Output {
+  name: string;
+  extensions?: string[];
+  collection?: true;
+  collection_type?: string | null;
+  collection_type_source?: string | null;
+}
+
+/** The outputs of each step, after mapping over collections and changes of datatype. */
+export function resolvedOutputs<T extends Output>(
+  steps: readonly WorkflowStep[],
+  models: readonly { inputs: Input[]; outputs: T[] }[],
+): T[][] {
+  const resolved: T[][] = [];
+  for (const [index, { connections, actions }] of steps.entries()) {
+    const { inputs = [], outputs = [] } = models[index] ?? {};
+    const taken = new Map<string | null | undefined, string[]>();
+    let mapped: string[] = [];
+    for (const { input, from } of connections) {
+      const ranks = resolved[from.step]?.find(({ name }) => name === from.output)?.collection_type?.split(':') ?? [];
+      const outer =
+        ranks.length -
+        ranksTaken(
+          inputs.find(({ name }) => name === input),
+          ranks,
+        );
+      taken.set(input, ranks.slice(outer));
+      if (outer > mapped.length) mapped = ranks.slice(0, outer);
+    }
+    resolved.push(
+      outputs.map((output) => {
+        const own = output.collection_type?.split(':') ?? taken.get(output.collection_type_source) ?? [];
+        const ranks = output.collection && own.length === 0 ? [] : [...mapped, ...own];
+        const change = actions.find((one) => one.type === 'ChangeDatatypeAction' && one.output === output.name);
+        return {
+          ...output,
+          ...(ranks.length > 0
+            ? { collection: true, collection_type: ranks.join(':'), collection_type_source: null }
+            : {}),
+          ...(typeof change?.arguments.newtype === 'string' ? { extensions: [change.arguments.newtype] } : {}),
+        };
+      }),
+    );
+  }
+  return resolved;
+}
+
+/** How many of a collection's innermost levels one job consumes. */
+function ranksTaken(input: Input | undefined, ranks: readonly string[]): number {
+  if (input?.input_type !== 'dataset_collection') return input?.multiple && ranks.length > 0 ? 1 : 0;
+  const accepted = input.collection_type ? [input.collection_type] : (input.collection_types ?? []);
+  const fitting = accepted.filter((type) => `:${ranks.join(':')}`.endsWith(`:${type}`));
+  return fitting.length === 0 ? ranks.length : Math.max(...fitting.map((type) => type.split(':').length));
+}

@@ -1,0 +1,49 @@
+/** Finds the default files and collections that a run needs, because nothing else was given in their place. Pure. */
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { readReferences } from '../../toolbox/parameters/data-reference.js';
+import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import { isDataDefault, stepDefaults } from '../step-defaults.js';
+import { isEmptyValue } from '../step-parameters.js';
+import type { RequestedRun } from './request.js';
+
+/** The run as if the request had named the default data itself. */
+export function withDefaultData({ steps }: WorkflowDefinition, run: RequestedRun): RequestedRun {
+  const [inputs, parameters] = [{ ...run.inputs }, { ...run.parameters }];
+  const omitted = new Set<number>();
+  for (const [index, step] of steps.entries()) {
+    if (isDataInput(step) && namesNothing(inputs[index])) {
+      if (isDataDefault(step.state.default)) inputs[index] = step.state.default;
+      else omitted.add(index);
+    }
+    const needed = defaultsOf(step, omitted).filter(([path]) => namesNothing(parameters[index]?.[path]));
+    if (needed.length > 0) parameters[index] = { ...parameters[index], ...Object.fromEntries(needed) };
+  }
+  return { ...run, inputs, parameters };
+}
+
+/** Paths within a subworkflow begin with the index of its step. `omitted` has the input steps that bring no data. */
+function defaultsOf(step: WorkflowStep, omitted: ReadonlySet<number>): [string, JsonObject][] {
+  const fed = step.connections.filter(({ from }) => !omitted.has(from.step));
+  if (step.subworkflow === undefined) {
+    return stepDefaults(step).flatMap(([path, value]): [string, JsonObject][] =>
+      isDataDefault(value) && !fed.some(({ input }) => input === path) ? [[path, value]] : [],
+    );
+  }
+  const omittedWithin = new Set<number>();
+  return step.subworkflow.steps.flatMap((inner, index): [string, JsonObject][] => {
+    if (isDataInput(inner) && !fed.some((one) => one.inner === index)) {
+      if (isDataDefault(inner.state.default)) return [[`${index}|input`, inner.state.default]];
+      omittedWithin.add(index);
+    }
+    return defaultsOf(inner, omittedWithin).map(([path, value]) => [`${index}|${path}`, value]);
+  });
+}
+
+function isDataInput({ type }: WorkflowStep): boolean {
+  return type === 'data_input' || type === 'data_collection_input';
+}
+
+function namesNothing(value: JsonValue = null): boolean {
+  const read = readReferences(value);
+  return isEmptyValue(value) || ('references' in read && read.references.length === 0);
+}
