@@ -1,0 +1,48 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { Toolbox } from '../../../../node/toolbox/tool.js';
+import type { WorkflowDefinition } from '../../../../node/workflows/definition.js';
+import { toolOfStep } from '../../../../node/workflows/step-model.js';
+import { definitionOf, draftsOfVersion } from '../../../../node/workflows/versions.js';
+import type { JsonObject } from '../../../../protocol/account/entry.js';
+import type { AccountView } from '../../../../protocol/account/records.js';
+import { collectionTools, removeCollectionTools } from '../../../fixtures/node/api/collection-tools.js';
+import { step, toolStep, workflow } from '../../../fixtures/node/workflows/invocations/workflows.js';
+
+const INTERSECT = 'shed.example.org/repos/iuc/bedtools/bedtools_intersectbed/2.30.0';
+
+let toolbox: Toolbox;
+beforeAll(async () => {
+  toolbox = await collectionTools({ bundled: true });
+});
+afterAll(removeCollectionTools);
+
+const intersect = (state: JsonObject = {}, input = 'inputA') =>
+  workflow(step('data_input'), toolStep(INTERSECT, { [input]: [0, 'output'] }, { state, uuid: 'intersect' }));
+
+function stored(by: '0.2.0' | 'this version', definition: WorkflowDefinition, previous?: WorkflowDefinition) {
+  const drafts = draftsOfVersion({ id: 'v', workflow: 'w', createdAt: 1 }, definition, previous);
+  const revised = drafts.pop()?.payload ?? {};
+  if (by === '0.2.0') delete revised.standIns;
+  const record = { ...revised, definition: drafts.map(({ payload }) => payload.definition) };
+  return definitionOf({ get: () => record } as unknown as AccountView, 'v');
+}
+
+const toolIn = ({ steps }: WorkflowDefinition) =>
+  toolOfStep(steps[1] ?? {}, { toolbox, ownTool: () => undefined }).tool?.id;
+
+it("answers a Tool Shed id with an administrator's wrapper, but never with a bundled tool", () => {
+  expect(toolbox.tool('shed.example.org/repos/ada/double/double/1')?.id).toBe('double');
+  expect(toolbox.tool(INTERSECT)).toBeUndefined();
+  expect(toolIn(stored('this version', intersect()))).toBeUndefined();
+});
+
+it('keeps the bundled tool for a step of 0.2.0 that fits it, also in a copy and after an edit', () => {
+  const old = stored('0.2.0', intersect({ __page__: null }));
+  const versions = [old, stored('this version', old), stored('this version', intersect(), old)];
+  expect(versions.map(toolIn)).toEqual(Array(3).fill('bedtools_intersectbed'));
+});
+
+it('counts the tool as missing for a step of 0.2.0 that would lose a value or a connection', () => {
+  expect(toolIn(stored('0.2.0', intersect({ invert: true })))).toBeUndefined();
+  expect(toolIn(stored('0.2.0', intersect({}, 'genome')))).toBeUndefined();
+});
