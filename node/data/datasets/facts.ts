@@ -108,7 +108,8 @@ export type ItemFacts = DatasetFacts | CollectionFacts;
 
 export function datasetState(view: AccountView, dataset: DatasetRecord, activity: JobActivity): DatasetState {
   const content = contentOf(view, dataset);
-  if (content) return content.deferred ? 'deferred' : content.state;
+  // The log marks a file without bytes as `empty`. Galaxy calls it `ok`, and its clients refuse any other state.
+  if (content) return content.deferred ? 'deferred' : content.state === 'empty' ? 'ok' : content.state;
   const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
   if (job === undefined) return dataset.job === undefined ? 'empty' : 'new';
   return stateWithoutContent(jobState(job, activity.local(job.id)));

@@ -208,7 +208,9 @@ export class Collector {
     work: CommandWork,
     { inRoom, indexer }: Around,
     verdict: Judged,
-  ): Promise<Pick<RunResult, 'outputs' | 'found' | 'elements' | 'message'>> {
+  ): Promise<
+    Pick<RunResult, 'outputs' | 'found' | 'elements' | 'message'> & Partial<Pick<RunResult, 'state' | 'failure'>>
+  > {
     const { outputs, collections = [], command } = work;
     const byPath = (named: string) =>
       outputs.find(
@@ -216,7 +218,8 @@ export class Collector {
           file === named || name === named || [named, `dataset_${named}.dat`].includes(basename(file)),
       )?.name;
     const { providedMetadataFile = 'galaxy.json' } = command;
-    const provided: Provided = await readProvided(spec.folder, providedMetadataFile, byPath);
+    const unreadable: string[] = [];
+    const provided = await readProvided(spec.folder, providedMetadataFile, byPath, (reason) => unreadable.push(reason));
     const hasRules = collections.length > 0 || outputs.some((output) => output.discover !== undefined);
     const beforeMove = (from: string, to: string) => appendLine(spec.folder, MOVES, [from, to]);
     const deps = {
@@ -235,9 +238,12 @@ export class Collector {
     }
     const files: NonNullable<RunResult['found']> = [];
     for (const file of found?.files ?? []) files.push(await inRoom(() => indexer.indexed(file)));
-    const message = [verdict.message, ...(found?.notes ?? []), ...indexer.notes].filter(Boolean).join('\n');
+    const message = [verdict.message, ...unreadable, ...(found?.notes ?? []), ...indexer.notes]
+      .filter(Boolean)
+      .join('\n');
     return {
       outputs: results,
+      ...(unreadable.length > 0 && verdict.state === 'ok' ? { state: 'error', failure: 'unknown_error' } : {}),
       ...(files.length > 0 ? { found: files } : {}),
       ...(found && collections.length > 0 ? { elements: found.elements } : {}),
       ...(message ? { message } : {}),

@@ -6,6 +6,7 @@
 import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
 import { parseUserJson } from '../../../protocol/runtime/input/json.js';
 import { runPaths } from '../run-spec.js';
 import { notThere, plainFile, staysInside } from './work-files.js';
@@ -55,18 +56,20 @@ export async function readProvided(
   folder: string,
   file: string,
   outputOf: (named: string) => string | undefined,
+  onUnreadable: (reason: string) => void = () => {},
 ): Promise<Provided> {
   const provided = new Map<string, ProvidedOutput>();
   if (!staysInside(file)) return provided;
   try {
     const real = await plainFile(folder, join(runPaths(folder).working, file), file);
-    if (real === undefined || ((await lstat(real).catch(notThere))?.size ?? 0) > BYTES_MAX) return provided;
+    if (real === undefined) return provided;
+    if (((await lstat(real).catch(notThere))?.size ?? 0) > BYTES_MAX) throw new Error(`it exceeds ${BYTES_MAX} bytes`);
     const text = await readFile(real, 'utf8');
     const whole = parsed(text);
     if (isObject(whole) && whole.type === undefined) readObject(whole, provided);
     else for (const line of text.split('\n', LINES_MAX)) readLine(parsed(line), provided, outputOf);
-  } catch {
-    // It is a link out of the folder, gone, or over a limit: the tool has said nothing then.
+  } catch (error) {
+    onUnreadable(`The tool describes its outputs in ${file}, which cannot be read: ${describeError(error)}`);
   }
   return provided;
 }

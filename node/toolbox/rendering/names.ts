@@ -183,9 +183,9 @@ class Builder {
       const dataset = this.deps.context.dataset(id);
       return dataset ? [this.dataset(dataset, elementIdentifier)] : [];
     });
-    if (parameter.multiple && (values.length > 0 || this.options.purpose === 'filter'))
+    if (parameter.multiple && (values.length > 0 || Array.isArray(held) || this.options.purpose === 'filter'))
       return new DatasetsValue(values);
-    // Galaxy's list of none holds one None: templates ask for the text "None", or of each whether it is there.
+    // In Galaxy a parameter that was left unset holds one None: templates ask for the text "None", or of each whether it is there.
     if (parameter.multiple) return new DatasetsValue([new NoDataset()]);
     return values[0] ?? (this.options.purpose === 'filter' ? null : new NoDataset());
   }
