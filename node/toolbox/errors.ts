@@ -13,6 +13,7 @@ export const toolErrors = defineErrors('toolbox', {
     say: 'The expression at {file}, line {line}, gives no value for the command: {reason}.',
     mend: 'Check the parameters; if they are right, correct the tool (docs/TOOLS.md, user tools).',
   },
+  'expression-failed': { kind: 'bad-request', say: '{tool} failed: {reason}.', mend: 'Check the inputs of the job.' },
   'expressions-busy': {
     kind: 'too-many',
     say: 'Too many tools of users are being prepared at the same time.',

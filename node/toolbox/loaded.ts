@@ -102,6 +102,8 @@ export interface ToolBody {
   command: { template: Template; interpreter: string | undefined; strict: boolean; spot: Spot } | undefined;
   /** A GalaxyUserTool has this and no `command`: text with JavaScript, evaluated for each job. */
   userCommand?: UserCommand | undefined;
+  /** The JavaScript of an expression tool, which has no `command`. */
+  expression?: { code: string; spot: Spot } | undefined;
   configFiles: ConfigFile[];
   environment: EnvironmentVariable[];
   failureRules: FailureRule[];

@@ -77,6 +77,9 @@ export interface ToolOutput {
   metadataSource?: string;
   label?: string;
   fromWorkDir?: string;
+  /** In an expression tool: the path of the output in the result, and its type if it is a plain value. */
+  from?: string;
+  valueType?: string;
   hidden: boolean;
   /** The input whose element identifier this output takes over when it becomes an element. */
   defaultIdentifierSource?: string;
@@ -175,9 +178,9 @@ export interface Tool {
   edamTopics: string[];
   /**
    * `internal`: run by the node itself (upload1, __DATA_FETCH__); `operation`: only says what stands where in collections;
-   * `source`: its data is chosen at another site.
+   * `source`: its data is chosen at another site; `expression`: the node evaluates its JavaScript.
    */
-  action: 'command' | 'internal' | 'operation' | 'source';
+  action: 'command' | 'internal' | 'operation' | 'source' | 'expression';
   dataSource?: DataSource;
   /** Only an interactive tool has them. It runs on the machine of its user's node, and nowhere else. */
   entryPoints?: EntryPoint[];
@@ -387,6 +390,9 @@ export interface AddedTool {
   representation: JsonObject;
 }
 
+/** Reads at most `bytes` from the start of a dataset, as text. */
+export type ReadStart = (dataset: ToolDataset, bytes: number) => Promise<string>;
+
 export interface Toolbox {
   tools(): Tool[];
   /** Those that are `hidden` are for tests and stand in no panel. */
@@ -443,6 +449,8 @@ export interface Toolbox {
     context: ToolContext,
     files: { inputPath(dataset: string): string; workFolder: string; cores?: number; memoryMb?: number },
   ): Promise<PreparedCommand> | undefined;
+  /** The values of an expression tool's outputs, by name. Errors: `toolbox/expression`, `toolbox/expression-failed`. */
+  compute?(tool: Tool, job: ExpandedJob, context: ToolContext, readStart: ReadStart): Promise<JsonObject>;
   /** A user's own tool (GalaxyUserTool), made of what its owner wrote; undefined when this node takes none. Throws as a loader. */
   ofUser?(uuid: string, representation: JsonObject): Tool | undefined;
   /** What administrators have added by the API (user-tool/dynamic-tools.ts), instead of what it was before. */

@@ -32,6 +32,7 @@ import { AdoptedTools } from './user-tool/adopted.js';
 import { checkExpressions, prepareUserCommand } from './user-tool/command.js';
 import { nameOf, ofOneClass } from './user-tool/dynamic-tools.js';
 import type { Isolate } from './user-tool/evaluation.js';
+import { computeOutputs } from './user-tool/expression-tool.js';
 import { ThreadIsolate } from './user-tool/isolate.js';
 import { DATA_MANAGERS_SECTION, dataManagerOf } from './wrapper/data-manager-conf.js';
 import { importBoundary, type SourceFile, SourceLibrary } from './wrapper/sources.js';
@@ -175,6 +176,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       const { userCommand } = held;
       return userCommand && prepareUserCommand(isolate, held, userCommand, job, context, files);
     },
+    compute: (tool, ...job) => computeOutputs(isolate, loaded(tool), ...job),
     ofUser(uuid, representation) {
       if (options.userTools === false) return undefined;
       const tool = adopted.get(uuid, representation);

@@ -162,7 +162,8 @@ function toolOutputs(tool: Tool, state: JsonObject, { toolbox, context }: StepMo
   }
   return tool.outputs
     .filter(({ name }) => extensions.has(name))
-    .map(({ name, kind, format, formatSource, collectionType, typeSource, structuredLike }) => {
+    .map(({ name, kind, format, formatSource, collectionType, typeSource, structuredLike, valueType }) => {
+      if (valueType !== undefined) return { name, type: valueType, optional: false, parameter: true, multiple: false };
       const follows = formatSource !== undefined || format === 'input' || kind === 'collection';
       const plain = { name, extensions: [follows ? 'input' : (extensions.get(name) ?? format)], optional: false };
       if (kind === 'data') return { ...plain, type: 'data' };

@@ -3,7 +3,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import type { Visitor } from '../../bin/demo/visitor.js';
+import type { RequestFailed, Visitor } from '../../bin/demo/visitor.js';
 import { eventually, newVisitor, type StandAlone, startStandAlone } from '../support/stand-alone.js';
 
 const OUT = '<outputs><data name="out" format="txt"/></outputs>';
@@ -271,7 +271,9 @@ describe('failures', () => {
       second: { tool_id: 'reference', state: { source: { genome: 'mm10' } } },
       last: say({}, { tool_version: '2', state: { options: { invert: true } } }),
     };
-    await expect(run({ file: await file('A') }, steps)).rejects.toThrow(/reads.*mm10.*options\|invert/);
+    expect(
+      await run({ file: await file('A') }, steps).catch(({ answer }: RequestFailed) => String(answer.body)),
+    ).toMatch(/reads.*mm10.*options\|invert/);
   });
 
   it('ignores a leftover value when the version of the tool is the one that the step names', async () => {

@@ -11,13 +11,13 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { StoreOp } from '../../../protocol/runtime/store/store.js';
 import { type LooksDeps, look } from '../../data/datasets/looks.js';
-import { nullContent, storeNull } from '../../data/datasets/null-content.js';
+import { nullContent, storeNull } from '../../data/datasets/value-content.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
 import { compressionOf, readPackedPrefix, readPrefix } from '../../formats/datatypes/prefix.js';
 import { inputDatasets } from '../dispatch/readiness.js';
 import { outcomeEpoch } from '../handover/guest-jobs.js';
 import { checkMade, operationDrafts } from './drafts.js';
-import { type Asking, Inputs, impossible } from './elements.js';
+import { type Asking, Inputs, impossible, type Made } from './elements.js';
 import { filesRead, type Operation, operationOf } from './operations.js';
 import { operationReadiness } from './readiness.js';
 import { skippedResult, withOutputChanges } from './step-effects.js';
@@ -29,6 +29,8 @@ export interface OperatorDeps {
   /** Reads the metadata of a dataset whose datatype a workflow step changes. */
   datatypes?: LooksDeps['datatypes'];
   links: Pick<LinkedFiles, 'path'>;
+  /** Evaluates the job of an expression tool. */
+  evaluate?(view: AccountView, job: JobRecord): Promise<Made>;
   clock: Clock;
 }
 
@@ -58,7 +60,7 @@ export class Operator {
     const { log, leases, clock } = this.deps;
     const before = await log.view(account);
     const asked = before.get('job', id);
-    const operation = asked && operationOf(asked.tool);
+    const operation = asked && (operationOf(asked.tool) ?? (await this.evaluated(before, asked)));
     const texts = asked && operation ? await this.texts(before, asked, operation) : new Map<string, string>();
     const finish = asked && operation && (await this.stepEffects(asked, operation, new Inputs(before, asked, texts)));
     await log.append(account, (now) => {
@@ -71,6 +73,11 @@ export class Operator {
       const made = (finish ?? operation.make)(new Inputs(now, job, texts));
       return { drafts: operationDrafts(now, job, made, by), also: [...also] };
     });
+  }
+
+  private async evaluated(view: AccountView, job: JobRecord): Promise<Operation | undefined> {
+    const made = await this.deps.evaluate?.(view, job);
+    return made && { needs: 'ends', make: () => made };
   }
 
   /** The operation with the effects of its workflow step. Files are read here, because the log's write cannot wait. */

@@ -3,7 +3,7 @@
 import type { Content, Inspected } from '../../../protocol/account/entries.js';
 import type { DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
-import { VALUE_TYPE } from '../../data/datasets/null-content.js';
+import { VALUE_TYPE } from '../../data/datasets/value-content.js';
 import type { Element, Inputs, Made } from './elements.js';
 
 /** The datatypes that the step sets. The inputs must then be finished and on this node, to read their metadata again. */

@@ -20,6 +20,15 @@ export interface OperationJobsDeps extends OperatorDeps {
   background: Background;
 }
 
+/** Another attempt would fail in the same way. */
+const FINAL_ERRORS = [
+  'operations/impossible',
+  'input/over-limit',
+  'json/too-deep',
+  'toolbox/expression',
+  'toolbox/expression-failed',
+];
+
 export class OperationJobs {
   readonly operator: Operator;
   /** Those that are being written. */
@@ -52,7 +61,7 @@ export class OperationJobs {
         await this.operator.perform(item.account, item.job, item.attempt + 1, [queue.forget(item.job)]);
         keeper.forget(item);
       } catch (error) {
-        if (isDomainError(error, 'operations/impossible') || isDomainError(error, 'input/over-limit')) {
+        if (FINAL_ERRORS.some((code) => isDomainError(error, code))) {
           await dispatcher.endWithout(item, 'error', describeError(error));
           return;
         }

@@ -30,6 +30,7 @@ export type Place =
 
 export interface PlaceFacts extends ReadinessFacts {
   isHome: boolean;
+  isExpression?(job: JobRecord): boolean;
 }
 
 export function placeOf(
@@ -70,7 +71,7 @@ export function placeOf(
   const ready = operation ? operationReadiness(view, job, operation, facts) : readiness(view, job, facts);
   switch (ready.is) {
     case 'ready':
-      return { in: operation ? 'operation' : 'queue' };
+      return { in: operation || facts.isExpression?.(job) ? 'operation' : 'queue' };
     case 'failed':
       return { in: 'outcome', end: 'error', reason: ready.reason };
     case 'fetching':

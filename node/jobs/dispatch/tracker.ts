@@ -12,6 +12,7 @@ import type { Store } from '../../../protocol/runtime/store/store.js';
 import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { type JobState, jobState, type LocalJobState } from '../../data/datasets/job-state.js';
+import { expressionEvaluator } from '../collection-ops/expression-job.js';
 import type { KeptRun } from '../handler/run-state.js';
 import type { ElsewhereJob } from '../handover/remote-runs.js';
 import { viewOfLoan } from '../lending/loan.js';
@@ -83,7 +84,10 @@ export class Keeper {
     });
     this.early = new EarlyStart({ ...deps, keeper: this, dispatcher: this.dispatcher });
     this.conversions = new ConversionSubmitter({ ...deps, keeper: this }, options);
-    this.operations = new OperationJobs({ ...deps, keeper: this, dispatcher: this.dispatcher }, options);
+    this.operations = new OperationJobs(
+      { ...deps, evaluate: expressionEvaluator(deps), keeper: this, dispatcher: this.dispatcher },
+      options,
+    );
     this.prospects = new Prospects({
       ...{ queue: deps.queue, clock: deps.clock, runTimes: this.dispatcher.runTimes },
       running: () => this.dispatcher.running(),
@@ -264,6 +268,7 @@ export class Keeper {
       peerId: this.options.executor,
       isHome: item.note.loan !== undefined || this.isHome(item.account),
       hasBlob: (blob) => this.deps.blobs.has(blob),
+      isExpression: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'expression',
       isPaused: (upstream) => this.table.get(upstream)?.phase === 'paused',
       conversions: (job) => conversionsFor(this.deps, view, job),
     });

@@ -56,7 +56,9 @@ export function whyNotTool(
   if (tool.confine !== undefined) return "a user's own tool runs at her home";
   if (tool.dataManager !== undefined) return 'a data manager fills the data tables of its own node';
   if ('entryPoints' in tool) return 'an interactive tool runs where its user is';
-  return ['internal', 'operation', 'source'].includes(tool.action) ? 'its tool is a part of the node' : undefined;
+  return ['internal', 'operation', 'source', 'expression'].includes(tool.action)
+    ? 'its tool is a part of the node'
+    : undefined;
 }
 
 /** Why the rules of its home keep a job there. */

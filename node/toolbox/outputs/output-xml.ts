@@ -13,6 +13,8 @@ import { parseActions } from './output-actions.js';
 
 export interface OutputOptions extends Rendering {
   trimFromWorkDir: boolean;
+  /** Only an expression tool has outputs that are values. */
+  takesValues?: boolean;
   /** What is wrong and has no effect. */
   notes?: Note[];
 }
@@ -46,6 +48,10 @@ export function providedMetadataFile(parent: XmlElement | undefined): string {
 /** Undefined for an element that Galaxy does not read either. */
 function parseOutput(child: XmlElement, options: OutputOptions): LoadedOutput | undefined {
   const kind = child.name === 'output' ? (child.attributes.type ?? 'data') : child.name;
+  if (options.takesValues && ['data', 'text', 'integer', 'float', 'boolean'].includes(kind)) {
+    const output = { ...parseData(child, options, {}), from: child.attributes.from ?? outputName(child) };
+    return kind === 'data' ? output : { ...output, format: 'expression.json', valueType: kind };
+  }
   if (kind === 'data') return parseData(child, options, {});
   if (kind === 'collection') return parseCollection(child, options);
   if (child.name === 'output') throw unsupported(`<output type="${kind}">`, child);

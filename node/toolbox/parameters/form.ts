@@ -31,7 +31,7 @@ export function toolForm(
     job_id: null,
     job_remap: null,
     history_id: deps.context.historyId,
-    display: tool.action === 'command',
+    display: tool.action === 'command' || tool.action === 'expression',
     action: '/tool_runner/index',
     method: 'post',
     enctype: 'application/x-www-form-urlencoded',

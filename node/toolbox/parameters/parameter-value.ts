@@ -141,7 +141,12 @@ function checkType(parameter: LoadedParameter, given: JsonValue, source: OptionS
     case 'drill_down':
       return checkChoice(parameter, given, flatTree(parameter.tree ?? []));
     case 'data_column':
-      return checkColumn(parameter, given);
+      return checkColumn(
+        parameter,
+        (given === null || given === '') && flag(parameter.attributes.accept_default, false)
+          ? (parameter.value ?? 1)
+          : given,
+      );
     case 'color':
       if (typeof given === 'string' && /^#[0-9a-fA-F]{6}$/.test(given)) return { value: given };
       if ((given === null || given === '') && parameter.optional) return { value: null };
@@ -199,7 +204,7 @@ function checkNumber(parameter: LoadedParameter, given: JsonValue): Checked {
 }
 
 function checkBoolean(parameter: LoadedParameter, given: JsonValue): Checked {
-  if (typeof given === 'boolean') return { value: given };
+  if (typeof given === 'boolean' || (given === null && parameter.optional)) return { value: given };
   const text = given === null ? '' : typeof given === 'object' ? undefined : String(given);
   const { truevalue, falsevalue } = parameter.attributes;
   if (text !== undefined) {
@@ -267,12 +272,17 @@ function chooseSome(): Checked {
 }
 
 function checkColumn(parameter: LoadedParameter, given: JsonValue): Checked {
-  const values = Array.isArray(given) ? given : given === null || given === '' ? [] : String(given).split(',');
+  const values = Array.isArray(given)
+    ? given
+    : given === null || given === ''
+      ? []
+      : String(given).trim().split(/[,\n]/);
   if (values.length === 0) return parameter.optional ? { value: null } : { wrong: 'Choose a column.' };
   if (values.length > 1 && !parameter.multiple) return { wrong: 'This takes one column.' };
   const columns: string[] = [];
   for (const value of values) {
-    const number = /^c?(\d+)$/i.exec(String(value).trim())?.[1];
+    // The form shows a column as `c1: name`, and workflows may store that label.
+    const number = /^c?(\d+)(?::.*)?$/i.exec(String(value).trim())?.[1];
     if (number === undefined || Number(number) < 1) return { wrong: `${shown(value)} is not a column number.` };
     columns.push(String(Number(number)));
   }

@@ -224,8 +224,11 @@ function extras(
         ...(held === undefined || held === '' ? {} : { value: held }),
       };
     }
-    case 'boolean':
-      return { value: flag(child.attributes.checked ?? child.attributes.value, false) };
+    case 'boolean': {
+      const checked = child.attributes.checked ?? child.attributes.value;
+      const isUnset = /^(?:none|null)$/i.test(checked ?? 'none') && flag(child.attributes.optional, false);
+      return isUnset ? {} : { value: flag(checked, false) };
+    }
     case 'integer':
     case 'float':
       return numberExtras(child, type, rules);

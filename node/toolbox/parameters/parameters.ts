@@ -95,7 +95,7 @@ export function instancesIn(given: Given, parameter: LoadedParameter): Given[] {
 /** The case that a conditional's test chooses; undefined when no `<when>` fits. */
 export function chosenCase(conditional: LoadedParameter, value: JsonValue): number | undefined {
   const test = conditional.test;
-  const texts = [value === null ? '' : String(value)];
+  const texts = [String(value ?? (test?.type === 'boolean' ? false : ''))];
   if (test?.type === 'boolean')
     texts.push((value === true ? test.attributes.truevalue : test.attributes.falsevalue) ?? '');
   const index = (conditional.cases ?? []).findIndex((one) => texts.includes(one.value));
@@ -355,7 +355,7 @@ class Resolver {
     const reference = parameter.attributes.data_ref ?? '';
     for (const dataset of datasetsIn(this.scope.find(reference), this.context)) {
       const columns = dataset.content?.metadata.columns;
-      if (typeof columns !== 'number') continue;
+      if (typeof columns !== 'number' || columns === 0) continue;
       const missing = (Array.isArray(value) ? value : [value]).find((column) => Number(column) > columns);
       if (missing === undefined) continue;
       this.errors[path] = `There is no column ${String(missing)}: dataset ${dataset.hid} has ${columns}.`;

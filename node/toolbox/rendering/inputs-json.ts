@@ -34,11 +34,22 @@ export function inputsJson(
   return pythonJson(mapState<Leaf>(tool.inputs, job.state, (parameter, held) => written.one(parameter, held)));
 }
 
+/** A plain parameter, typed as in that file. */
+export function typedValue(
+  tool: Pick<LoadedTool, 'rules'>,
+  parameter: LoadedParameter,
+  held: JsonValue,
+  context: ToolContext,
+): JsonValue {
+  const value = new Leaves(tool.rules.typedJson, 'none', context, { inputPath: () => '' }).one(parameter, held);
+  return value instanceof Float ? value.value : (value ?? null);
+}
+
 /** A float stays one: `5.0` for a program that tells types apart. */
 type Leaf = JsonValue | Float;
 
 /** As Python's json writes it: blanks behind commas and colons, and nothing but ASCII. */
-function pythonJson(value: Leaf | MappedState<Leaf> | MappedState<Leaf>[]): string {
+export function pythonJson(value: Leaf | MappedState<Leaf> | MappedState<Leaf>[]): string {
   if (value instanceof Float) return Number.isFinite(value.value) ? str(value) : infinite(value.value);
   if (Array.isArray(value)) return `[${value.map(pythonJson).join(', ')}]`;
   if (typeof value === 'object' && value !== null) {

@@ -27,6 +27,9 @@
       __CROSS_PRODUCT_NESTED__,
       __SPLIT_PAIRED_AND_UNPAIRED__,
     ]
+- id: expression_tools
+  name: Expression Tools
+  tools: [param_value_from_file, pick_value]
 - id: textutil
   name: Text Manipulation
   tools:

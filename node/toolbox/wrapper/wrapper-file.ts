@@ -156,6 +156,10 @@ class LazyBody implements ToolBody {
     return this.#body.userCommand;
   }
 
+  get expression() {
+    return this.#body.expression;
+  }
+
   get configFiles() {
     return this.#body.configFiles;
   }

@@ -59,6 +59,7 @@ const REFUSED = new Set(['code', 'action', 'type', 'expression', 'entry_points',
 const INTERNAL = new Set(['upload1', '__DATA_FETCH__']);
 /** Its users choose the data at another site. */
 const DATA_SOURCE = 'data_source';
+const EXPRESSION = 'expression';
 const TEXT_CHARS_MAX = 255;
 
 export interface WrapperOptions {
@@ -77,12 +78,14 @@ export function readTool(expanded: Expanded, options: WrapperOptions): { head: T
   // A data source names Galaxy's own script here, whose work the node does itself.
   const command = isSource ? undefined : element(root, 'command');
   const ownAction = isOperationId(root.attributes.id ?? '') ? 'operation' : 'internal';
-  const action = isSource ? 'source' : internal ? ownAction : 'command';
+  const isExpression = root.attributes.tool_type === EXPRESSION;
+  const action = isSource ? 'source' : internal ? ownAction : isExpression ? 'expression' : 'command';
   checkElements(expanded, notes);
   checkKind(root, internal, rules);
   checkRequiredFiles(element(root, 'required_files'));
-  if (!command && !internal && !isSource) throw malformed('the tool has no <command>', root);
+  if (!command && action === 'command') throw malformed('the tool has no <command>', root);
   const body = bodyOf(expanded, command, rules, notes, options.check);
+  if (isExpression) body.expression = expressionOf(root, body);
   const head = headOf(root, action, rules, notes, options.file);
   if (root.attributes.tool_type === INTERACTIVE) {
     head.entryPoints = parseEntryPoints(root, { check: options.check, python: rules.python }, notes);
@@ -143,7 +146,12 @@ function bodyOf(
       check,
       rules,
     }),
-    outputs: parseOutputs(element(root, 'outputs'), { ...rendering, trimFromWorkDir: rules.trimFromWorkDir, notes }),
+    outputs: parseOutputs(element(root, 'outputs'), {
+      ...rendering,
+      trimFromWorkDir: rules.trimFromWorkDir,
+      notes,
+      takesValues: root.attributes.tool_type === EXPRESSION,
+    }),
     providedMetadataFile: providedMetadataFile(element(root, 'outputs')),
     command: command && {
       template: templateIn(command, rendering),
@@ -175,6 +183,7 @@ function checkElements({ root, fillsLists }: Expanded, notes: Note[]): void {
     }
     if (child.name === 'request_param_translation' && root.attributes.tool_type === DATA_SOURCE) continue;
     if (child.name === 'entry_points' && root.attributes.tool_type === INTERACTIVE) continue;
+    if (child.name === EXPRESSION && root.attributes.tool_type === EXPRESSION) continue;
     if (REFUSED.has(child.name)) throw unsupported(`<${child.name}>`, child);
     if (KNOWN.has(child.name)) continue;
     const { file, line } = child;
@@ -195,9 +204,24 @@ function checkKind(root: XmlElement, internal: boolean, rules: ProfileRules): vo
   }
   if (internal && !INTERNAL.has(id) && !isOperationId(id))
     throw unsupported('tool_type="node" for a tool that is not the node\'s own', root);
-  if (toolType !== undefined && !['default', DATA_SOURCE, INTERACTIVE, DATA_MANAGER].includes(toolType) && !internal) {
+  if (
+    toolType !== undefined &&
+    !['default', DATA_SOURCE, INTERACTIVE, DATA_MANAGER, EXPRESSION].includes(toolType) &&
+    !internal
+  ) {
     throw unsupported(`tool_type="${toolType}"`, root);
   }
+}
+
+function expressionOf(root: XmlElement, { outputs }: ToolBody): NonNullable<ToolBody['expression']> {
+  const given = element(root, EXPRESSION);
+  if (given === undefined) throw malformed('the expression tool has no <expression>', root);
+  if (given.attributes.type !== 'ecma5.1')
+    throw unsupported(`<expression type="${given.attributes.type ?? ''}">`, given);
+  if (outputs.some(({ kind }) => kind === 'collection'))
+    throw unsupported('a collection as the output of an expression', given);
+  const { text, place } = templateOf(given);
+  return { code: text, spot: place };
 }
 
 function interpreterOf(command: XmlElement, rules: ProfileRules, notes: Note[]): string | undefined {

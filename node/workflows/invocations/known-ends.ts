@@ -1,5 +1,5 @@
 /** The outcome of the jobs of a skipped workflow step. */
-import { nullContent, VALUE_TYPE } from '../../data/datasets/null-content.js';
+import { nullContent, VALUE_TYPE } from '../../data/datasets/value-content.js';
 import type { Submission } from '../../jobs/job.js';
 
 /** `blob`: the bytes of `NULL_TEXT`. */

@@ -4,7 +4,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, DatasetRecord, InvocationInput } from '../../../protocol/account/records.js';
 import { contentOf } from '../../../protocol/account/records.js';
 import { datasetsIn, jobsMaking, populationOf } from '../../data/collections/places.js';
-import { VALUE_TYPE } from '../../data/datasets/null-content.js';
+import { VALUE_TYPE } from '../../data/datasets/value-content.js';
 import { operationOf } from '../../jobs/collection-ops/operations.js';
 import { inputDatasets } from '../../jobs/dispatch/readiness.js';
 import { type Connection, ORDER_ONLY } from '../definition.js';

@@ -12,6 +12,7 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Turns } from '../../../protocol/runtime/waiting/turns.js';
 import type { JobService } from '../../jobs/job.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { endNotice } from './end-notice.js';
@@ -52,8 +53,7 @@ interface Open {
 
 export class Scheduler implements Part {
   private readonly table = new Map<string, Open>();
-  /** By history: the end of the last pass that is queued for it. */
-  private readonly turns = new Map<string, Promise<unknown>>();
+  private readonly turns = new Turns();
   private readonly background: Background;
   private unsubscribe: () => void = () => {};
   private isTaking = false;
@@ -184,12 +184,7 @@ export class Scheduler implements Part {
   /** The invocations of a history take turns, so that the outputs of each run of a batch have consecutive numbers. */
   private async advanceInTurn(one: Open, signal: AbortSignal): Promise<void> {
     const history = (await this.deps.log.view(one.account)).get('invocation', one.id)?.history ?? one.id;
-    const pass = (this.turns.get(history) ?? Promise.resolve()).then(() => this.advance(one, signal));
-    const turn = Promise.allSettled([pass]);
-    this.turns.set(history, turn);
-    await turn;
-    if (this.turns.get(history) === turn) this.turns.delete(history);
-    return pass;
+    return this.turns.take(history, () => this.advance(one, signal));
   }
 
   /** Every step once, in an order in which each stands after what it takes from. */

@@ -5,7 +5,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { storeNull } from '../../data/datasets/null-content.js';
+import { storeNull } from '../../data/datasets/value-content.js';
 import type { JobService, Submission } from '../../jobs/job.js';
 import type { JobNotices } from '../../jobs/notices.js';
 import { doneBefore } from '../../jobs/submit/job-cache.js';

@@ -4,7 +4,7 @@ import { posix } from 'node:path';
 import { mainFile } from '../../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
-import { VALUE_TYPE } from '../../data/datasets/null-content.js';
+import { VALUE_TYPE } from '../../data/datasets/value-content.js';
 import { extensionOf } from '../../toolbox/dataset-facts.js';
 import { isObject, parseJson } from '../../toolbox/parameters/data-reference.js';
 import type { ToolContext, ToolElement } from '../../toolbox/tool.js';
