@@ -97,12 +97,11 @@ function parameterOf(
   formats: readonly string[],
   choices?: readonly Choice[],
 ): LoadedParameter {
-  const hasData = isDataDefault(state.default);
   const common = {
     name: 'input',
     label: label ?? '',
-    help: inertText(hasData ? `${annotation} Leave this empty to use the workflow's default data.`.trim() : annotation),
-    optional: state.optional === true || hasData,
+    help: inertText(annotation),
+    optional: state.optional === true || isDataDefault(state.default),
     attributes: (typeof state.tag === 'string' ? { tag: state.tag } : {}) as Record<string, string>,
     spot: { file: 'workflow', line: 1 },
     validators: [],

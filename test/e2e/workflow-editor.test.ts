@@ -117,3 +117,41 @@ describe('the workflow editor', () => {
     expect(browser.unexpected()).toEqual([]);
   });
 });
+
+describe('the run form', () => {
+  it('offers the choices of a connected select, runs on the default file, and validates the output', async () => {
+    const { page } = browser;
+    const location = `base64://${btoa('@a\nACGT\n+\nIIII\n')}`;
+    const workflow = {
+      class: 'GalaxyWorkflow',
+      inputs: {
+        reads: { default: { class: 'File', format: 'fastqsanger', location, deferred: true } },
+        mode: { type: 'text', restrictOnConnections: true },
+      },
+      outputs: { kept: 'select/out_file1' },
+      steps: {
+        select: {
+          tool_id: 'Grep1',
+          state: { pattern: 'absent' },
+          in: { input: 'reads', invert: 'mode' },
+          post_job_actions: [{ action_type: 'ValidateOutputsAction' }],
+        },
+      },
+    };
+    const stored = await ada.api<{ id: string }>('/api/workflows', { method: 'POST', json: { workflow } });
+    await page.goto(`${url}/workflows/run?id=${stored.id}`);
+    await page.locator('[data-label="mode"] .multiselect').click();
+    await page.getByRole('option', { name: /not match/i }).click();
+    const answer = await browser.answerTo(/\/invocations$/, 'POST', () => page.click('#run-workflow'));
+    const [{ id }] = [await answer.json()].flat() as [{ id: string }];
+    await eventually('its job has ended', async () => (await ada.api(`/api/invocations/${id}/completion`)) !== null);
+    type Items = Record<string, { id: string }>;
+    const { inputs, outputs } = await ada.api<{ inputs: Items; outputs: Items }>(`/api/invocations/${id}`);
+    expect(await ada.api(`/api/datasets/${outputs.kept?.id}`)).toMatchObject({
+      state: 'ok',
+      file_size: 15,
+      validated_state: 'ok',
+    });
+    expect(await ada.api(`/api/datasets/${inputs[0]?.id}`)).toMatchObject({ state: 'deferred' });
+  });
+});

@@ -9,6 +9,7 @@ import { isInput } from '../../workflows/check.js';
 import type { PostJobAction, WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { workflowErrors } from '../../workflows/errors.js';
 import { connectedChoices, runInput, runtimeFields, stepFields } from '../../workflows/run-form.js';
+import { isDataDefault } from '../../workflows/step-defaults.js';
 import { missingTools, type StepModel, type StepModelDeps, stepModel } from '../../workflows/step-model.js';
 import type { Workflow } from '../../workflows/workflows.js';
 
@@ -30,6 +31,9 @@ export function runnableWorkflow(
   const fieldsOf = stepFields(deps);
   const shown = steps.map((step, index): JsonObject => {
     const model = models[index] as StepModel;
+    const annotation = isDataDefault(step.state.default)
+      ? `${step.annotation} Leave this empty to use the workflow's default data.`.trim()
+      : step.annotation;
     const choices = step.state.restrictOnConnections ? connectedChoices(definition, index, fieldsOf) : undefined;
     const inputs = isInput(step.type)
       ? runInput(definition, index, deps, formatsAsked(steps, models, index), choices)
@@ -54,7 +58,7 @@ export function runnableWorkflow(
             output_name: from.output,
           })),
       ),
-      ...(step.annotation ? { annotation: inertText(step.annotation) } : {}),
+      ...(annotation ? { annotation: inertText(annotation) } : {}),
     };
   });
   const changes = models.flatMap((model) => model.changes);

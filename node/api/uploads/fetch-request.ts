@@ -10,6 +10,7 @@ import { ranksOf } from '../../data/collections/new-collection.js';
 import { checkedSheet } from '../../data/collections/sample-sheet.js';
 import { columnDefinitions } from '../../data/collections/sample-sheet-columns.js';
 import { uploadErrors } from '../../data/datasets/errors.js';
+import { BASE64, lastingUri } from '../../data/datasets/origin-uri.js';
 import { assignFiles, compositeFiles, compositePage } from '../../formats/datatypes/composite.js';
 import type { ExtraFile, FetchArchive, FetchCollection, FileHash } from '../../jobs/job.js';
 import { FETCH_ITEMS_MAX } from '../../jobs/submit/submission.js';
@@ -234,6 +235,9 @@ class Planner {
     const link = one.link_data_only ?? above.link_data_only ?? this.request.link_data_only ?? undefined;
     const inHistory = place?.inLibrary ? undefined : place;
     const at = inHistory ?? (archive && { around: [], isNamed: false });
+    // Inline data can stay deferred only if its URL is short enough to be stored.
+    const isInline = one.src === 'url' && one.url?.startsWith(BASE64) && !archive && extra.length === 0;
+    const kept = isInline && way('deferred') ? lastingUri(one.url ?? '') : undefined;
     this.items.push({
       name: composite?.name ?? (one.name == null ? nameOf(source) : String(one.name)),
       extension: one.ext || one.extension || 'auto',
@@ -243,7 +247,7 @@ class Planner {
       autoDecompress: way('auto_decompress'),
       ...(one.info ? { info: one.info } : {}),
       tags: one.tags ?? [],
-      source,
+      source: kept === undefined ? source : { kind: 'url', url: kept },
       ...(extra.length > 0 ? { extra } : {}),
       ...(composite ? { isPage: true } : {}),
       ...(at ? { place: at } : {}),

@@ -1,6 +1,7 @@
 /** Where the bytes of an upload come from, as requests name it. Pure; which file an index means the door resolves. */
 import { z } from 'zod';
 import { uploadErrors } from '../../data/datasets/errors.js';
+import { BASE64 } from '../../data/datasets/origin-uri.js';
 import { isSourceUri } from '../../data/file-sources/file-sources.js';
 import { shortenUrl } from '../../jobs/upload/plan.js';
 import type { PlannedSource } from '../../jobs/upload/planned-item.js';
@@ -10,7 +11,6 @@ export const PASTED = 'Pasted Entry';
 
 /** What Galaxy takes for the beginning of a URL. */
 const URL_LINE = /^\s*(https?|ftp|s3|gs|drs|file|gxfiles|base64|ssh):\/\/\S+/i;
-export const BASE64 = 'base64://';
 /** What the connection itself decides. */
 const OWN_HEADERS =
   /^(?:host|connection|content-length|transfer-encoding|range|if-range|accept-encoding|upgrade|te|expect)$/i;

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { BASE64 } from '../../data/datasets/origin-uri.js';
 import { refusePrivate } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
 import { installHint } from '../../toolbox/shed/names.js';
@@ -23,7 +24,6 @@ import { type FormBody, jsonField, readForm, releaseAll } from '../http/form-bod
 import { shareOf } from '../http/request-share.js';
 import { entityId, flag, parse } from '../http/validation.js';
 import { workflowSummary } from '../serializers/workflow.js';
-import { BASE64 } from '../uploads/upload-source.js';
 import { byNumbers, extractByNumbers } from './workflow-extraction.js';
 import { stepModelDeps, type WorkflowUses, withVersion } from './workflows.js';
 
@@ -61,7 +61,8 @@ export const workflowImportRoutes: Routes<Uses> = (app, deps) => {
 
   app.post('/api/workflows', async (request, reply) => {
     requireAccount(request);
-    const form = await readForm(request, deps.uploads);
+    const form =
+      request.body || request.isMultipart() ? await readForm(request, deps.uploads) : { fields: {}, files: new Map() };
     try {
       return await make(deps, request, form, closedSignal(reply));
     } finally {
@@ -111,9 +112,10 @@ async function make(
   if (ways.length > 1 && ways.join() !== 'archive_source,archive_file') {
     throw apiErrors('bad-parameter', { parameter: ways.join(' and '), reason: 'cannot be combined: send one of them' });
   }
-  if (way === 'from_path') {
+  const isFileUrl = typeof fields.archive_source === 'string' && fields.archive_source.startsWith('file://');
+  if (way === 'from_path' || isFileUrl) {
     requireAdmin(request);
-    throw apiErrors('bad-parameter', { parameter: 'from_path', reason: 'names a file of the server: send it instead' });
+    throw apiErrors('bad-parameter', { parameter: way, reason: 'names a file of the server: send it instead' });
   }
   if (way === 'from_history_id') {
     const { from_history_id: id, dataset_ids, dataset_collection_ids, ...wish } = fields;

@@ -17,7 +17,7 @@ import type { TableRows } from '../isolation/reference-files.js';
 import { filesFolder } from '../outputs/collect.js';
 import { staysInside } from '../outputs/work-files.js';
 import { type RunLink, type RunOutput, type RunSpec, type RunWork, runPaths } from '../run-spec.js';
-import { asConverted, conversionsFor, insteadOf, toolOf } from '../submit/conversions.js';
+import { asConverted, conversionsFor, insteadOf, isFetch, toolOf } from '../submit/conversions.js';
 import type { FetchFile } from '../submit/spool.js';
 import { type ToolContextDeps, toolContext } from '../submit/tool-context.js';
 import { fetchWork } from '../upload/fetch-work.js';
@@ -57,7 +57,8 @@ export function isLacking(error: unknown): boolean {
 /** Errors are plain ones, in words for the job's owner, and those of the toolbox. */
 export async function prepareRun(
   deps: {
-    toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'>;
+    toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
+      Partial<Pick<Toolbox, 'expand'>>;
     blobs: Pick<BlobStore, 'path'>;
     tables: ToolContextDeps['tables'];
     programs?: Programs | undefined;
@@ -120,6 +121,13 @@ export async function prepareRun(
   const submitted = { state: job.params, inputs: job.inputs };
   const known = toolContext(view, job.history, { blobs, tables });
   const { job: expanded, context } = asConverted(view, submitted, known, conversions);
+  if (toolbox.expand && conversions.some(isFetch)) {
+    // Validators and choices could not look at deferred data when the job was submitted.
+    const before = toolbox.expand(tool, submitted.state, known).errors;
+    const { errors } = toolbox.expand(tool, expanded.state, context);
+    const path = Object.keys(errors).find((one) => before[one] === undefined);
+    if (path !== undefined) throw new Error(`The fetched data does not fit the parameter ${path}. ${errors[path]}`);
+  }
   const plan = toolbox.outputPlan(tool, expanded, context);
   const planned = new Map(plan.outputs.map((output) => [output.name, output]));
   const files: Parameters<Toolbox['prepare']>[3] = {

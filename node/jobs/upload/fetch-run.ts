@@ -7,6 +7,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { niceSize } from '../../../protocol/runtime/text/amounts.js';
 import { misfitOf } from '../../data/collections/new-collection.js';
+import { BASE64 } from '../../data/datasets/origin-uri.js';
 import { isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.js';
 import { readSource } from '../../data/file-sources/sources.js';
 import { type ArchivedFile, bagContent, unpackArchive, withoutRoot } from '../../formats/archives/archive.js';
@@ -158,6 +159,7 @@ class FetchRun {
   }
 
   private async download(remote: Remote, target: string, shown: string): Promise<void> {
+    if (remote.url.startsWith(BASE64)) return writeFile(target, Buffer.from(remote.url.slice(BASE64.length), 'base64'));
     const { privateHosts = [], fileSources = [] } = this.spec.limits;
     const { bytesMax, minFreeBytes = 0 } = this.limits;
     const onProgress = (arrived: number, size: number | undefined) => {

@@ -1,4 +1,4 @@
-/** `<validator>`s of data parameters: what a dataset must be. One that is still being made is not judged yet. */
+/** `<validator>`s of data parameters: what a dataset must be. One that is still being made, or deferred, is not judged yet. */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { metadataOf } from '../../../protocol/account/records.js';
@@ -20,7 +20,7 @@ export function datasetValidator(given: XmlElement): ValidateDataset | undefined
   const { message } = given.attributes;
   const negate = flag(given.attributes.negate, false);
   return (dataset, context) => {
-    if (!dataset.content) return undefined;
+    if (!dataset.content || dataset.content.deferred) return undefined;
     return rule.passes(dataset, context) === negate ? (message ?? rule.otherwise) : undefined;
   };
 }

@@ -94,10 +94,14 @@ function rowsNow(dynamic: DynamicOptions, source: OptionSource, filtered: boolea
 }
 
 function sourceRows(
-  { source, separator, startsWith }: DynamicOptions,
+  { source, separator, startsWith, depends }: DynamicOptions,
   { context, scope }: OptionSource,
 ): { rows: readonly Row[]; tableColumns?: ReadonlyMap<string, number>; known: boolean; missing?: string } {
-  if (source.kind === 'filters') return { rows: [], known: true };
+  if (source.kind === 'filters') {
+    // Deferred data has no metadata yet. The choice is checked when it has been fetched.
+    const read = [...depends].flatMap((reference) => datasetsIn(scope.find(reference), context));
+    return { rows: [], known: !read.some(({ content }) => content?.deferred) };
+  }
   if (source.kind === 'table') {
     const table = context?.tables?.table(source.table);
     if (!table) {
