@@ -8,7 +8,7 @@ import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { linkedBy, uploadNode } from '../../jobs/submit/submission.js';
 import type { PlannedItem } from '../../jobs/upload/planned-item.js';
 import { createLibraryCollection, newCollection } from '../datasets/collections.js';
-import { requireCaller } from '../http/auth.js';
+import { requireAccount, requireCaller } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { jsonField, readForm, releaseAll } from '../http/form-body.js';
 import { tagTexts } from '../http/tag-texts.js';
@@ -106,7 +106,7 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
       const copied = await copyIntoLibrary(deps, caller, folder, body);
       if (copied !== undefined) return copied;
       const place = await libraries.target(caller, folder);
-      const { outputs } = await uploadInto(deps, caller, place, { body, fields, files });
+      const { outputs } = await uploadInto(deps, requireAccount(request), place, { body, fields, files });
       return outputs.map(({ id, name }) => ({ id, name, url: url(library.id, id) }));
     } finally {
       await releaseAll(files.values());

@@ -71,7 +71,7 @@ it('ids of others are refused by what they are: malformed, unknown, not accessib
   expect((await root.get(`/api/histories/${id}`)).body).toMatchObject({ name: 'mine', username: 'ana' });
   expect((await root.get('/api/histories?all=true')).body.map((h: { id: string }) => h.id)).toContain(id);
   const master = await anonymous.post('/api/histories', {}, { 'x-api-key': MASTER_KEY });
-  expect(master).toMatchObject({ status: 403, body: { err_code: 403001 } });
+  expect(master).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining('needs a user') } });
 });
 
 it('a published history can be found and read by everybody, and copied by a user', async () => {

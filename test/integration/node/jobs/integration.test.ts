@@ -201,6 +201,20 @@ describe('the job side on its real parts', () => {
     expect(message).toContain('is not there any more as it was linked');
   });
 
+  it('checks the parameters against deferred data once it is fetched', async () => {
+    const source = { kind: 'url', url: `base64://${btoa('1\t2\n')}` } as const;
+    const items = [{ ...PLAIN, name: 'two columns', extension: 'tabular', source, isDeferred: true }];
+    const { job, outputs } = await world.jobs.submitFetch(ANNA, { history: HISTORY, tool: '__DATA_FETCH__', items });
+    await world.ended(job);
+    const sortBy = async (column: number) =>
+      world.ended((await run('sort1', { input: { src: 'hda', id: outputs.output0 ?? '' }, column })).job);
+    expect(await sortBy(2)).toMatchObject({ state: 'ok' });
+    expect(await sortBy(9)).toMatchObject({
+      state: 'error',
+      message: expect.stringContaining('does not fit the parameter column'),
+    });
+  });
+
   it('fetches what is deferred when a tool needs it, once, and the dataset stays deferred', async () => {
     const file = join(world.folder, 'shared', 'genome.fa');
     const { job, outputs } = await world.jobs.submitFetch(ANNA, {
