@@ -189,7 +189,13 @@ export interface RunSpec {
   /** Absent: nothing holds it to its memory, cores and processes. */
   bounds?: Bounds;
   /** Kept with the run for the node, which needs it for the outcome, perhaps in a later start. */
-  facts?: { commandLine: string; inputBlobs: Record<string, string>; epoch: number; environment?: string | undefined };
+  facts?: {
+    commandLine: string;
+    inputBlobs: Record<string, string>;
+    digests?: { tool: string; inputs: string } | undefined;
+    epoch: number;
+    environment?: string | undefined;
+  };
 }
 
 /** What holds runs on this machine to their limits, and where. */

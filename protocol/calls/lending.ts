@@ -53,14 +53,18 @@ export type LoanRecords = z.output<typeof loanRecords>;
 const refusal = z.object({ of: z.enum(['busy', 'tool', 'job', 'node']), reason: words });
 export type Refusal = z.output<typeof refusal>;
 
+/** Identifies the release and the tool's files. Nodes before 0.3.0 neither send nor compare it. */
+const toolDigest = z.string().max(64).optional();
+
 const question = z.object({
   tool: z.string().max(255),
   toolVersion: z.string().max(255),
+  toolDigest,
   files: z.array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() })).max(LOAN_ITEMS_MAX),
 });
 export type SlotQuestion = z.output<typeof question>;
 
-const slotAnswer = z.union([z.object({ refusal }), z.object({ lackingBytes: z.number().nonnegative() })]);
+const slotAnswer = z.union([z.object({ refusal }), z.object({ lackingBytes: z.number().nonnegative(), toolDigest })]);
 export type SlotAnswer = z.output<typeof slotAnswer>;
 
 /** The home to a peer: would you take such a job now, and how much of its inputs do you lack? It binds nobody. */
@@ -75,6 +79,7 @@ const offer = z.object({
   lease: token,
   attempt: z.number().int().positive(),
   records: loanRecords,
+  toolDigest,
 });
 export type Offer = z.output<typeof offer>;
 

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { jobsOfTools } from '../../data/datasets/job-queries.js';
 import { TERMINAL } from '../../data/datasets/job-state.js';
-import { hasItsOutputs, ranWith, wantedInputs } from '../../data/datasets/same-inputs.js';
+import { hasItsOutputs, ranWithUnchanged, wantedInputs } from '../../data/datasets/same-inputs.js';
 import { errorReport } from '../../jobs/error-report.js';
 import { partOfText } from '../../jobs/handler/run-log.js';
 import { replacementOffered } from '../../jobs/submit/replacement.js';
@@ -98,7 +98,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     const same = await jobsOfTools(view, tools, (record) => {
       const state = stateOf({ record, local: jobs.local(record.id) });
       const fits = states ? states.includes(state) : !['error', 'failed', 'deleted', 'paused'].includes(state);
-      return fits && hasItsOutputs(view, record) && ranWith(view, record, wanted);
+      return fits && hasItsOutputs(view, record) && ranWithUnchanged(view, record, wanted);
     });
     return same.slice(0, SEARCH_HITS_MAX).map((record) => jobDetails({ view, record, local: jobs.local(record.id) }));
   });

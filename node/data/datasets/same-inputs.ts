@@ -4,8 +4,16 @@
  * datasets remembers these and a client may copy a collection before it asks. Pure.
  */
 
+import { hash } from 'node:crypto';
+import { mainFile } from '../../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  contentOf,
+  type DatasetRecord,
+  type JobRecord,
+  metadataOf,
+} from '../../../protocol/account/records.js';
 import { findPlace, NESTING_MAX, type Place, placesIn } from '../collections/places.js';
 
 export type Wanted = readonly { path: string; value: Held }[];
@@ -17,6 +25,12 @@ interface Leaf {
   dataset: string;
   /** What it is called in its collection, where that is known. */
   identifier: string | undefined;
+  /** The dataset that was given, which may be a copy of `dataset`. */
+  record?: DatasetRecord | undefined;
+  /** What a tool can read of the collection around it: name, type, outer identifiers, sample sheet row. */
+  context?: unknown[] | undefined;
+  /** Whether the dataset or collection that the parameter names is deleted. */
+  isDeleted?: boolean | undefined;
 }
 
 /** Each of these was given to a job of its own. */
@@ -35,6 +49,63 @@ export function ranWith(view: AccountView, job: Pick<JobRecord, 'params'>, wante
   if (wanted.length === 0) return true;
   const state = flatten(view, job.params);
   return wanted.every(({ path, value }) => isSame(value, state.get(path)));
+}
+
+/** A digest of everything that a tool can read of its input datasets, most of which their owner can change later. */
+export function inputsDigest(view: AccountView, params: JsonObject): string {
+  return digestOf(view, flatten(view, params));
+}
+
+/**
+ * As `ranWith`, but the wanted datasets must not be deleted, and must have the properties that the job's inputs had when it
+ * ran. A job without a digest, such as one that has not ended, is compared by the present properties of its inputs.
+ */
+export function ranWithUnchanged(
+  view: AccountView,
+  job: Pick<JobRecord, 'params' | 'outcome'>,
+  wanted: Wanted,
+): boolean {
+  const state = flatten(view, job.params);
+  if (!wanted.every(({ path, value }) => isSame(value, state.get(path)))) return false;
+  if (wanted.every(({ value }) => typeof value === 'string')) return true;
+  const recorded = job.outcome?.digests?.inputs ?? digestOf(view, state);
+  for (const { path, value } of wanted) {
+    const held = state.get(path);
+    if (typeof value === 'string' || !Array.isArray(held)) continue;
+    const leaves = 'parts' in value ? (value.parts.find((part) => areSame(part, held)) ?? []) : value;
+    if (leaves.some(({ isDeleted }) => isDeleted)) return false;
+    state.set(
+      path,
+      leaves.map((leaf, index) => completed(leaf, held[index] as Leaf)),
+    );
+  }
+  return digestOf(view, state) === recorded;
+}
+
+/** Takes what a search leaves open from the job's own input. An element is compared by its identifier instead of its name. */
+function completed({ dataset, identifier, record, context }: Leaf, held: Leaf): Leaf {
+  return {
+    dataset,
+    identifier: identifier ?? held.identifier,
+    record: record && held.record && identifier !== undefined ? { ...record, name: held.record.name } : record,
+    context: held.context && (context ?? held.context),
+  };
+}
+
+function digestOf(view: AccountView, state: ReadonlyMap<string, Held>): string {
+  const byKey = ([a]: [string, unknown], [b]: [string, unknown]) => (a < b ? -1 : 1);
+  const properties = ({ record, identifier, context }: Leaf) => {
+    if (record === undefined) return null;
+    const { name, extension, genomeBuild = '?', tags = [] } = record;
+    const content = contentOf(view, record);
+    const metadata = Object.entries(metadataOf(content, record)).sort(byKey);
+    const readTags = tags.filter((tag) => /^(?:group|name):/.test(tag)).sort();
+    return [mainFile(content)?.id, name, identifier ?? name, extension, genomeBuild, metadata, readTags, context];
+  };
+  const inputs = [...state]
+    .sort(byKey)
+    .flatMap(([path, held]) => (Array.isArray(held) ? [path, held.map(properties)] : []));
+  return hash('sha256', JSON.stringify(inputs), 'base64url').slice(0, 22);
 }
 
 /** Whether a job had these inputs and no others: of a repeat that is not given nothing may be there. */
@@ -105,13 +176,21 @@ function datasetsIn(view: AccountView, value: JsonValue): Leaf[] | Batch | undef
   const { src, id, element_identifier: identifier } = value;
   if (typeof src !== 'string' || typeof id !== 'string') return undefined;
   const name = typeof identifier === 'string' ? identifier : undefined;
-  if (src === 'hda') return [{ dataset: originOf(view, view.get('dataset', id), id), identifier: name }];
+  if (src === 'hda') {
+    const record = view.get('dataset', id);
+    return [{ dataset: originOf(view, record, id), identifier: name, record, isDeleted: record?.deleted }];
+  }
   const place = src === 'dce' ? findPlace(view, id)?.place : undefined;
   if (place?.dataset) return leavesOf(view, place);
   const collection = place?.collection ?? view.get('collection', id);
-  return collection
-    ? placesIn(view, collection).flatMap((one) => leavesOf(view, one))
-    : [{ dataset: id, identifier: name }];
+  if (collection === undefined) return [{ dataset: id, identifier: name }];
+  const { collectionType, sheet, deleted } = collection;
+  const outer = [name ?? place?.identifier ?? collection.name, collectionType];
+  return placesIn(view, collection).flatMap((one, index) => {
+    const columns = index === 0 ? sheet?.columns.map((column) => column.name) : undefined;
+    const context = [...outer, columns, sheet?.rows[one.identifier]];
+    return leavesOf(view, one, context).map((leaf) => ({ ...leaf, isDeleted: deleted }));
+  });
 }
 
 /** What one job each gets of a collection that is run over: its elements, or the lists in it. */
@@ -122,17 +201,24 @@ function partsOf(view: AccountView, value: JsonValue): Leaf[][] {
     const whole = datasetsIn(view, value);
     return Array.isArray(whole) ? [whole] : [];
   }
-  const places = placesIn(view, collection);
+  const places = collection.deleted ? [] : placesIn(view, collection);
   return [
     ...places.map((one) => leavesOf(view, one)),
     ...places.flatMap((one) => leavesOf(view, one)).map((one) => [one]),
   ];
 }
 
-function leavesOf(view: AccountView, { identifier, dataset, collection }: Place, depth = 0): Leaf[] {
-  if (dataset) return [{ dataset: originOf(view, dataset, dataset.id), identifier }];
+function leavesOf(
+  view: AccountView,
+  { identifier, dataset, collection }: Place,
+  context?: unknown[],
+  depth = 0,
+): Leaf[] {
+  if (dataset) return [{ dataset: originOf(view, dataset, dataset.id), identifier, record: dataset, context }];
   if (collection === undefined || depth > NESTING_MAX) return [];
-  return placesIn(view, collection).flatMap((one) => leavesOf(view, one, depth + 1));
+  return placesIn(view, collection).flatMap((one) =>
+    leavesOf(view, one, context && [...context, identifier], depth + 1),
+  );
 }
 
 /**

@@ -3,7 +3,7 @@
  * started or written here.
  */
 
-import { mainFile } from '../../../protocol/account/entries.js';
+import { type JobOutcome, mainFile } from '../../../protocol/account/entries.js';
 import { type AccountView, contentOf, type JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -18,6 +18,7 @@ import { filesFolder } from '../outputs/collect.js';
 import { staysInside } from '../outputs/work-files.js';
 import { type RunLink, type RunOutput, type RunSpec, type RunWork, runPaths } from '../run-spec.js';
 import { asConverted, conversionsFor, insteadOf, isFetch, toolOf } from '../submit/conversions.js';
+import { runDigests } from '../submit/job-cache.js';
 import type { FetchFile } from '../submit/spool.js';
 import { type ToolContextDeps, toolContext } from '../submit/tool-context.js';
 import { fetchWork } from '../upload/fetch-work.js';
@@ -29,6 +30,7 @@ export interface PreparedRun {
   commandLine: string;
   /** Dataset → the blob that it stood for. */
   inputBlobs: Record<string, string>;
+  digests?: JobOutcome['digests'];
 }
 
 export interface ToPrepare {
@@ -118,6 +120,7 @@ export async function prepareRun(
     } else links.push({ path: file, target: blobs.path(main.id) });
     for (const one of extra) links.push({ path: `${filesFolder(file)}/${one.path}`, target: blobs.path(one.blob) });
   }
+  const digests = runDigests(view, tool, job.params);
   const submitted = { state: job.params, inputs: job.inputs };
   const known = toolContext(view, job.history, { blobs, tables });
   const { job: expanded, context } = asConverted(view, submitted, known, conversions);
@@ -196,7 +199,12 @@ export async function prepareRun(
     ...(setUp ? { setUp } : {}),
     ...(destination && Object.keys(destination.env).length > 0 ? { environment: destination.env } : {}),
   };
-  return { spec: asInteractive({ ...base, work }, tool.id, deps.interactiveWalltimeMs), commandLine, inputBlobs };
+  return {
+    spec: asInteractive({ ...base, work }, tool.id, deps.interactiveWalltimeMs),
+    commandLine,
+    inputBlobs,
+    digests,
+  };
 }
 
 function recording(all: ToolContextDeps['tables']): { tables: ToolContextDeps['tables']; asked: TableRows[] } {

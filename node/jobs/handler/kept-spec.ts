@@ -167,6 +167,7 @@ export const keptSpec: z.ZodType<RunSpec> = z.looseObject({
     .looseObject({
       commandLine: z.string(),
       inputBlobs: textsByName,
+      digests: z.looseObject({ tool: z.string(), inputs: z.string() }).optional(),
       epoch: z.number(),
       environment: z.string().optional(),
     })

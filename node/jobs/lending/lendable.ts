@@ -21,6 +21,7 @@ import { collectionsIn, findPlace, placesIn } from '../../data/collections/place
 import { isUpload } from '../../data/datasets/job-state.js';
 import { jsonBytes } from '../../data/datasets/outcome-size.js';
 import type { Toolbox } from '../../toolbox/tool.js';
+import { toolDigest } from '../../toolbox/tool-digest.js';
 import { operationOf } from '../collection-ops/operations.js';
 import type { Destination } from '../destination.js';
 import { prepareRun } from '../dispatch/prepared-run.js';
@@ -59,6 +60,17 @@ export function whyNotTool(
   return ['internal', 'operation', 'source', 'expression'].includes(tool.action)
     ? 'its tool is a part of the node'
     : undefined;
+}
+
+export const OTHER_TOOL = 'its release or its copy of the tool differs, and could give another result';
+
+/** The digest of this node's copy of a job's tool. */
+export function digestHere(
+  { toolbox }: Pick<LendableDeps, 'toolbox'>,
+  job: Pick<JobRecord, 'tool' | 'toolVersion'>,
+): string | undefined {
+  const tool = toolbox.tool(job.tool, job.toolVersion);
+  return tool && toolDigest(tool);
 }
 
 /** Why the rules of its home keep a job there. */

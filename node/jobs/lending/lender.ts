@@ -17,7 +17,7 @@ import { conversionsFor } from '../submit/conversions.js';
 import { newTracked, type TrackedJob } from '../tracked.js';
 import { isOver } from './fence.js';
 import { giveBack, type JobSide } from './job-side.js';
-import { whyNotParameters, whyNotTool } from './lendable.js';
+import { digestHere, OTHER_TOOL, whyNotParameters, whyNotTool } from './lendable.js';
 import { bytesOf, filesOfRecords, type Loan, viewOfRecords } from './loan.js';
 
 export interface LenderDeps {
@@ -72,11 +72,12 @@ export class Lender implements Part {
 
   slot(peer: string, question: SlotQuestion): SlotAnswer {
     const refusal = this.whyNotKind(peer, question) ?? this.whyNotNow(1);
-    return refusal ? { refusal } : { lackingBytes: this.lacking(question.files) };
+    if (refusal) return { refusal };
+    return { lackingBytes: this.lacking(question.files), toolDigest: digestHere(this.deps.side, question) };
   }
 
   /** Without a refusal the job is on the disk when this resolves. */
-  async offer(peer: string, { account, lease, attempt, records }: Offer): Promise<Refusal | undefined> {
+  async offer(peer: string, { account, lease, attempt, records, toolDigest }: Offer): Promise<Refusal | undefined> {
     const { side, epochOf } = this.deps;
     const { keeper, queue, store, blobs, clock, logger } = side;
     const { id: job, tool, toolVersion } = records.job;
@@ -91,7 +92,7 @@ export class Lender implements Part {
     const note: JobNote = { account, job, order: queue.nextOrder(), epoch, forgiven: 1, loan };
     const coming = newTracked(note, { attempt, crashes: 0 });
     const refusal =
-      this.whyNotKind(peer, { tool, toolVersion, files }) ??
+      this.whyNotKind(peer, { tool, toolVersion, toolDigest, files }) ??
       this.whyNotJob(coming, loan) ??
       this.whyNotNow(coming.cost ?? 1);
     if (refusal !== undefined) return refusal;
@@ -154,7 +155,8 @@ export class Lender implements Part {
   }
 
   /** What speaks against every such job of this peer. */
-  private whyNotKind(peer: string, { tool: id, toolVersion, files }: SlotQuestion): Refusal | undefined {
+  private whyNotKind(peer: string, question: SlotQuestion): Refusal | undefined {
+    const { tool: id, toolVersion, toolDigest, files } = question;
     const { side, nameOf } = this.deps;
     const { slots, mayHoldFrom } = this.options;
     if (slots === 0) return refuse('node', 'it lends no slots (jobs.lend)');
@@ -163,8 +165,11 @@ export class Lender implements Part {
     }
     const why = whyNotTool(side, id, toolVersion);
     if (why !== undefined) return refuse('tool', why);
+    const tool = side.toolbox.tool(id, toolVersion);
+    // A home without digests runs an earlier release, whose bundled tools differ from these under the same versions.
+    const differs = toolDigest === undefined ? tool?.bundled : toolDigest !== digestHere(side, question);
+    if (differs) return refuse('tool', OTHER_TOOL);
     try {
-      const tool = side.toolbox.tool(id, toolVersion);
       if (tool !== undefined) side.programs?.refuse(tool);
     } catch (error) {
       return refuse('tool', describeError(error));

@@ -27,7 +27,7 @@ import type { TrackedJob } from '../tracked.js';
 import { type ChoiceFacts, choose, HAND_OVER_MS, type Peer, type Wait, waitHere, whyNotPeer } from './choice.js';
 import { lentAttempt } from './fence.js';
 import type { JobSide } from './job-side.js';
-import { pack, whyNotDestination } from './lendable.js';
+import { digestHere, OTHER_TOOL, pack, whyNotDestination } from './lendable.js';
 import { bytesOf, filesOfRecords } from './loan.js';
 
 /** Each call has the deadline of its protocol. */
@@ -157,7 +157,7 @@ export class Offloader implements Part {
       this.packed.set(item, records);
     }
     const files = records === undefined ? [] : filesOfRecords(records);
-    const question = { tool: job.tool, toolVersion: job.toolVersion, files };
+    const question = { tool: job.tool, toolVersion: job.toolVersion, toolDigest: digestHere(side, job), files };
     const asked = await Promise.all(open.map((peer) => this.ask(peer, question, signal)));
     // The queue has moved while they answered.
     const now = this.waitOf(item);
@@ -219,11 +219,15 @@ export class Offloader implements Part {
   }
 
   private async ask({ peerId: peer, name }: Peer, question: SlotQuestion, signal: AbortSignal) {
-    const answer = await this.deps.line.slot(peer, question, signal).catch((error: unknown): SlotAnswer => {
+    let answer = await this.deps.line.slot(peer, question, signal).catch((error: unknown): SlotAnswer => {
       signal.throwIfAborted();
       this.deps.side.logger.debug({ peer, err: error }, 'a node could not be asked for a slot');
       return { refusal: { of: 'node', reason: 'it lends no slots, or does not answer' } };
     });
+    // A lender of an earlier release ignores the digest and answers without one.
+    if (!('refusal' in answer) && answer.toolDigest !== question.toolDigest) {
+      answer = { refusal: { of: 'tool', reason: OTHER_TOOL } };
+    }
     if (!('refusal' in answer)) {
       this.refusals.delete(peer);
       return { peer, name, lackingBytes: answer.lackingBytes };
@@ -264,7 +268,7 @@ export class Offloader implements Part {
       if (lease === undefined) return false;
       const { attempt } = item;
       const refusal = await line
-        .offer(to.peer, { account, lease, attempt, records }, signal)
+        .offer(to.peer, { account, lease, attempt, records, toolDigest: digestHere(side, records.job) }, signal)
         .catch((error: unknown) => {
           // The peer may have it all the same, and is asked after the next start.
           signal.throwIfAborted();

@@ -68,6 +68,7 @@ export class RunEnd {
       cores: spec.cores,
       memoryMb: spec.memoryMb,
       inputBlobs: ready.inputBlobs,
+      digests: spec.facts?.digests,
       adopted,
       ...(await takeLogs(ready, result, blobs)),
       ...(spec.batch ? { runner: spec.batch.system } : {}),

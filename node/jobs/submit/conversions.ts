@@ -6,6 +6,7 @@
  * Whether a dataset fits is decided when its content is known, which is after a request was accepted: an upload says its
  * datatype when it has ended.
  */
+
 import { mainFile } from '../../../protocol/account/entries.js';
 import { isUnable } from '../../../protocol/account/outcome-rank.js';
 import { type AccountView, contentOf, type DatasetRecord, type JobRecord } from '../../../protocol/account/records.js';
@@ -15,6 +16,7 @@ import { failureOf } from '../../data/datasets/facts.js';
 import { CONVERTER_INPUT, CONVERTER_OUTPUT, datasetsAt, withConversions } from '../../toolbox/conversions.js';
 import { extensionOf, genomeBuildOf } from '../../toolbox/dataset-facts.js';
 import type { Conversion, ExpandedJob, Tool, Toolbox, ToolContext, ToolDataset } from '../../toolbox/tool.js';
+import { toolDigest } from '../../toolbox/tool-digest.js';
 import { ownTool } from '../../toolbox/user-tool/user-tools.js';
 import type { Programs } from '../dispatch/run-place.js';
 import { jobErrors } from '../errors.js';
@@ -107,7 +109,8 @@ function keyOf({ toolbox }: ConversionDeps, view: AccountView, { reads, tool, to
   if (file === undefined) return undefined;
   // Users say which column is which, of intervals for one.
   const said = Object.entries(reads.record.metadata).sort(([a], [b]) => (a < b ? -1 : 1));
-  const version = toolbox.tool(tool)?.version ?? '';
+  const converter = toolbox.tool(tool);
+  const version = converter ? `${converter.version} ${toolDigest(converter)}` : '';
   return derivedId(view.account, 'conversion', tool, version, to, extensionOf(reads), file.id, JSON.stringify(said));
 }
 

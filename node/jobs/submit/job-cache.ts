@@ -1,21 +1,44 @@
 /** Galaxy's job cache: reuses the outcome of an earlier job with the same tool and inputs. */
+import type { JobOutcome } from '../../../protocol/account/entries.js';
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { jobsOfTools } from '../../data/datasets/job-queries.js';
-import { hasItsOutputs, ranAs } from '../../data/datasets/same-inputs.js';
+import { hasItsOutputs, inputsDigest, ranAs } from '../../data/datasets/same-inputs.js';
+import type { Tool } from '../../toolbox/tool.js';
+import { toolDigest } from '../../toolbox/tool-digest.js';
 import type { Submission } from '../job.js';
 
-/** The same, with the end of an earlier job that ran with the same inputs, if there is one. */
-export async function doneBefore(view: AccountView, submissions: readonly Submission[]): Promise<Submission[]> {
-  const tools = [...new Set(submissions.map(({ tool }) => tool))];
-  const isReusable = (job: JobRecord) => job.outcome?.state === 'ok' && !job.outcome.found && hasItsOutputs(view, job);
-  const jobs = await jobsOfTools(view, tools, isReusable);
+/** What a run records when its command is rendered, for the cache to compare. */
+export function runDigests(view: AccountView, tool: Tool, params: JsonObject): JobOutcome['digests'] {
+  return { tool: toolDigest(tool), inputs: inputsDigest(view, params) };
+}
+
+/**
+ * Gives each submission the outcome of an equal earlier job, if there is one. Jobs without digests (those of earlier releases,
+ * and collection operations) are never reused. Without `tool`, only its id and version are compared.
+ */
+export async function doneBefore(
+  view: AccountView,
+  submissions: readonly Submission[],
+  tool?: Tool,
+): Promise<Submission[]> {
+  const digest = tool && toolDigest(tool);
+  const isReusable = (job: JobRecord) =>
+    job.outcome?.state === 'ok' &&
+    !job.outcome.found &&
+    (digest === undefined || job.outcome.digests?.tool === digest) &&
+    hasItsOutputs(view, job);
+  const jobs = await jobsOfTools(view, [...new Set(submissions.map((one) => one.tool))], isReusable);
   const slices = new Slices('looking for jobs that were done before');
   const reusing = async (submission: Submission): Promise<Submission> => {
-    for (const job of submission.known ? [] : jobs) {
-      if (job.outcome && isSame(view, job, submission))
-        return { ...submission, known: job.outcome, copiedFrom: job.id };
+    if (submission.known || jobs.length === 0) return submission;
+    const inputs = inputsDigest(view, submission.state);
+    for (const job of jobs) {
       if (slices.isDue()) await slices.pause();
+      if (job.outcome?.digests?.inputs === inputs && isSame(view, job, submission)) {
+        return { ...submission, known: job.outcome, copiedFrom: job.id };
+      }
     }
     return submission;
   };
@@ -24,11 +47,14 @@ export async function doneBefore(view: AccountView, submissions: readonly Submis
   return all;
 }
 
+/** Datatypes that the job itself decides. */
+const UNDECIDED = ['auto', '_sniff_', 'data', 'expression.json'];
+
 function isSame(view: AccountView, job: JobRecord, { tool, toolVersion, state, outputs }: Submission): boolean {
-  return (
-    job.tool === tool &&
-    job.toolVersion === toolVersion &&
-    outputs.every(({ name }) => job.outcome?.outputs[name]?.state === 'ok') &&
-    ranAs(view, job, state)
-  );
+  // A workflow step may set another datatype, for which the earlier output has no metadata.
+  const hasOutputs = outputs.every(({ name, extension }) => {
+    const made = job.outcome?.outputs[name];
+    return made?.state === 'ok' && (made.extension === extension || UNDECIDED.includes(extension));
+  });
+  return job.tool === tool && job.toolVersion === toolVersion && hasOutputs && ranAs(view, job, state);
 }

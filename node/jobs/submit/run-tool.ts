@@ -58,7 +58,7 @@ export async function submitToolRun(
   }
   const replaces = request.replacedJob();
   const isReused = request.usesJobCache && replaces === undefined && tool.dataManager === undefined;
-  const submissions = isReused ? await doneBefore(caller.view, plan.submissions) : plan.submissions;
+  const submissions = isReused ? await doneBefore(caller.view, plan.submissions, tool) : plan.submissions;
   const jobs = await deps.jobs.submit(caller.account, submissions, plan.implicit, {
     replaces,
     request: request.id,

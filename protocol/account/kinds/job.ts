@@ -81,6 +81,8 @@ const outcome = z.object({
   found: z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() }).optional(),
   /** The blobs the inputs had, by dataset. */
   inputBlobs: z.record(z.string(), z.string().max(128)).optional(),
+  /** Digests of the tool and of the inputs' properties when the command was rendered, for the job cache. */
+  digests: z.object({ tool: z.string().max(64), inputs: z.string().max(64) }).optional(),
   metrics: jsonObject.optional(),
 });
 export type JobOutcome = z.output<typeof outcome>;

@@ -16,6 +16,7 @@ afterAll(removeCollectionTools);
 
 async function world() {
   const api = await openTestApi({}, createDatatypes(), toolbox);
+  api.jobs.toolbox = toolbox;
   const ana = await api.user('ana');
   const history = (await ana.post('/api/histories', { name: 'jobs' })).body.id as string;
   const paste = async (text: string) =>
@@ -117,4 +118,49 @@ it('a form for a failed job says whether it can be replaced, and the run that is
   await run('double', { ...again, rerun_remap_job_id: job });
   expect(jobs.replaced).toEqual([undefined, job]);
   expect((await run('double', { ...again, rerun_remap_job_id: 'this one' })).status).toBe(400);
+});
+
+async function afterOneRun({ hasDigests = true } = {}) {
+  const here = await world();
+  const { ana, history, jobs, paste, run, jobsOf } = here;
+  if (!hasDigests) jobs.toolbox = undefined;
+  const one = hda(await paste('a\n'));
+  const [job = ''] = jobsOf(await run('double', { one }));
+  await jobs.finish(ana.account, job, { out: 'aa\n' });
+  const submit = vi.spyOn(jobs, 'submit');
+  const reused = async (given: object) => {
+    const body = { history_id: history, tool_id: 'double', inputs: { one: given }, use_cached_job: true };
+    expect((await ana.post('/api/tools', body)).status).toBe(200);
+    return submit.mock.lastCall?.[1][0]?.copiedFrom;
+  };
+  const change = (fields: object) => ana.put(`/api/histories/${history}/contents/${one.id}`, fields);
+  return { ...here, one, job, reused, change };
+}
+
+it.each([{ name: 'sample_B' }, { genome_build: 'hg38' }, { datatype: 'tabular' }, { tags: ['group:treated'] }])(
+  'neither finds nor reuses a job after its input got %j',
+  async (fields) => {
+    const { one, job, found, reused, change } = await afterOneRun();
+    expect(await found('double', { one })).toEqual([job]);
+    await change(fields);
+    expect(await found('double', { one })).toEqual([]);
+    expect(await reused(one)).toBeUndefined();
+  },
+);
+
+it('compares the element identifier, and finds no job for a deleted input', async () => {
+  const { one, job, list, found, reused, change } = await afterOneRun();
+  const batch = { batch: true, values: [await list('samples', [['tumour', one.id]])] };
+  expect(await found('double', { one: batch })).toEqual([]);
+  expect(await reused(batch)).toBeUndefined();
+  await change({ visible: false });
+  expect(await reused(one)).toBe(job);
+  await change({ deleted: true });
+  expect(await found('double', { one })).toEqual([]);
+});
+
+it('finds a job of an earlier release, but does not reuse it', async () => {
+  const { one, job, found, reused } = await afterOneRun({ hasDigests: false });
+  expect(await found('double', { one })).toEqual([job]);
+  expect(await reused(one)).toBeUndefined();
 });

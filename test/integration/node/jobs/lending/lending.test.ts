@@ -43,6 +43,7 @@ describe('a job that would wait', () => {
     pair.finish(peer, job, 'made in Lyon');
     const outcome = await pair.outcome(job);
     expect(outcome).toMatchObject({ state: 'ok', executor: 'node-b', epoch: 1, attempt: 1, metrics: { node: 'Lyon' } });
+    expect(outcome.digests?.tool).toBe(String(pair.offers[0]?.toolDigest));
     expect(String(await home.bytes(output))).toBe('made in Lyon');
     await pair.peerIsFree();
     expect([await peer.log.vector(ANNA), peer.changes, peer.jobs.busySince()]).toEqual([{}, [], undefined]);
@@ -61,6 +62,22 @@ describe('a job that would wait', () => {
     const pair = await Pair.create(prepare);
     await explains(pair, (await pair.waiting()).job, words);
     expect(pair.offers).toEqual([]);
+  });
+
+  it('is not offered to a lender that answers without a tool digest, as 0.2.0 does', async () => {
+    const pair = await Pair.create();
+    pair.lender.slot = () => ({ lackingBytes: 0 });
+    await explains(pair, (await pair.waiting()).job, 'could give another result');
+    expect(pair.offers).toEqual([]);
+  });
+
+  it('is refused for another tool digest, and for a bundled tool without a digest', async () => {
+    const { lender, peer } = await Pair.create();
+    const question = { tool: 'sh', toolVersion: '1', files: [] };
+    expect(lender.slot('node-a', { ...question, toolDigest: 'other' })).toMatchObject({ refusal: { of: 'tool' } });
+    expect(lender.slot('node-a', question)).toMatchObject({ lackingBytes: 0 });
+    Object.assign(peer.toolbox, { tool: () => ({ version: '1', bundled: true }) });
+    expect(lender.slot('node-a', question)).toMatchObject({ refusal: { of: 'tool' } });
   });
 
   it('takes no more slots than are lent', async () => {
