@@ -14,6 +14,8 @@ import type { ReadStore } from './data/model-store/read.js';
 import { isShared } from './data/sharing/access.js';
 import { type OwnedHistory, Owners, type OwnersDeps } from './data/sharing/owners.js';
 import { freeSlugFor, isSlug, slugsBeside } from './data/sharing/slugs.js';
+import type { Spreadsheet } from './data/workbooks/spreadsheet.js';
+import type { Cell } from './data/workbooks/xlsx-reader.js';
 import { type Indexed, Indexer, type IndexOptions } from './jobs/outputs/index-files.js';
 import { type AdoptedOutput, heldIn } from './jobs/outputs/outcome.js';
 import type { LocalRun } from './jobs/runners/local.js';
@@ -108,4 +110,17 @@ export function partsFor(invocation: Invocation, step: number): PartOf {
 /** The first parameter at a path, in any case of a conditional. */
 export function parameterAt(inputs: readonly ToolParameter[], path: string): ToolParameter | undefined {
   return parameterFinder(inputs)(path)[0];
+}
+
+/** The cells of a sheet's first row, up to the first empty one. */
+export function titlesOf({ rows: [titles = []] }: Spreadsheet): string[] {
+  const end = titles.findIndex((title) => title === null || String(title).trim() === '');
+  return titles.slice(0, end < 0 ? undefined : end).map(String);
+}
+
+/** The rows below the first, up to the first one in which `column` is empty. */
+export function filledRows({ rows }: Spreadsheet, column: number): (readonly Cell[])[] {
+  const lines = rows.slice(1);
+  const end = lines.findIndex((row) => (row[column] ?? '') === '');
+  return lines.slice(0, end < 0 ? undefined : end);
 }

@@ -42,8 +42,11 @@ export function checkedSheet(
     }
     checkSize(`the values of "${name}"`, row, ENTRY_BYTES);
     for (const [index, check] of checks.entries()) {
-      const problem = check(row[index] ?? null);
-      if (problem) throw refuse(`"${columns[index]?.name}" of "${name}" ${problem}`);
+      const value = row[index] ?? null;
+      const problem = check(value);
+      if (problem === undefined) continue;
+      const shown = value === null ? '' : ` (it is ${JSON.stringify(value).slice(0, 100)})`;
+      throw refuse(`"${columns[index]?.name}" of "${name}" ${problem}${shown}`);
     }
   }
   return sheet;

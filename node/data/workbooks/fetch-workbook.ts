@@ -11,10 +11,10 @@ import {
   type TitledColumn,
   titledColumns,
 } from './column-titles.js';
-import { workbookErrors } from './errors.js';
 import { type FillIdentifiers, filledIdentifiers, pairIdentifier } from './identifiers.js';
-import { filledRows, parseLog, titlesOf, valuesByKey } from './parse-log.js';
+import { parseLog, valuesByKey } from './parse-log.js';
 import type { Spreadsheet } from './spreadsheet.js';
+import { cellText, dataLines, findHeader, plausibleTitles, unfit } from './table.js';
 import { addressColumn, type Template, type TemplateColumn } from './template.js';
 
 type Schemas = components['schemas'];
@@ -70,15 +70,20 @@ const named = (title: string): TemplateColumn => ({ title, help: 'What the datas
 
 /** Errors: `workbooks/unfit`. */
 export function parsedFetchWorkbook(sheet: Spreadsheet, fill: FillIdentifiers | undefined): ParsedFetchWorkbook {
-  const columns = titledColumns(titlesOf(sheet));
+  const header = findHeader(sheet, (titles) => {
+    const known = titledColumns(plausibleTitles(titles));
+    return known.some(isUri) && !titles.some((title) => /^\w+:\/\//.test(title)) ? known.length : 0;
+  });
+  const columns = titledColumns(plausibleTitles(header.titles));
   const uris = columns.filter(isUri);
   const [first, second] = uris;
   if (first === undefined) throw unfit('it has no column titled URI or URL');
   if (uris.length > 2) {
     throw unfit(`it has more than two columns of addresses: ${uris.map(({ title }) => title).join(', ')}`);
   }
-  const log: ParsedFetchWorkbook['parse_log'] = parseLog(sheet, columns);
-  const rows = filledRows(sheet, first.index).map((row) => texts(valuesByKey(row, columns)));
+  const { lines, notes } = dataLines(sheet, header, { key: first.index, used: columns.map(({ index }) => index) });
+  const log: ParsedFetchWorkbook['parse_log'] = parseLog(sheet, columns, notes);
+  const rows = lines.map(({ cells }) => texts(valuesByKey(cells, columns)));
   const lists = columns.filter(({ type }) => type === 'list_identifiers');
   const inner = lists.at(-1);
   const split = second === undefined ? { rows, columns } : splitPairs(rows, columns, [first, second], inner);
@@ -144,9 +149,7 @@ function splitPairs(
 const isUri = ({ type }: ParsedColumn) => type === 'url' || type === 'url_deferred';
 
 function texts(values: ReturnType<typeof valuesByKey>): Row {
-  return Object.fromEntries(Object.entries(values).map(([key, value]) => [key, value === null ? null : String(value)]));
-}
-
-function unfit(reason: string) {
-  return workbookErrors('unfit', { reason });
+  return Object.fromEntries(
+    Object.entries(values).map(([key, value]) => [key, value === null ? null : cellText(value)]),
+  );
 }

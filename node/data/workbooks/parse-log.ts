@@ -11,7 +11,11 @@ export type ParseLog = (
   | Schemas['InferredColumnMapping']
 )[];
 
-export function parseLog({ contentType, delimiter }: Spreadsheet, columns: readonly TitledColumn[]): ParseLog {
+export function parseLog(
+  { contentType, delimiter }: Spreadsheet,
+  columns: readonly TitledColumn[],
+  notes: readonly string[] = [],
+): ParseLog {
   const isText = delimiter !== undefined;
   const log: ParseLog = [
     {
@@ -33,20 +37,7 @@ export function parseLog({ contentType, delimiter }: Spreadsheet, columns: reado
   for (const column of columns) {
     log.push({ column_index: column.index, column_title: column.title, parsed_column: parsedColumn(column) });
   }
-  return log;
-}
-
-/** Up to the first that is empty: what stands behind it are explanations. */
-export function titlesOf({ rows: [titles = []] }: Spreadsheet): string[] {
-  const end = titles.findIndex((title) => title === null || String(title).trim() === '');
-  return titles.slice(0, end < 0 ? undefined : end).map(String);
-}
-
-/** Up to the first row in which `column` is empty. */
-export function filledRows({ rows }: Spreadsheet, column: number): (readonly Cell[])[] {
-  const lines = rows.slice(1);
-  const end = lines.findIndex((row) => (row[column] ?? '') === '');
-  return lines.slice(0, end < 0 ? undefined : end);
+  return log.concat(notes.map((message) => ({ message, content_type: contentType })));
 }
 
 export const valuesByKey = (row: readonly Cell[], columns: readonly TitledColumn[]) =>

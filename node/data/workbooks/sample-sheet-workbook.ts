@@ -1,13 +1,15 @@
 /**
- * Sample sheets by spreadsheet. The first columns say which files a line is about: their addresses, or the name of an element
- * that is there already. Then come the columns of the sheet, in their order; behind them may stand more about the files.
+ * Sample sheets as spreadsheets: the templates, and the reading of filled ones. Each line names files by their addresses, or an
+ * existing element by its identifier, and has a value for each column of the sheet. Further columns may describe the files.
  */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import type { SheetCell, SheetColumn } from '../collections/sample-sheet-columns.js';
+import type { SheetColumn } from '../collections/sample-sheet-columns.js';
+import { cellValue, hasDecimalComma } from './cell-value.js';
 import { parsedColumn, titledColumns } from './column-titles.js';
-import { workbookErrors } from './errors.js';
-import { filledRows, parseLog, titlesOf, valuesByKey } from './parse-log.js';
+import { parseLog, valuesByKey } from './parse-log.js';
+import { sheetLayout } from './sheet-layout.js';
 import type { Spreadsheet } from './spreadsheet.js';
+import { cellText, dataLines, plausibleTitles, unfit } from './table.js';
 import { addressColumn, type CellRule, type Template, type TemplateColumn } from './template.js';
 import type { Cell } from './xlsx-reader.js';
 
@@ -37,7 +39,7 @@ const FILE_COLUMNS: Record<SheetType, readonly FileColumn[]> = {
 };
 
 const INSTRUCTIONS = [
-  'Write one line for each sample. Titles and order of the columns stay as they are.',
+  'Write one line for each sample. Keep the titles of the columns as they are.',
   'Cells refuse what does not belong into them. What you paste is not checked: choose Data, Data Validation, Circle Invalid Data.',
   'Save the workbook and drop it on the page where you got it: Galaxy goes on from there.',
 ];
@@ -86,12 +88,9 @@ export function parsedSampleSheet(
   named = false,
 ): ParsedWorkbook {
   const files = named ? [ELEMENT] : FILE_COLUMNS[type];
-  const extra = titledColumns(titlesOf(sheet), files.length + columns.length);
-  const rows = filledRows(sheet, 0).map((row) => ({
-    ...valuesByKey(row, extra),
-    ...knownValues(row, files, columns),
-  }));
-  return { rows, extra_columns: extra.map(parsedColumn), parse_log: parseLog(sheet, extra) };
+  const { lines, extra, notes } = readLines(sheet, files, columns);
+  const rows = lines.map(({ cells, values }) => ({ ...valuesByKey(cells, extra), ...values }));
+  return { rows, extra_columns: extra.map(parsedColumn), parse_log: parseLog(sheet, extra, notes) };
 }
 
 /** Errors: `workbooks/unfit`, when a line is about no element, or two are about one. */
@@ -100,50 +99,43 @@ export function parsedElements(
   identifiers: ReadonlySet<string>,
   columns: readonly SheetColumn[],
 ): ParsedWorkbook & { identifiers: string[] } {
-  const rows = filledRows(sheet, 0);
+  const { lines, key, notes } = readLines(sheet, [ELEMENT], columns);
   const named = new Set<string>();
-  for (const [index, row] of rows.entries()) {
-    const name = String(row[0]);
-    const where = `line ${index + 2} is about "${name}"`;
-    if (!identifiers.has(name))
-      throw workbookErrors('unfit', { reason: `${where}, which the collection does not have` });
-    if (named.has(name)) throw workbookErrors('unfit', { reason: `${where}, as a line before it` });
+  const rows = lines.map(({ number, cells, values }) => {
+    const written = String(cells[key]);
+    const name = identifiers.has(written) ? written : written.trim();
+    const where = `line ${number} is about "${name}"`;
+    if (!identifiers.has(name)) throw unfit(`${where}, which the collection does not have`);
+    if (named.has(name)) throw unfit(`${where}, as a line before it`);
     named.add(name);
-  }
-  return {
-    rows: rows.map((row) => ({ ...knownValues(row, [ELEMENT], columns), list_identifiers: String(row[0]) })),
-    extra_columns: [],
-    parse_log: parseLog(sheet, []),
-    identifiers: [...named],
-  };
+    return { ...values, list_identifiers: name };
+  });
+  return { rows, extra_columns: [], parse_log: parseLog(sheet, [], notes), identifiers: [...named] };
 }
 
-/** By place: people may have translated the titles. */
-function knownValues(row: readonly Cell[], files: readonly FileColumn[], columns: readonly SheetColumn[]) {
-  const values = columns.map((column, index) => [column.name, asColumn(row[files.length + index] ?? null, column)]);
-  return Object.fromEntries([...values, ...files.map(({ key }, index) => [key, textOf(row[index] ?? null)])]);
-}
-
-const textOf = (value: Cell) => (value === null ? null : String(value));
-
-/**
- * A text has no types, and Excel takes the name "007" for a number. What cannot be read as the column wants it stays as it is,
- * and is refused when the collection is made.
- */
-function asColumn(value: Cell, { type, optional }: SheetColumn): SheetCell {
-  if (value === null) return null;
-  if (type === 'string' || type === 'element_identifier') {
-    return value === '' && type !== 'string' && optional ? null : String(value);
-  }
-  if (typeof value !== 'string') return value;
-  const text = value.trim();
-  if (text === '') return optional ? null : value;
-  if (type === 'boolean') {
-    if (/^(?:true|yes|on|1)$/i.test(text)) return true;
-    return /^(?:false|no|off|0)$/i.test(text) ? false : value;
-  }
-  const isNumber = type === 'int' ? /^[+-]?\d+$/.test(text) : Number.isFinite(Number(text));
-  return isNumber ? Number(text) : value;
+function readLines(sheet: Spreadsheet, files: readonly FileColumn[], columns: readonly SheetColumn[]) {
+  const { header, places, notes } = sheetLayout(sheet, files, columns);
+  const [key = 0] = places;
+  const extra = titledColumns(plausibleTitles(header.titles).map((title, at) => (places.includes(at) ? '' : title)));
+  const placed = columns.map((column, index) => ({ column, at: places[files.length + index] ?? -1 }));
+  const numeric = placed.filter(({ column }) => ['int', 'float'].includes(column.type)).map(({ at }) => at);
+  const used = [...places.filter((at) => at >= 0), ...extra.map(({ index }) => index)];
+  const table = dataLines(sheet, header, { key, used, numeric });
+  const withCommas = new Set(
+    numeric.filter((at) => table.lines.some(({ cells }) => hasDecimalComma(cellText(cells[at])))),
+  );
+  const lines = table.lines.map(({ number, cells }) => {
+    const ofSheet = placed.map(({ column, at }) => [
+      column.name,
+      cellValue(cells[at] ?? null, column, { line: number, hasDecimalCommas: withCommas.has(at) }),
+    ]);
+    const ofFiles = files.map((file, index) => {
+      const cell = cells[places[index] ?? -1] ?? null;
+      return [file.key, cell === null ? null : cellText(cell)];
+    });
+    return { number, cells, values: Object.fromEntries([...ofSheet, ...ofFiles]) };
+  });
+  return { lines, key, extra, notes: [...notes, ...table.notes] };
 }
 
 function described(column: SheetColumn): TemplateColumn {

@@ -5,7 +5,7 @@
 
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Budget } from '../../../protocol/runtime/input/limits.js';
-import { csvDelimiter, readRows } from '../../formats/datatypes/sniffing/csv.js';
+import { readRows } from '../../formats/datatypes/sniffing/csv.js';
 import { decodeText, isText } from '../../formats/datatypes/text-encoding.js';
 import { workbookErrors } from './errors.js';
 import { type Cell, readXlsx } from './xlsx-reader.js';
@@ -19,6 +19,10 @@ export interface Spreadsheet {
 
 /** What a collection may have, and the line of titles. */
 export const ROWS_MAX = 20_001;
+/** The titles are looked for in this many rows. */
+export const HEADING_ROWS_MAX = 30;
+const SAMPLE_CHARS_MAX = 64 * 1024;
+const DELIMITERS = ['\t', ';', ','] as const;
 const COLUMNS_MAX = 256;
 const ZIP = Buffer.from('PK\x03\x04', 'latin1');
 export const XLSX_TYPE = 'application/vnd.openxmlformats-officedocument.spreadsheetml.sheet';
@@ -62,8 +66,7 @@ async function workbook(bytes: Buffer): Promise<Spreadsheet> {
 function delimited(bytes: Buffer): Spreadsheet {
   if (!isText(bytes)) throw workbookErrors('unreadable', { reason: 'it is neither an .xlsx workbook nor text' });
   const text = decodeText(bytes);
-  const [titles = ''] = /^[^\r\n]*/.exec(text) ?? [];
-  const delimiter = titles.includes('\t') ? '\t' : csvDelimiter(text);
+  const delimiter = delimiterOf(text);
   const rows: string[][] = [];
   for (const row of readRows(text, { delimiter, quote: '"' })) {
     rows.push(row.slice(0, COLUMNS_MAX));
@@ -71,4 +74,17 @@ function delimited(bytes: Buffer): Spreadsheet {
   }
   const contentType = { '\t': 'text/tab-separated-values', ',': 'text/csv', ';': 'text/plain' }[delimiter];
   return { contentType, delimiter, rows };
+}
+
+/** The delimiter that splits the most of the first rows. The first row alone cannot tell, because it may be a heading. */
+function delimiterOf(text: string): (typeof DELIMITERS)[number] {
+  const counts = DELIMITERS.map((delimiter) => {
+    const rows = [...readRows(text.slice(0, SAMPLE_CHARS_MAX), { delimiter, quote: '"' })];
+    const split = rows.slice(0, 2 * HEADING_ROWS_MAX).map((row) => row.length > 1);
+    // A heading may contain commas, and so may every row of a table with decimal commas.
+    const prose = delimiter === ',' ? rows.findIndex((row) => !row[1]?.startsWith(' ')) : 0;
+    return split.slice(Math.max(0, prose)).filter(Boolean).length;
+  });
+  const most = Math.max(...counts);
+  return most === 0 ? ',' : (DELIMITERS[counts.indexOf(most)] ?? ',');
 }

@@ -1,0 +1,44 @@
+/** Reads a cell as the type of its sample sheet column. Pure. */
+import type { SheetCell, SheetColumn } from '../collections/sample-sheet-columns.js';
+import { unfit } from './table.js';
+import type { Cell } from './xlsx-reader.js';
+
+const DECIMAL = /^[+-]?(?:\d+(?:[.,]\d*)?|[.,]\d+)(?:e[+-]?\d+)?$/i;
+/** The sign in `1,234` or `1.000` may separate either decimals or thousands. */
+const AMBIGUOUS = /^[+-]?[1-9]\d{0,2}[.,]\d{3}$/;
+
+export interface CellContext {
+  line: number;
+  /** Whether another value of the column shows that its author writes decimal commas. */
+  hasDecimalCommas: boolean;
+}
+
+export function hasDecimalComma(text: string): boolean {
+  return text.includes(',') && DECIMAL.test(text) && !AMBIGUOUS.test(text);
+}
+
+/**
+ * A value that does not fit the type stays as it is: the user can correct it in the client's table, and the collection is
+ * refused otherwise. Errors: `workbooks/unfit` for a number with two readings.
+ */
+export function cellValue(value: Cell, { name, type, optional }: SheetColumn, context: CellContext): SheetCell {
+  if (value === null) return null;
+  const text = String(value).trim();
+  if (type === 'string') return text;
+  if (text === '') return optional ? null : text;
+  if (type === 'element_identifier') return text;
+  if (type === 'boolean') {
+    if (/^(?:true|yes|on|1)$/i.test(text)) return true;
+    return /^(?:false|no|off|0)$/i.test(text) ? false : value;
+  }
+  const written = text.replace('\u2212', '-');
+  if (typeof value !== 'string' || !DECIMAL.test(written)) return value;
+  if (AMBIGUOUS.test(written) && (type === 'int' || written.includes(',') !== context.hasDecimalCommas)) {
+    throw unfit(
+      `"${text}" in line ${context.line}, column "${name}", may have decimals or a thousands separator. ` +
+        'Write numbers without thousands separators, and decimals with a point',
+    );
+  }
+  const number = Number(written.replace(',', '.'));
+  return (type === 'int' ? Number.isSafeInteger(number) : Number.isFinite(number)) ? number : value;
+}

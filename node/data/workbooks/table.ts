@@ -1,0 +1,91 @@
+/**
+ * Finds the table in a sheet as people save it: below a heading, with a row of units, with empty rows and columns.
+ * A row with values is read, refused, or named in a note; it is never dropped silently. Pure.
+ */
+import { Budget } from '../../../protocol/runtime/input/limits.js';
+import { workbookErrors } from './errors.js';
+import { HEADING_ROWS_MAX, type Spreadsheet } from './spreadsheet.js';
+import type { Cell } from './xlsx-reader.js';
+
+export interface Line {
+  /** Counted from 1, as a spreadsheet program shows it. */
+  number: number;
+  cells: readonly Cell[];
+}
+
+export interface Header {
+  /** The index of its row. */
+  index: number;
+  titles: string[];
+}
+
+/** The columns that are read, by index. */
+export interface Layout {
+  /** The column that every row must fill. */
+  key: number;
+  used: readonly number[];
+  numeric?: readonly number[];
+}
+
+const TITLE_CHARS_MAX = 300;
+/** Templates have their instructions behind an empty column, where a longer text is therefore no title. */
+const DETACHED_TITLE_CHARS_MAX = 30;
+const BRACKETED = /^(?:\(.*\)|\[.*\]|-)$/;
+
+export const cellText = (cell: Cell | undefined) => String(cell ?? '').trim();
+
+/** The first of the rows in which `countKnown` finds the most titles. */
+export function findHeader({ rows }: Spreadsheet, countKnown: (titles: string[]) => number): Header {
+  let best = { index: 0, titles: [] as string[], known: -1 };
+  for (const [index, row] of rows.slice(0, HEADING_ROWS_MAX).entries()) {
+    const titles = Array.from(row, (cell) => cellText(cell).slice(0, TITLE_CHARS_MAX));
+    const known = titles.some(Boolean) ? countKnown(titles) : -1;
+    if (known > best.known) best = { index, titles, known };
+  }
+  return best;
+}
+
+/** Blanks addresses and instructions, which may begin or end with a word that is a title. */
+export function plausibleTitles(titles: readonly string[]): string[] {
+  const gap = titles.indexOf('', titles.findIndex(Boolean));
+  return titles.map((title, at) =>
+    title.includes('://') || (gap >= 0 && at > gap && title.length > DETACHED_TITLE_CHARS_MAX) ? '' : title,
+  );
+}
+
+/** The data rows, and notes about the other rows. Errors: `workbooks/unfit`, `input/over-limit`. */
+export function dataLines(
+  { rows, delimiter }: Spreadsheet,
+  header: Header,
+  layout: Layout,
+): { lines: Line[]; notes: string[] } {
+  const { key, used, numeric = [] } = layout;
+  const { titles } = header;
+  new Budget('workbook', 'The sheet').check('cells', rows.length * used.length);
+  const lines: Line[] = [];
+  const notes =
+    header.index > 0 ? [`The titles are in line ${header.index + 1}. The lines above it were not read.`] : [];
+  for (const [index, cells] of rows.entries()) {
+    const number = index + 1;
+    const text = (at: number) => cellText(cells[at]);
+    const filled = used.filter((at) => text(at) !== '');
+    if (index <= header.index || filled.length === 0) continue;
+    const isUnit = (at: number) => BRACKETED.test(text(at)) || (numeric.includes(at) && /^[^\d+.,-]/.test(text(at)));
+    if (index === header.index + 1 && filled.every(isUnit)) {
+      notes.push(`Line ${number} was skipped as a row of units.`);
+    } else if (used.every((at) => text(at) === titles[at])) {
+      notes.push(`Line ${number} was skipped, because it repeats the titles.`);
+    } else if (filled.length === 1 && text(0).startsWith('# ')) {
+      notes.push(`Line ${number} was skipped as a comment.`);
+    } else if (text(key) === '') {
+      throw unfit(`line ${number} has values, but no "${titles[key]}". Fill that cell, or delete the line`);
+    } else if (delimiter === ',' && text(titles.length) !== '') {
+      throw unfit(`line ${number} has more values than there are titles. Put values that contain a comma in quotes`);
+    } else lines.push({ number, cells });
+  }
+  return { lines, notes };
+}
+
+export function unfit(reason: string) {
+  return workbookErrors('unfit', { reason });
+}

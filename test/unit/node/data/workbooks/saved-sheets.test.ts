@@ -1,0 +1,47 @@
+/** Sample sheets as people and spreadsheet programs save them. */
+import { expect, it } from 'vitest';
+import type { SheetColumn } from '../../../../../node/data/collections/sample-sheet-columns.js';
+import { parsedFetchWorkbook } from '../../../../../node/data/workbooks/fetch-workbook.js';
+import { parsedSampleSheet } from '../../../../../node/data/workbooks/sample-sheet-workbook.js';
+import { readSpreadsheet } from '../../../../../node/data/workbooks/spreadsheet.js';
+
+const COLUMNS: SheetColumn[] = [
+  { name: 'batch', type: 'int', optional: false },
+  { name: 'dose', type: 'float', optional: true },
+];
+const TITLES = 'Element identifier,batch,dose';
+const read = (text: string) => readSpreadsheet(Buffer.from(text).toString('base64'));
+const parse = async (text: string) => parsedSampleSheet(await read(text), 'sample_sheet', COLUMNS, true);
+
+it.each([
+  ['reordered and respelled titles', 'Dose (mg), BATCH ,element_identifier\n2.5,1,a\n3,2,b', ''],
+  ['a heading', `Study 7\n\n${TITLES}\na,1,2.5\nb,2,3`, 'titles are in line 3'],
+  ['a row of units', `${TITLES}\n,,mg\na,1,2.5\nb,2,3`, 'Line 2 was skipped'],
+  ['empty rows and columns', ',Sample,batch,,dose\n,a,1,,2.5\n,,,,\n\n,b,2,,3', 'was read as'],
+  ['decimal commas', 'Study 7, May\nSample;batch;dose\na;1,0;2,5\nb;2;3,000', ''],
+  ['integers with a point', 'Sample\tremark\tbatch\tdose\na\tx\t1.0\t2.5\nb\t\t2.0\t3', 'was not read'],
+])('reads a sheet with %s', async (_, text, note) => {
+  const { rows, parse_log: log } = await parse(text);
+  expect(rows).toEqual([
+    { list_identifiers: 'a', batch: 1, dose: 2.5 },
+    { list_identifiers: 'b', batch: 2, dose: 3 },
+  ]);
+  expect(JSON.stringify(log)).toContain(note);
+});
+
+it.each([
+  ['no column titled "batch"', 'Sample,dose\na,1'],
+  ['no column titled "dose"', 'Sample,batch,dosis\na,1,2'],
+  ['two columns are titled "Batch"', `${TITLES},Batch\na,1,2,3`],
+  ['line 2 has values, but no "Element identifier"', `${TITLES}\n,1,2\nb,2,3`],
+  ['line 2 has more values', `${TITLES}\na,1,2,5`],
+  ['"1,234" in line 2, column "dose"', `${TITLES}\na,1,"1,234"`],
+  ['"1.000" in line 2, column "batch"', `${TITLES}\na,1.000,1`],
+])('refuses a sheet with the reason: %s', async (reason, text) => {
+  await expect(parse(text)).rejects.toThrow(reason);
+});
+
+it('reads an upload workbook below a heading and past an empty row', async () => {
+  const sheet = await read('Files\nName,URL\na,https://a.org/1\n\nb,https://a.org/2');
+  expect(parsedFetchWorkbook(sheet, undefined).rows.map(({ name }) => name)).toEqual(['a', 'b']);
+});
