@@ -106,6 +106,8 @@ export interface SubmittedCollection {
   hidden: boolean;
   /** Its elements are known when the job has ended. */
   discovered: boolean;
+  /** The columns of a sample sheet. An operation adds the rows when it ends. */
+  sheet?: SampleSheet | undefined;
   tags?: string[];
 }
 
@@ -118,6 +120,7 @@ export interface ImplicitCollection {
   /** One for each submission, in order; undefined where the job has no such output. */
   identifiers: (string[] | undefined)[];
   emptyLists?: EmptyList[];
+  sheet?: SampleSheet | undefined;
   tags?: string[];
 }
 

@@ -20,6 +20,8 @@ export const OPERATION_IDS = [
   '__RELABEL_FROM_FILE__',
   '__TAG_FROM_FILE__',
   '__APPLY_RULES__',
+  '__NEST__',
+  '__CONVERT_SAMPLE_SHEET__',
 ] as const;
 
 export type OperationId = (typeof OPERATION_IDS)[number];

@@ -4,7 +4,7 @@
  * and without access to files.
  */
 
-import type { Content } from '../../protocol/account/entries.js';
+import type { Content, SampleSheet } from '../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import type { DatasetRecord } from '../../protocol/account/records.js';
 import type { Effort } from './cheetah/pattern.js';
@@ -215,6 +215,7 @@ export interface ToolCollection {
   collectionType: string;
   /** For tools a sample sheet is a list; an input of a workflow may ask for one with its columns. */
   sheetType?: string;
+  sheet?: SampleSheet | undefined;
   /** Its datasets in order, those of inner collections included. */
   elements: { identifier: string; dataset: ToolDataset }[];
   /** As it is nested; absent where nothing is. */

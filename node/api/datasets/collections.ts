@@ -25,6 +25,7 @@ interface ElementBody {
   name: string;
   src: 'hda' | 'hdca' | 'ldda' | 'new_collection';
   id?: string | null | undefined;
+  tags?: string[] | null | undefined;
   collection_type?: string | null | undefined;
   element_identifiers?: ElementBody[] | null | undefined;
 }
@@ -35,6 +36,7 @@ function elementSchema(depth: number): z.ZodType<ElementBody> {
     name: z.string().max(1024),
     src: z.enum(['hda', 'hdca', 'ldda', 'new_collection']),
     id: entityId.nullish(),
+    tags: tagTexts.nullish(),
     collection_type: z.string().max(255).nullish(),
     element_identifiers: (depth > 0
       ? z.array(elementSchema(depth - 1)).max(ELEMENTS_MAX)
@@ -257,7 +259,7 @@ function datasetsNamed(elements: readonly ElementBody[], from: 'hda' | 'ldda'): 
 
 /** `copies`: what stands in the place of a dataset. */
 function newElement(
-  { name, src, id, collection_type: type, element_identifiers: inner }: ElementBody,
+  { name, src, id, tags, collection_type: type, element_identifiers: inner }: ElementBody,
   copies: ReadonlyMap<string, string>,
 ): NewElement {
   const missing = (field: string) =>
@@ -266,7 +268,7 @@ function newElement(
     case 'hda':
     case 'ldda':
       if (!id) throw missing('id');
-      return { identifier: name, dataset: copies.get(id) ?? id };
+      return { identifier: name, dataset: copies.get(id) ?? id, ...(tags?.length ? { tags } : {}) };
     case 'hdca':
       if (!id) throw missing('id');
       return { identifier: name, collection: id };

@@ -1,6 +1,6 @@
 /** The entries that say what is in a collection, however deep: one that a user or a job makes, and a copy. Pure. */
 
-import { draftOf, type EntryPayload } from '../../../protocol/account/entries.js';
+import { draftOf, type EntryPayload, type SampleSheet } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, CollectionRecord } from '../../../protocol/account/records.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
@@ -47,11 +47,17 @@ export interface LevelBase {
 export function creationDrafts(created: EntryPayload<'collection.created'>): Draft[] {
   const { id, sheet } = created;
   if (sheet === undefined || jsonBytes(sheet) <= ENTRY_BYTES) return [draftOf('collection.created', created)];
-  const rows = Object.entries(sheet.rows).map(([identifier, values]) => ({ identifier, values }));
+  const rowCount = Object.keys(sheet.rows).length;
   return [
-    draftOf('collection.created', { ...created, sheet: { ...sheet, rows: {} }, rowCount: rows.length }),
-    ...portions(rows, ROWS_PER_PART).map((portion, part) => draftOf('collection.rows', { id, part, rows: portion })),
+    draftOf('collection.created', { ...created, sheet: { ...sheet, rows: {} }, rowCount }),
+    ...rowDrafts(id, sheet.rows),
   ];
+}
+
+/** The rows of a sample sheet, in entries small enough for the log. */
+export function rowDrafts(id: string, byIdentifier: SampleSheet['rows']): Draft[] {
+  const rows = Object.entries(byIdentifier).map(([identifier, values]) => ({ identifier, values }));
+  return portions(rows, ROWS_PER_PART).map((portion, part) => draftOf('collection.rows', { id, part, rows: portion }));
 }
 
 /** The elements, in entries small enough for the log, and the collections among them. */

@@ -194,16 +194,24 @@ export class Collections {
     const { ids, clock } = this.deps;
     const at = clock.now();
     let hid = now.nextHid(history);
-    function* member(identifier: string, dataset: string): Generator<Step | undefined, string> {
+    function* member({
+      identifier,
+      dataset,
+      tags,
+    }: Extract<PlainElement, { dataset: string }>): Generator<Step | undefined, string> {
       const record = now.get('dataset', dataset);
       if (record === undefined) throw datasetErrors('not-found', { id: dataset });
       if (record.purged) throw datasetErrors('purged', { name: record.name });
       yield wanted.hideSource ? { type: 'dataset.updated', payload: { id: dataset, visible: false } } : undefined;
-      if (!wanted.copyElements) return dataset;
+      const tagged = tags && { tags: [...new Set([...(record.tags ?? []), ...tags])] };
+      if (!wanted.copyElements) {
+        if (tagged) yield { type: 'dataset.updated', payload: { id: dataset, ...tagged } };
+        return dataset;
+      }
       const copy = ids.next();
       const draft = copyDraft(now, record, { id: copy, history, hid, at, sharesJob: true });
       if (draft === undefined) throw datasetErrors('not-ready', { name: record.name, state: 'new' });
-      yield* withFileDrafts([{ ...draft, payload: { ...draft.payload, visible: false, name: identifier } }]);
+      yield* withFileDrafts([{ ...draft, payload: { ...draft.payload, ...tagged, visible: false, name: identifier } }]);
       hid += 1;
       return copy;
     }
@@ -212,7 +220,7 @@ export class Collections {
       for (const element of elements) {
         const { identifier } = element;
         if ('elements' in element) level.push({ identifier, inner: yield* levelOf(element.elements) });
-        else level.push({ identifier, kind: 'dataset', id: yield* member(identifier, element.dataset) });
+        else level.push({ identifier, kind: 'dataset', id: yield* member(element) });
       }
       return level;
     }

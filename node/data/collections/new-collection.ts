@@ -4,8 +4,8 @@ import { isSheetType } from '../../toolbox/parameters/collection-type.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { placesIn } from './places.js';
 
-export type NewElement = { identifier: string } & (
-  | { dataset: string }
+export type NewElement = { identifier: string } /** `tags` are added to the dataset, or to its copy. */ & (
+  | { dataset: string; tags?: readonly string[] }
   /** What is in a collection that is there; that collection itself stays as it is. */
   | { collection: string }
   /** `type`: what the request calls it, when it says so. */
@@ -13,7 +13,10 @@ export type NewElement = { identifier: string } & (
 );
 
 /** With the elements of collections that were named in their places. */
-export type PlainElement = { identifier: string } & ({ dataset: string } | { elements: PlainElement[] });
+export type PlainElement = { identifier: string } & (
+  | { dataset: string; tags?: readonly string[] }
+  | { elements: PlainElement[] }
+);
 
 export const ELEMENTS_MAX = 10_000;
 /** Levels of a collection. */
@@ -80,7 +83,9 @@ class Reader {
       elements.map(({ identifier }) => identifier),
       ranks[0] ?? '',
     );
-    return elements.map((element) => this.one(element, ranks.slice(1)));
+    // A pair starts with its forward dataset, whatever the order in the request.
+    const isSwapped = ranks[0]?.startsWith('paired') && elements[0]?.identifier === 'reverse';
+    return (isSwapped ? [...elements].reverse() : elements).map((element) => this.one(element, ranks.slice(1)));
   }
 
   private one(element: NewElement, inner: readonly string[]): PlainElement {
@@ -88,7 +93,7 @@ class Reader {
     const type = inner.join(':');
     if ('dataset' in element) {
       if (inner.length > 0) throw refuse(`its element "${identifier}" must be a collection of type ${type}`);
-      return { identifier, dataset: element.dataset };
+      return element;
     }
     const said = 'collection' in element ? this.typeOf(element.collection) : element.type;
     if (inner.length === 0) throw refuse(`its element "${identifier}" must be a dataset`);

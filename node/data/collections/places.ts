@@ -137,7 +137,7 @@ export function populationOf(view: AccountView, record: CollectionRecord): Popul
 
 /** How many rows of a large sample sheet are in entries that have not arrived. */
 export function missingRows({ rowCount = 0, rows = [] }: CollectionRecord): number {
-  return rowCount - rows.length;
+  return Math.max(0, rowCount - rows.length);
 }
 
 /** Collections all of whose elements have records: those stay. */

@@ -5,8 +5,9 @@ import type { DatasetRecord } from '../../../protocol/account/records.js';
 import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 import { Budget } from '../../../protocol/runtime/input/limits.js';
 import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
-import { type Element, type Inputs, impossible, type Made } from './elements.js';
-import { applyRules, type Row, type RuleSet, ruleSet, type Source } from './rule-set.js';
+import { isObject } from '../../toolbox/parameters/data-reference.js';
+import { type Element, type Inputs, impossible, type Made, sortedBy, tagsIn } from './elements.js';
+import { applyRules, type Row, RULES_MAX, type RuleSet, ruleSet, type Source } from './rule-set.js';
 
 interface DatasetSource extends Source {
   dataset: DatasetRecord;
@@ -16,24 +17,42 @@ type Group = Map<string, Element | Group>;
 
 const FORWARD = new Set(['f', '1', 'r1', 'forward']);
 const REVERSE = new Set(['r', '2', 'r2', 'reverse']);
+const UNPAIRED = new Set(['u', 'unpaired']);
+const PAIR_RANKS = ['paired', 'paired_or_unpaired'];
 
 /** Errors: `operations/impossible`. */
 export function readRules(value: JsonValue): RuleSet {
-  const { data, problem } = check(ruleSet, typeof value === 'string' ? parsed(value) : value);
-  if (problem !== undefined) throw impossible(sentenceOf(problem, 'the rules').replace(/\.$/, ''));
-  return data;
+  const given = typeof value === 'string' ? parsed(value) : value;
+  const { data, problem } = check(ruleSet, given);
+  if (problem === undefined) return data;
+  const rules = isObject(given) && Array.isArray(given.rules) ? given.rules : [];
+  throw impossible((ruleProblem(rules) ?? sentenceOf(problem, 'the rules')).replace(/\.$/, ''));
 }
 
-function parsed(text: string): unknown {
+/** Describes the first invalid rule by its number and type, as the Rule Builder lists them. */
+function ruleProblem(rules: readonly JsonValue[]): string | undefined {
+  const schema = ruleSet.shape.rules.element;
+  for (const [index, rule] of rules.slice(0, RULES_MAX).entries()) {
+    const { problem } = check(schema, rule);
+    if (problem === undefined) continue;
+    const type = isObject(rule) && typeof rule.type === 'string' ? rule.type.slice(0, 100) : 'without a type';
+    const isKnown = schema.options.some(({ shape }) => shape.type.value === type);
+    return `rule ${index + 1} (${type}): ${isKnown ? sentenceOf(problem, 'it') : 'there is no such type of rule'}`;
+  }
+  return undefined;
+}
+
+function parsed(text: string): JsonValue {
   const value = parseNestedJson(text, 'The JSON of the rules');
   if (value === undefined) throw impossible('the rules are not JSON');
-  return value;
+  return value as JsonValue;
 }
 
 /** What the columns that name places make: `list:paired`. */
 export function typeFromRules({ mapping }: RuleSet): string {
   const ranks = (columnsOf(mapping, 'list_identifiers') ?? []).map(() => 'list');
-  if (columnsOf(mapping, 'paired_identifier')) ranks.push('paired');
+  const pairs = pairsOf(mapping);
+  if (pairs) ranks.push(pairs.rank);
   if (ranks.length === 0) throw impossible('no column is said to hold the identifiers');
   return ranks.join(':');
 }
@@ -41,17 +60,14 @@ export function typeFromRules({ mapping }: RuleSet): string {
 export function reorganize(inputs: Inputs): Made {
   const rules = readRules(inputs.value('rules'));
   const { mapping } = rules;
-  const isPaired = columnsOf(mapping, 'paired_identifier') !== undefined;
-  const places = [
-    ...(columnsOf(mapping, 'list_identifiers') ?? []),
-    ...(columnsOf(mapping, 'paired_identifier')?.slice(0, 1) ?? []),
-  ];
+  const pairs = pairsOf(mapping);
+  const places = [...(columnsOf(mapping, 'list_identifiers') ?? []), ...(pairs ? [pairs.column] : [])];
   typeFromRules(rules);
   const root: Group = new Map();
   const budget = new Budget('rules', 'The result of the rules');
-  for (const row of applyRules(rules, sourcesOf(inputs.elements('input'), []))) {
+  for (const row of applyRules(rules, sourcesOf(inputs.elements('input')))) {
     const names = places.map((at) => cellOf(row, at));
-    const last = isPaired ? sideOf(names.pop() ?? '') : (names.pop() ?? '');
+    const last = pairs ? sideOf(names.pop() ?? '', pairs.rank) : (names.pop() ?? '');
     let group = root;
     for (const name of names) {
       const known = group.get(name);
@@ -61,48 +77,72 @@ export function reorganize(inputs: Inputs): Made {
       group = inner;
     }
     if (group.has(last)) throw impossible(`two datasets would stand at "${[...names, last].join('", "')}"`);
-    const tagged = tagsOf(row, mapping);
-    for (const text of [...names, last, ...(tagged.tags ?? [])]) budget.spend('characters', text.length);
-    group.set(last, { identifier: last, dataset: row.source.dataset, ...tagged });
+    const tags = tagsOf(row, mapping, budget);
+    for (const text of [...names, last]) budget.spend('characters', text.length);
+    group.set(last, { identifier: last, dataset: row.source.dataset, tags });
   }
-  return { collections: { output: elementsOf(root) } };
+  return { collections: { output: elementsOf(root, pairs?.rank) } };
 }
 
 function columnsOf(mapping: RuleSet['mapping'], type: string): number[] | undefined {
   return mapping.findLast((one) => one.type === type)?.columns;
 }
 
-function sourcesOf(elements: readonly Element[], above: readonly string[]): DatasetSource[] {
-  return elements.flatMap((one) => {
-    const identifiers = [...above, one.identifier];
-    if ('elements' in one) return sourcesOf(one.elements, identifiers);
-    return [{ identifiers, dataset: one.dataset, tags: one.dataset.tags ?? [] }];
+/** The innermost level of the result, if the mapping makes pairs. */
+function pairsOf(mapping: RuleSet['mapping']): { rank: string; column: number } | undefined {
+  const [rank, other] = PAIR_RANKS.filter((one) => columnsOf(mapping, `${one}_identifier`));
+  if (rank === undefined) return undefined;
+  const [column] = columnsOf(mapping, `${rank}_identifier`) ?? [];
+  if (column === undefined || other) throw impossible('the mapping must name one column as the paired-end indicator');
+  return { rank, column };
+}
+
+function sourcesOf(elements: readonly Element[], above?: Omit<Source, 'tags'>): DatasetSource[] {
+  return elements.flatMap((one, index) => {
+    const here = {
+      identifiers: [...(above?.identifiers ?? []), one.identifier],
+      indices: [...(above?.indices ?? []), index],
+      columns: above?.columns ?? one.row,
+    };
+    if ('elements' in one) return sourcesOf(one.elements, here);
+    return [{ ...here, dataset: one.dataset, tags: one.dataset.tags ?? [] }];
   });
 }
 
 function cellOf({ cells }: Row<unknown>, at: number): string {
   const cell = cells[at];
-  if (cell === undefined) throw impossible(`the mapping speaks of column ${at + 1}, and there are ${cells.length}`);
+  if (cell === undefined) throw impossible(`the mapping uses column ${at + 1}, but the table has only ${cells.length}`);
   return cell;
 }
 
-function sideOf(written: string): string {
+function sideOf(written: string, rank: string): string {
   const side = written.toLowerCase();
   if (FORWARD.has(side)) return 'forward';
   if (REVERSE.has(side)) return 'reverse';
+  if (UNPAIRED.has(side) && rank !== 'paired') return 'unpaired';
   throw impossible(`"${written}" says neither forward nor reverse: use F, R, 1, 2, R1, R2, forward or reverse`);
 }
 
-function tagsOf(row: Row<DatasetSource>, mapping: RuleSet['mapping']): { tags?: string[] } {
-  const plain = columnsOf(mapping, 'tags')?.map((at) => cellOf(row, at));
-  const groups = columnsOf(mapping, 'group_tags')?.map((at) => `group:${cellOf(row, at)}`);
-  if (plain === undefined && groups === undefined) return {};
-  const tags = [...(plain ?? []), ...(groups ?? [])].filter((tag) => tag !== '' && tag !== 'group:');
-  return { tags: [...new Set(tags.map((tag) => tag.slice(0, 255)))] };
+/** As in Galaxy, a copy has only the tags that the mapping gives it, and none of the original's. */
+function tagsOf(row: Row<DatasetSource>, mapping: RuleSet['mapping'], budget: Budget): string[] {
+  const cells = (type: string) => (columnsOf(mapping, type) ?? []).flatMap((at) => cellOf(row, at) || []);
+  const written = [...cells('group_tags').map((cell) => `group:${cell}`), ...cells('tags')];
+  for (const { length } of written) budget.spend('characters', length);
+  const tags = tagsIn(written);
+  budget.spend('operations', tags.length);
+  return tags;
 }
 
-function elementsOf(group: Group): Element[] {
-  return Array.from(group, ([identifier, one]) =>
-    one instanceof Map ? { identifier, elements: elementsOf(one) } : one,
+function elementsOf(group: Group, pairRank: string | undefined, name = 'the result'): Element[] {
+  const elements = Array.from(
+    group,
+    ([identifier, one]): Element =>
+      one instanceof Map ? { identifier, elements: elementsOf(one, pairRank, `"${identifier}"`) } : one,
   );
+  const [first] = elements;
+  if (pairRank === undefined || first === undefined || 'elements' in first) return elements;
+  if (pairRank !== 'paired' && elements.length === 1) return [{ ...first, identifier: 'unpaired' }];
+  if (group.has('unpaired')) throw impossible(`${name} would have both paired and unpaired datasets`);
+  // The forward dataset comes first, whatever the order of the rows.
+  return sortedBy(elements, ({ identifier }) => identifier);
 }

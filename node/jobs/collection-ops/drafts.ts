@@ -5,7 +5,7 @@
 import { type Content, draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { type AccountView, contentOf, hidOf, type JobRecord, metadataOf } from '../../../protocol/account/records.js';
-import { type Level, levelDrafts } from '../../data/collections/collection-drafts.js';
+import { type Level, levelDrafts, rowDrafts } from '../../data/collections/collection-drafts.js';
 import { copyDraft } from '../../data/datasets/copies.js';
 import { foundId } from '../outputs/found.js';
 import { checkIdentifiers, type Element, impossible, type Leaf, type Made } from './elements.js';
@@ -49,7 +49,11 @@ export function operationDrafts(now: AccountView, job: JobRecord, made: Made, by
   for (const [output, id] of Object.entries(job.outputCollections ?? {})) {
     const record = now.get('collection', id);
     if (record === undefined) continue;
-    const level = levelOf(made.collections?.[output] ?? [], [output]);
+    const elements = made.collections?.[output] ?? [];
+    const level = levelOf(elements, [output]);
+    if (record.sheet) {
+      drafts.push(...rowDrafts(id, Object.fromEntries(elements.map(({ identifier, row = [] }) => [identifier, row]))));
+    }
     const { history, collectionType } = record;
     const base = { history, hid: hidOf(record), createdAt: by.endedAt, job: job.id, collectionType };
     drafts.push(...levelDrafts(id, level, base, run));
@@ -61,7 +65,7 @@ export function operationDrafts(now: AccountView, job: JobRecord, made: Made, by
     const { dataset, name = dataset.name } = given;
     const content = contentOf(now, dataset);
     outputs[output] = content ? { ...content, metadata: metadataOf(content, dataset) } : nothing(dataset.extension);
-    const { extension, genomeBuild, tags, info } = dataset;
+    const { extension, genomeBuild, tags = [], info } = dataset;
     const said: JsonObject = { id, name, extension };
     for (const [field, value] of Object.entries({ genomeBuild, tags, info })) {
       if (value !== undefined) said[field] = value as JsonValue;

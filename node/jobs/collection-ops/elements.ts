@@ -4,20 +4,37 @@
  */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
-import { type AccountView, contentOf, type DatasetRecord, type JobRecord } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  type CollectionRecord,
+  contentOf,
+  type DatasetRecord,
+  type JobRecord,
+} from '../../../protocol/account/records.js';
 import { Budget, INPUT_LIMITS } from '../../../protocol/runtime/input/limits.js';
 import { NESTING_MAX, placesIn } from '../../data/collections/places.js';
+import type { SheetCell } from '../../data/collections/sample-sheet-columns.js';
+import { tagText } from '../../data/datasets/tag-text.js';
 import { isObject, readReferences } from '../../toolbox/parameters/data-reference.js';
 import { operationErrors } from './errors.js';
 
-export interface Leaf {
+const IDENTIFIER_CHARS_MAX = 1024;
+const TAG_CHARS_MAX = 255;
+const TAGS_MAX = 200;
+
+interface Named {
   identifier: string;
+  /** The element's values in its sample sheet. */
+  row?: SheetCell[] | undefined;
+}
+
+export interface Leaf extends Named {
   dataset: DatasetRecord;
   /** Instead of its own. */
   tags?: readonly string[];
 }
 
-export type Element = Leaf | { identifier: string; elements: readonly Element[] };
+export type Element = Leaf | (Named & { elements: readonly Element[] });
 
 /** By the names of the outputs. */
 export interface Made {
@@ -37,10 +54,14 @@ export class Inputs {
 
   /** What is in a collection that was given as this parameter (`inputs_0|input`). */
   elements(path: string): readonly Element[] {
-    const [given] = this.job.inputs[path] ?? [];
-    const record = given?.kind === 'collection' ? this.view.get('collection', given.id) : undefined;
+    const record = this.collection(path);
     if (record === undefined) throw impossible(`no collection was given as "${path}"`);
     return this.inside(record, 0);
+  }
+
+  collection(path: string): CollectionRecord | undefined {
+    const [given] = this.job.inputs[path] ?? [];
+    return given?.kind === 'collection' ? this.view.get('collection', given.id) : undefined;
   }
 
   dataset(path: string): DatasetRecord | undefined {
@@ -91,7 +112,7 @@ export class Inputs {
 
   /** Lines of a dataset that `reads` named, without the blanks around them. */
   lines(path: string): string[] {
-    const lines = this.bytesOf(this.needed(path)).split(/\r?\n/, INPUT_LIMITS.rules.max.lines + 1);
+    const lines = this.bytesOf(this.needed(path)).split(/\r\n?|\n/, INPUT_LIMITS.rules.max.lines + 1);
     new Budget('rules', 'The file').check('lines', lines.length);
     if (lines.at(-1) === '') lines.pop();
     return lines.map((line) => line.trim());
@@ -101,10 +122,11 @@ export class Inputs {
     return this.texts.get(id) ?? '';
   }
 
-  private inside(record: Parameters<typeof placesIn>[1], depth: number): Element[] {
+  private inside(record: CollectionRecord, depth: number): Element[] {
     return placesIn(this.view, record).map(({ identifier, dataset, collection }): Element => {
-      if (dataset) return { identifier, dataset };
-      if (collection && depth < NESTING_MAX) return { identifier, elements: this.inside(collection, depth + 1) };
+      const row = record.sheet?.rows[identifier];
+      if (dataset) return { identifier, row, dataset };
+      if (collection && depth < NESTING_MAX) return { identifier, row, elements: this.inside(collection, depth + 1) };
       throw impossible(`the element "${identifier}" is missing`);
     });
   }
@@ -124,8 +146,52 @@ export function checkIdentifiers(elements: readonly Element[]): void {
   const seen = new Set<string>();
   for (const one of elements) {
     if (one.identifier.trim() === '') throw impossible('an element would have no identifier');
+    if (one.identifier.length > IDENTIFIER_CHARS_MAX) {
+      throw impossible(
+        `the identifier "${one.identifier.slice(0, 40)}…" has more than ${IDENTIFIER_CHARS_MAX} characters`,
+      );
+    }
     if (seen.has(one.identifier)) throw impossible(`two elements would be called "${one.identifier}"`);
     seen.add(one.identifier);
     if ('elements' in one) checkIdentifiers(one.elements);
   }
+}
+
+/** A stable sort as in Python, which orders texts by code points where JavaScript compares UTF-16 units. */
+export function sortedBy<T>(items: readonly T[], keyOf: (item: T) => string | number | bigint): T[] {
+  const keyed = items.map((item) => {
+    const key = keyOf(item);
+    return { item, key: typeof key === 'string' ? key.replace(/[\ud800-\udbff]/g, '\uffff$&') : key };
+  });
+  return keyed.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)).map(({ item }) => item);
+}
+
+/** The tags in some cells, which Galaxy also splits at commas and semicolons. Errors: `operations/impossible`. */
+export function tagsIn(cells: readonly string[]): string[] {
+  const written = new Set(cells.flatMap((cell) => cell.match(/[^,;]+/g) ?? []));
+  if (written.size > TAGS_MAX) throw impossible(`a dataset would have more than ${TAGS_MAX} tags`);
+  const tags = new Set(Array.from(written, (tag) => tagText(tag).slice(0, TAG_CHARS_MAX)));
+  tags.delete('');
+  // Galaxy lists tags in the order of their displayed form.
+  return sortedBy([...tags], (tag) => tag.replace(/^name:/, '#'));
+}
+
+/** Renames elements, and also the references to them in the `element_identifier` columns of their sample sheet. */
+export function renamed(
+  inputs: Inputs,
+  path: string,
+  nameOf: (identifier: string, index: number) => string,
+): Element[] {
+  const elements = inputs.elements(path);
+  const columns = inputs.collection(path)?.sheet?.columns ?? [];
+  const names = new Map<SheetCell, string>(
+    elements.map(({ identifier }, index) => [identifier, nameOf(identifier, index)]),
+  );
+  return elements.map((one) => ({
+    ...one,
+    identifier: names.get(one.identifier) ?? '',
+    row: one.row?.map((value, at) =>
+      columns[at]?.type === 'element_identifier' ? (names.get(value) ?? value) : value,
+    ),
+  }));
 }

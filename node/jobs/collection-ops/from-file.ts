@@ -1,6 +1,5 @@
 /** Operations that a file tells what to do with which element. Pure. */
-import { tagText } from '../../data/datasets/tag-text.js';
-import { type Element, type Inputs, impossible, type Made } from './elements.js';
+import { type Element, type Inputs, impossible, type Made, renamed, tagsIn } from './elements.js';
 
 const IDENTIFIER = /^[\p{L}\p{N}_\- .,]+$/u;
 
@@ -27,9 +26,12 @@ export function relabel(inputs: Inputs): Made {
   }
   const labels = how === 'txt' ? byPlace(lines, elements) : byName(inputs, lines, elements, isStrict);
   for (const label of labels) {
-    if (!IDENTIFIER.test(label)) throw impossible(`"${label}" cannot be an identifier`);
+    if (!IDENTIFIER.test(label))
+      throw impossible(
+        `"${label}" cannot be an identifier, which has only letters, digits, spaces and the signs - _ . ,`,
+      );
   }
-  return { collections: { output: elements.map((one, index) => ({ ...one, identifier: labels[index] ?? '' })) } };
+  return { collections: { output: renamed(inputs, 'input', (_, index) => labels[index] ?? '') } };
 }
 
 function byPlace(lines: readonly string[], elements: readonly Element[]): string[] {
@@ -55,7 +57,7 @@ function byName(inputs: Inputs, lines: readonly string[], elements: readonly Ele
   return elements.map(({ identifier }) => {
     const label = labels.get(identifier) ?? (isStrict ? undefined : identifier);
     if (label === undefined) throw impossible(`the file does not name the element "${identifier}"`);
-    return label;
+    return label.trim();
   });
 }
 
@@ -65,23 +67,18 @@ export function tagFromFile(inputs: Inputs): Made {
   const tags = new Map(
     inputs.lines('tags').map((line) => {
       const [name = '', ...given] = line.split('\t');
-      return [name, given.flatMap((tag) => plainTag(tag))];
+      return [name, given];
     }),
   );
   const tagged = (one: Element): Element => {
     if ('elements' in one) return { ...one, elements: one.elements.map(tagged) };
-    const [own, given] = [one.dataset.tags ?? [], tags.get(one.identifier)];
-    if (given === undefined) return one;
+    const [own, given] = [one.dataset.tags ?? [], tagsIn(tags.get(one.identifier) ?? [])];
+    if (given.length === 0) return one;
     if (how === 'set') return { ...one, tags: given };
     return {
       ...one,
-      tags: how === 'remove' ? own.filter((tag) => !given.includes(tag)) : [...new Set([...own, ...given])],
+      tags: how === 'remove' ? own.filter((tag) => !given.includes(tag)) : tagsIn([...own, ...given]),
     };
   };
   return { collections: { output: inputs.elements('input').map(tagged) } };
-}
-
-function plainTag(written: string): string[] {
-  const tag = tagText(written);
-  return tag === '' ? [] : [tag.slice(0, 255)];
 }

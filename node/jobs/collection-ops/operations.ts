@@ -11,12 +11,14 @@ import type { Inputs, Made } from './elements.js';
 import { filterFromFile, relabel, tagFromFile } from './from-file.js';
 import {
   buildList,
+  convertSheet,
   crossFlat,
   crossNested,
   duplicate,
   extract,
   flatten,
   merge,
+  nest,
   splitPaired,
   unzip,
   zip,
@@ -28,8 +30,11 @@ export interface Operation {
   /**
    * What it needs to know of its datasets. `places`: where they stand, so that it is done while they are still made.
    * `ends`: how they ended. `ends-or-pause`: the same, and one that waits for a person is taken for failed.
+   * `success`: they must all have succeeded.
    */
-  needs: 'places' | 'ends' | 'ends-or-pause';
+  needs: 'places' | 'ends' | 'ends-or-pause' | 'success';
+  /** The output whose datasets are replaced by nulls, if these inputs call for one. */
+  nullOutput?(inputs: Inputs): string | undefined;
   /** Parameters whose files it reads: these must have succeeded. */
   files?: readonly string[];
   /** Which datasets of the collection it has to look into. */
@@ -48,7 +53,11 @@ const OPERATIONS: Record<OperationId, Operation> = {
   __CROSS_PRODUCT_FLAT__: { make: crossFlat, needs: 'places' },
   __CROSS_PRODUCT_NESTED__: { make: crossNested, needs: 'places' },
   __SPLIT_PAIRED_AND_UNPAIRED__: { make: splitPaired, needs: 'places' },
-  __HARMONIZELISTS__: { make: harmonize, needs: 'places' },
+  __HARMONIZELISTS__: {
+    make: harmonize,
+    needs: 'places',
+    nullOutput: (inputs) => (inputs.collection('input2') ? undefined : 'output2'),
+  },
   __SORTLIST__: { make: sort, needs: 'places', files: ['sort_type|sort_file'] },
   __FILTER_FAILED_DATASETS__: { make: filter(isOk), needs: 'ends' },
   __KEEP_SUCCESS_DATASETS__: { make: filter(isOk), needs: 'ends-or-pause' },
@@ -61,7 +70,9 @@ const OPERATIONS: Record<OperationId, Operation> = {
   __FILTER_FROM_FILE__: { make: filterFromFile, needs: 'places', files: ['how|filter_source'] },
   __RELABEL_FROM_FILE__: { make: relabel, needs: 'places', files: ['how|labels'] },
   __TAG_FROM_FILE__: { make: tagFromFile, needs: 'places', files: ['tags'] },
-  __APPLY_RULES__: { make: reorganize, needs: 'places' },
+  __APPLY_RULES__: { make: reorganize, needs: 'success' },
+  __NEST__: { make: nest, needs: 'places' },
+  __CONVERT_SAMPLE_SHEET__: { make: convertSheet, needs: 'places' },
 };
 
 export function operationOf(tool: string): Operation | undefined {

@@ -20,7 +20,7 @@ import { checkMade, operationDrafts } from './drafts.js';
 import { type Asking, Inputs, impossible, type Made } from './elements.js';
 import { filesRead, type Operation, operationOf } from './operations.js';
 import { operationReadiness } from './readiness.js';
-import { skippedResult, withOutputChanges } from './step-effects.js';
+import { skippedResult, withNulls, withOutputChanges } from './step-effects.js';
 
 export interface OperatorDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
@@ -81,12 +81,15 @@ export class Operator {
   }
 
   /** The operation with the effects of its workflow step. Files are read here, because the log's write cannot wait. */
-  private async stepEffects(job: JobRecord, { make }: Operation, before: Inputs): Promise<Operation['make']> {
+  private async stepEffects(job: JobRecord, operation: Operation, before: Inputs): Promise<Operation['make']> {
     const { blobs, links, datatypes } = this.deps;
     if (job.skipped) {
       const content = nullContent(await storeNull(blobs));
-      return (inputs) => skippedResult(() => make(inputs), content);
+      return (inputs) => skippedResult(() => operation.make(inputs), content);
     }
+    const nullOutput = operation.nullOutput?.(before);
+    const nothing = nullOutput && nullContent(await storeNull(blobs));
+    const make = nothing ? (inputs: Inputs) => withNulls(operation.make(inputs), nothing, nullOutput) : operation.make;
     if (job.outputChanges === undefined) return make;
     const wanted = new Map<string, [DatasetRecord, string]>();
     withOutputChanges(

@@ -61,6 +61,10 @@ export function operationReadiness(
     if (files.has(dataset.id) && state !== 'ok' && state !== 'empty') {
       return { is: 'failed', reason: `Dataset ${hidOf(dataset)} (${dataset.name}), which is to be read, failed.` };
     }
+    if (operation.needs === 'success' && (state === undefined || state === 'error')) {
+      const reason = `Dataset ${hidOf(dataset)} (${dataset.name}) failed. Remove it with "Filter failed datasets" first.`;
+      return { is: 'failed', reason };
+    }
   }
   const read = filesRead(operation, view, job.inputs, datasets);
   for (const { dataset, file } of read) {

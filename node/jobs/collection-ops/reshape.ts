@@ -1,5 +1,6 @@
 /** Operations that put the elements of collections together in another way. Pure. */
-import { type Element, type Inputs, impossible, type Made } from './elements.js';
+import { asList } from '../../toolbox/parameters/collection-type.js';
+import { type Element, type Inputs, impossible, type Made, renamed } from './elements.js';
 
 /** What one duplication may make. */
 const COPIES_MAX = 10_000;
@@ -32,10 +33,26 @@ export function flatten(inputs: Inputs): Made {
   return { collections: { output: flat(inputs.elements('input'), '') } };
 }
 
+export function nest(inputs: Inputs): Made {
+  const output = inputs.elements('input').map((one) => ({ identifier: one.identifier, elements: [one] }));
+  return { collections: { output } };
+}
+
+/** Only the type changes, which output-type.ts decides. */
+export function convertSheet(inputs: Inputs): Made {
+  return { collections: { output: inputs.elements('input') } };
+}
+
 export function merge(inputs: Inputs): Made {
   const rule = inputs.text('advanced', 'conflict', 'duplicate_options') || 'keep_first';
-  const pattern = inputs.text('advanced', 'conflict', 'suffix_pattern') || '_#';
-  const lists = Array.from({ length: inputs.count('inputs') }, (_, index) => inputs.elements(`inputs_${index}|input`));
+  const pattern = inputs.text('advanced', 'conflict', 'suffix_pattern');
+  const paths = Array.from({ length: inputs.count('inputs') }, (_, index) => `inputs_${index}|input`);
+  const lists = paths.map((path) => inputs.elements(path));
+  const types = paths.map((path) => asList(inputs.collection(path)?.collectionType ?? ''));
+  const fits = (type: string) =>
+    type === types[0] || `${type}_or_unpaired` === types[0] || (type === 'paired' && types[0] === 'list');
+  const other = types.find((type, index) => !fits(type) && lists[index]?.length);
+  if (other !== undefined) throw impossible(`a ${other} cannot be merged into a ${types[0]}`);
   /** In which of the lists each name stands first, and in how many. */
   const names = new Map<string, { first: number; count: number }>();
   for (const [index, list] of lists.entries()) {
@@ -46,16 +63,16 @@ export function merge(inputs: Inputs): Made {
     }
   }
   const merged = new Map<string, Element>();
-  for (const [index, list] of lists.entries()) {
-    for (const element of list) {
-      const { first, count } = names.get(element.identifier) ?? { first: index, count: 1 };
+  for (const [index, path] of paths.entries()) {
+    const suffixed = (identifier: string) => {
+      const { first, count } = names.get(identifier) ?? { first: index, count: 1 };
       const hasSuffix =
         rule === 'suffix_every' ||
         (count > 1 && (rule === 'suffix_conflict' || (rule === 'suffix_conflict_rest' && first !== index)));
-      const suffix = hasSuffix ? pattern.replaceAll('#', String(index + 1)) : '';
-      const identifier = `${element.identifier}${suffix}`;
-      if (rule === 'keep_first' && merged.has(identifier)) continue;
-      merged.set(identifier, { ...element, identifier });
+      return hasSuffix ? identifier + pattern.replaceAll('#', String(index + 1)) : identifier;
+    };
+    for (const element of renamed(inputs, path, suffixed)) {
+      if (rule !== 'keep_first' || !merged.has(element.identifier)) merged.set(element.identifier, element);
     }
   }
   return { collections: { output: [...merged.values()] } };
@@ -78,7 +95,10 @@ export function buildList(inputs: Inputs): Made {
 export function extract(inputs: Inputs): Made {
   const elements = inputs.elements('input');
   const found = chosen(inputs, elements);
-  if (found === undefined) throw impossible('the collection has no such element');
+  if (found === undefined) {
+    const wanted = inputs.text('which', 'identifier') || inputs.text('which', 'index');
+    throw impossible(elements.length === 0 ? 'the collection is empty' : `the collection has no element "${wanted}"`);
+  }
   if (!('dataset' in found)) throw impossible(`the element "${found.identifier}" is a collection`);
   return { datasets: { output: { dataset: found.dataset, name: found.identifier } } };
 }
@@ -99,9 +119,10 @@ function chosen(inputs: Inputs, elements: readonly Element[]): Element | undefin
 export function duplicate(inputs: Inputs): Made {
   const dataset = inputs.needed('input');
   const count = Number(inputs.text('number'));
-  if (!(count >= 1 && count <= COPIES_MAX)) throw impossible(`a collection has from 1 to ${COPIES_MAX} copies`);
-  const name = inputs.text('element_identifier');
-  const output = Array.from({ length: count }, (_, index) => ({ identifier: `${name} ${index + 1}`.trim(), dataset }));
+  if (!(count >= 0 && count <= COPIES_MAX)) throw impossible(`a collection has from 0 to ${COPIES_MAX} copies`);
+  // Galaxy writes a missing name as Python does.
+  const name = String(inputs.value('element_identifier') ?? 'None');
+  const output = Array.from({ length: count }, (_, index) => ({ identifier: `${name} ${index + 1}`, dataset }));
   return { collections: { output } };
 }
 

@@ -5,18 +5,26 @@
 
 import { z } from 'zod';
 import { Budget } from '../../../protocol/runtime/input/limits.js';
+import type { SheetCell } from '../../data/collections/sample-sheet-columns.js';
 import { BoundedPattern, Effort, type Found, PatternExhausted, PatternRefused } from '../../toolbox/cheetah/pattern.js';
 import { Input } from '../../toolbox/cheetah/regex-machine.js';
 import { checkPatterns } from '../../toolbox/parameters/pattern-limit.js';
-import { impossible } from './elements.js';
+import { pythonFloat } from '../../toolbox/parameters/python-number.js';
+import { impossible, sortedBy } from './elements.js';
 
 const column = z.number().int().nonnegative().max(1000);
 const columns = z.array(column).max(100);
 const text = z.string().max(10_000);
 const whole = z.number().int();
+/** The client leaves this option out when a rule is edited. */
+const invert = z.boolean().default(false);
+/** The client sends the numbers of some fields as text. */
+const typed = (number: z.ZodNumber) =>
+  z.preprocess((value) => (typeof value === 'string' ? pythonFloat(value) : value), number);
 
 const rule = z.discriminatedUnion('type', [
   z.object({ type: z.literal('add_column_metadata'), value: text }),
+  z.object({ type: z.literal('add_column_from_sample_sheet_index'), value: typed(column) }),
   z.object({ type: z.literal('add_column_group_tag_value'), value: text, default_value: text.nullish() }),
   z.object({ type: z.literal('add_column_concatenate'), target_column_0: column, target_column_1: column }),
   z.object({ type: z.literal('add_column_basename'), target_column: column }),
@@ -25,7 +33,8 @@ const rule = z.discriminatedUnion('type', [
     target_column: column,
     expression: text,
     replacement: text.nullish(),
-    group_count: z.number().int().min(0).max(100).nullish(),
+    group_count: typed(whole.min(0).max(100)).nullish(),
+    allow_unmatched: z.boolean().nullish(),
   }),
   z.object({ type: z.literal('add_column_rownum'), start: whole }),
   z.object({ type: z.literal('add_column_value'), value: z.union([text, z.number()]) }),
@@ -36,19 +45,19 @@ const rule = z.discriminatedUnion('type', [
     substr_type: z.enum(['keep_prefix', 'drop_prefix', 'keep_suffix', 'drop_suffix']),
   }),
   z.object({ type: z.literal('remove_columns'), target_columns: columns }),
-  z.object({ type: z.literal('add_filter_regex'), target_column: column, invert: z.boolean(), expression: text }),
+  z.object({ type: z.literal('add_filter_regex'), target_column: column, invert, expression: text }),
   z.object({
     type: z.literal('add_filter_count'),
     count: z.number().int().nonnegative(),
-    invert: z.boolean(),
+    invert,
     which: z.enum(['first', 'last']),
   }),
-  z.object({ type: z.literal('add_filter_empty'), target_column: column, invert: z.boolean() }),
-  z.object({ type: z.literal('add_filter_matches'), target_column: column, invert: z.boolean(), value: text }),
+  z.object({ type: z.literal('add_filter_empty'), target_column: column, invert }),
+  z.object({ type: z.literal('add_filter_matches'), target_column: column, invert, value: text }),
   z.object({
     type: z.literal('add_filter_compare'),
     target_column: column,
-    value: z.number(),
+    value: typed(z.number()),
     compare_type: z.enum(['less_than', 'less_than_equal', 'greater_than', 'greater_than_equal']),
   }),
   z.object({ type: z.literal('sort'), target_column: column, numeric: z.boolean() }),
@@ -56,8 +65,10 @@ const rule = z.discriminatedUnion('type', [
   z.object({ type: z.literal('split_columns'), target_columns_0: columns, target_columns_1: columns }),
 ]);
 
+export const RULES_MAX = 1000;
+
 export const ruleSet = z.object({
-  rules: z.array(rule).max(1000),
+  rules: z.array(rule).max(RULES_MAX),
   mapping: z
     .array(z.object({ type: z.string().max(100), columns }))
     .max(100)
@@ -76,7 +87,14 @@ export interface Row<T> {
 export interface Source {
   identifiers: readonly string[];
   tags: readonly string[];
+  /** The position at each level of the collection, from 0. */
+  indices?: readonly number[];
+  /** The row in the sample sheet. */
+  columns?: readonly SheetCell[] | undefined;
 }
+
+/** `applyRules` adds the number and type of the rule to the message. */
+class RuleFailure extends Error {}
 
 /** The reads of 10,000 paired samples. A rule may double the rows. */
 const ROWS_MAX = 20_000;
@@ -104,7 +122,8 @@ export function applyRules<T extends Source>({ rules }: Pick<RuleSet, 'rules'>, 
     try {
       rows = applyOne(one, rows, effort, budget);
     } catch (error) {
-      if (!(error instanceof PatternRefused || error instanceof PatternExhausted)) throw error;
+      if (!(error instanceof RuleFailure || error instanceof PatternRefused || error instanceof PatternExhausted))
+        throw error;
       throw impossible(`rule ${index + 1} (${one.type}): ${error.message}`);
     }
     if (rows.length > ROWS_MAX) throw impossible(`rule ${index + 1} makes more than ${ROWS_MAX} rows`);
@@ -144,6 +163,8 @@ function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort, 
   switch (rule.type) {
     case 'add_column_metadata':
       return adding(({ source }) => metadataCell(rule.value, source));
+    case 'add_column_from_sample_sheet_index':
+      return adding(({ source }) => sheetCell(rule.value, source));
     case 'add_column_group_tag_value': {
       const prefix = `group:${rule.value}:`;
       return adding(({ source }) => {
@@ -180,7 +201,7 @@ function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort, 
     case 'add_filter_compare':
       return keeping((row) => compares(numberOf(cellOf(row, rule.target_column)), rule.compare_type, rule.value));
     case 'sort':
-      return sorted(rows, rule.target_column, rule.numeric);
+      return sortedBy(rows, (row) => (rule.numeric ? numberOf : String)(cellOf(row, rule.target_column)));
     case 'swap_columns': {
       const { target_column_0: a, target_column_1: b } = rule;
       return rows.map((row) => {
@@ -205,15 +226,23 @@ function applyOne<T extends Source>(rule: Rule, rows: Row<T>[], effort: Effort, 
 
 function cellOf({ cells }: Row<unknown>, at: number): string {
   const cell = cells[at];
-  if (cell === undefined) throw impossible(`a rule speaks of column ${at + 1}, and there are ${cells.length}`);
+  if (cell === undefined) throw new RuleFailure(`it uses column ${at + 1}, but the table has only ${cells.length}`);
   return cell;
 }
 
-function metadataCell(value: string, { identifiers, tags }: Source): string {
+function metadataCell(value: string, { identifiers, indices, tags }: Source): string {
   if (value === 'tags') return [...tags].sort().join(',');
-  const found = identifiers[Number(/^identifier(\d+)$/.exec(value)?.[1])];
-  if (found === undefined) throw impossible(`the collection has no "${value}"`);
-  return found;
+  const [, kind, level] = /^(identifier|index)(\d+)$/.exec(value) ?? [];
+  const found = (kind === 'index' ? indices : identifiers)?.[Number(level)];
+  if (found === undefined) throw new RuleFailure(`the collection has no "${value}"`);
+  return String(found);
+}
+
+function sheetCell(at: number, { columns }: Source): string {
+  if (columns === undefined) throw new RuleFailure('the collection is not a sample sheet');
+  if (at >= columns.length)
+    throw new RuleFailure(`it uses column ${at + 1}, but the sample sheet has only ${columns.length}`);
+  return String(columns[at] ?? '');
 }
 
 function byPattern<T>(
@@ -224,45 +253,45 @@ function byPattern<T>(
 ): Row<T>[] {
   const { expression, replacement, group_count: groups, target_column: target } = rule;
   const pattern = new BoundedPattern(expression);
+  const template = typeof replacement === 'string' ? pattern.replacement(replacement) : undefined;
+  const isByGroups = template === undefined && groups;
+  if (isByGroups && groups !== pattern.groupCount) {
+    throw new RuleFailure(`it asks for ${groups} groups, but the expression ${expression} has ${pattern.groupCount}`);
+  }
+  // Each new column has a template of texts and group numbers.
+  const templates = isByGroups ? Array.from({ length: groups }, (_, at) => [at + 1]) : [template ?? [0]];
   budget.spend('operations', rows.length * (replacement?.split('\\').length ?? groups ?? 0));
   return rows.map((row) => {
     const cell = cellOf(row, target);
     const found = pattern.search(new Input(cell), effort);
-    if (found === undefined) throw impossible(`the expression ${expression} finds nothing in "${cell}"`);
-    if (typeof replacement === 'string') return withCells(row, [expanded(replacement, found, budget)], budget);
-    const added = groups ? Array.from({ length: groups }, (_, at) => found.group(String(at + 1))) : [found.text];
+    if (found === undefined && !rule.allow_unmatched) {
+      throw new RuleFailure(`the expression ${expression} finds nothing in "${cell}"`);
+    }
+    const added = templates.map((parts) => (found ? expanded(parts, found, budget) : ''));
     return withCells(row, added, budget);
   });
 }
 
-/** As Python's `expand`: `\1`, `\g<name>`. */
-function expanded(replacement: string, found: Found, budget: Budget): string {
-  let length = 0;
-  return replacement.replace(/\\(?:g<(\w+)>|(\d{1,2}))/g, (_, name?: string, number?: string) => {
-    const group = found.group(name ?? number ?? '0');
-    length += group.length;
-    budget.check('cellLength', length);
-    return group;
-  });
+function expanded(parts: readonly (string | number)[], found: Found, budget: Budget): string {
+  let cell = '';
+  for (const one of parts) {
+    cell += typeof one === 'string' ? one : found.group(String(one));
+    budget.check('cellLength', cell.length);
+  }
+  return cell;
 }
 
 function part(cell: string, length: number, how: (Rule & { type: 'add_column_substr' })['substr_type']): string {
-  const fromEnd = Math.max(0, cell.length - length);
-  switch (how) {
-    case 'keep_prefix':
-      return cell.slice(0, length);
-    case 'drop_prefix':
-      return cell.slice(length);
-    case 'keep_suffix':
-      return cell.slice(fromEnd);
-    case 'drop_suffix':
-      return cell.slice(0, fromEnd);
-  }
+  // Python counts code points.
+  const characters = /[\ud800-\udbff]/.test(cell) ? [...cell] : cell;
+  const cut = how.endsWith('prefix') ? length : Math.max(0, characters.length - length);
+  const kept = how === 'keep_prefix' || how === 'drop_suffix' ? characters.slice(0, cut) : characters.slice(cut);
+  return typeof kept === 'string' ? kept : kept.join('');
 }
 
 function numberOf(cell: string): number {
-  const number = cell.trim() === '' ? Number.NaN : Number(cell);
-  if (Number.isNaN(number)) throw impossible(`"${cell}" is not a number`);
+  const number = pythonFloat(cell);
+  if (Number.isNaN(number)) throw new RuleFailure(`"${cell}" is not a number`);
   return number;
 }
 
@@ -277,12 +306,4 @@ function compares(cell: number, how: (Rule & { type: 'add_filter_compare' })['co
     case 'greater_than_equal':
       return cell >= value;
   }
-}
-
-function sorted<T>(rows: Row<T>[], target: number, isNumeric: boolean): Row<T>[] {
-  const keyed = rows.map((row) => {
-    const cell = cellOf(row, target);
-    return { row, key: isNumeric ? numberOf(cell) : cell };
-  });
-  return keyed.sort((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0)).map(({ row }) => row);
 }

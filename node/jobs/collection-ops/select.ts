@@ -1,16 +1,23 @@
 /** Operations that leave elements out, or order them. Pure. */
 import type { DatasetRecord } from '../../../protocol/account/records.js';
-import { type Element, type Inputs, impossible, leaves, type Made } from './elements.js';
+import { type Element, type Inputs, impossible, leaves, type Made, sortedBy } from './elements.js';
 
 type Keeps = (dataset: DatasetRecord, inputs: Inputs) => boolean;
 
-/** A pair stays when both of its files do. */
-export function filter(keeps: Keeps): (inputs: Inputs) => Made {
-  return (inputs) => ({
-    collections: {
-      output: inputs.elements('input').filter((one) => leaves([one]).every((dataset) => keeps(dataset, inputs))),
-    },
-  });
+/** A pair stays when both of its files do. With a `replacement`, no element is removed. */
+export function filter(keeps: Keeps, { replacesInPairs = false } = {}): (inputs: Inputs) => Made {
+  return (inputs) => {
+    const elements = inputs.elements('input');
+    const replacement = inputs.dataset('replacement');
+    const isKept = (one: Element) => leaves([one]).every((dataset) => keeps(dataset, inputs));
+    if (replacement === undefined) return { collections: { output: elements.filter(isKept) } };
+    const replaced = (one: Element): Element => {
+      if ('dataset' in one) return isKept(one) ? one : { ...one, dataset: replacement, tags: one.dataset.tags ?? [] };
+      if (!replacesInPairs) throw impossible('a replacement works only in a plain list, and this is a list of pairs');
+      return { ...one, elements: one.elements.map(replaced) };
+    };
+    return { collections: { output: elements.map(replaced) } };
+  };
 }
 
 export const isOk: Keeps = (dataset, inputs) => {
@@ -39,29 +46,16 @@ export function isNull(dataset: DatasetRecord, inputs: Inputs): boolean {
 
 export const NULL_BYTES_MAX = 16;
 
+/** Galaxy refuses a replacement within pairs here too, but 0.2.0 accepted it. */
 export function filterNull(inputs: Inputs): Made {
-  const replacement = inputs.dataset('replacement');
-  if (replacement === undefined) return filter((dataset) => !isNull(dataset, inputs))(inputs);
-  const replaced = (one: Element): Element =>
-    'elements' in one
-      ? { ...one, elements: one.elements.map(replaced) }
-      : isNull(one.dataset, inputs)
-        ? { identifier: one.identifier, dataset: replacement }
-        : one;
-  return { collections: { output: inputs.elements('input').map(replaced) } };
+  return filter((dataset) => !isNull(dataset, inputs), { replacesInPairs: true })(inputs);
 }
 
 export function sort(inputs: Inputs): Made {
   const elements = inputs.elements('input');
   const how = inputs.text('sort_type', 'sort_type');
   if (how === 'file') return { collections: { output: inOrderOf(inputs.lines('sort_type|sort_file'), elements) } };
-  const sorted =
-    how === 'numeric'
-      ? elements
-          .map((one) => ({ one, number: numberIn(one.identifier) }))
-          .sort((a, b) => (a.number < b.number ? -1 : a.number > b.number ? 1 : 0))
-          .map(({ one }) => one)
-      : [...elements].sort((a, b) => (a.identifier < b.identifier ? -1 : a.identifier > b.identifier ? 1 : 0));
+  const sorted = sortedBy(elements, ({ identifier }) => (how === 'numeric' ? numberIn(identifier) : identifier));
   return { collections: { output: sorted } };
 }
 
@@ -85,7 +79,8 @@ function inOrderOf(names: readonly string[], elements: readonly Element[]): Elem
 
 /** What both have, in the order of the first. */
 export function harmonize(inputs: Inputs): Made {
-  const [first, second] = [inputs.elements('input1'), inputs.elements('input2')];
+  const first = inputs.elements('input1');
+  const second = inputs.collection('input2') ? inputs.elements('input2') : first;
   const others = new Map(second.map((one) => [one.identifier, one]));
   const common = first.filter(({ identifier }) => others.has(identifier));
   return {

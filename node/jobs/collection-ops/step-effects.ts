@@ -37,17 +37,20 @@ export function withOutputChanges(
 /** The structure that the operation gives, filled with nulls. It is empty if the inputs, often nulls too, allow none. */
 export function skippedResult(make: () => Made, content: Content): Made {
   try {
-    return withDatasets(make(), (dataset) => ({
-      ...dataset,
-      extension: VALUE_TYPE,
-      content,
-      metadata: {},
-      moreFiles: [],
-    }));
+    return withNulls(make(), content);
   } catch (error) {
     if (!isDomainError(error, 'operations/impossible')) throw error;
     return {};
   }
+}
+
+/** Replaces the datasets of the output `only`, or of all outputs, by nulls. */
+export function withNulls(made: Made, content: Content, only?: string): Made {
+  return withDatasets(made, (dataset, output) =>
+    only === undefined || output === only
+      ? { ...dataset, extension: VALUE_TYPE, content, metadata: {}, moreFiles: [] }
+      : dataset,
+  );
 }
 
 function withDatasets(made: Made, change: (dataset: DatasetRecord, output: string) => DatasetRecord): Made {

@@ -1,6 +1,5 @@
 /** From what was asked for to log entries: the job and a dataset for each of its outputs. Pure, ids are handed in. */
 
-import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
@@ -123,7 +122,7 @@ function tagged(...lists: (readonly string[] | undefined)[]): { tags?: string[] 
 type Place = { id: string; history: string; hid: number; createdAt: number; job?: string };
 
 function collectionDrafts(
-  collection: SubmittedCollection & { isImplicit?: boolean; sheet?: SampleSheet },
+  collection: SubmittedCollection & { isImplicit?: boolean },
   place: Place,
   members: readonly Member[],
   parent: string | undefined,
@@ -170,7 +169,7 @@ export function planImplicit(
   const [first] = jobs;
   const history = submissions[0]?.history ?? '';
   const tags = nameTags(submissions.map((submission) => submission.tags));
-  for (const [index, { output, label, collectionType, hidden, identifiers, tags: own }] of implicit.entries()) {
+  for (const [index, { output, label, collectionType, hidden, identifiers, sheet, tags: own }] of implicit.entries()) {
     const id = first?.output(`implicit/${output}`) ?? '';
     ids[output] = id;
     const place = { id, history, hid: hid + index, createdAt: now };
@@ -188,7 +187,7 @@ export function planImplicit(
       ...empty.filter(({ before }) => before === number).map(emptyList),
       ...made,
     ]);
-    const collection = { name: output, label, collectionType, hidden, discovered: false, isImplicit: true };
+    const collection = { name: output, label, collectionType, hidden, sheet, discovered: false, isImplicit: true };
     drafts.push(...collectionDrafts({ ...collection, ...tagged(tags, own) }, place, members, undefined));
   }
   return { drafts, hids: implicit.length, around, ids };

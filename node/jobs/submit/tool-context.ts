@@ -98,7 +98,7 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
       name,
       hid: hidOf(record),
       collectionType,
-      ...(isSheetType(record.collectionType) ? { sheetType: record.collectionType } : {}),
+      ...(isSheetType(record.collectionType) ? { sheetType: record.collectionType, sheet: record.sheet } : {}),
       get elements() {
         return leaves();
       },

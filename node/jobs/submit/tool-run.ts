@@ -1,8 +1,10 @@
 /** From a request to run a tool to the jobs to submit: parameters resolved, outputs decided, nothing written. */
+import type { SampleSheet } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
+import { asList, asSheet } from '../../toolbox/parameters/collection-type.js';
 import type { ExpandedJob, MapOver, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
-import { readRules, typeFromRules } from '../collection-ops/apply-rules.js';
+import { operationOutputType } from '../collection-ops/output-type.js';
 import type { ImplicitCollection, Submission } from '../job.js';
 import { nameTags } from './name-tags.js';
 
@@ -58,17 +60,19 @@ function* planning(
   const submissions: Submission[] = [];
   for (const job of jobs) {
     if (submissions.length % JOBS_A_TURN === JOBS_A_TURN - 1) yield;
-    const tags = nameTags([...outer, ...tagsOf(job, context)]);
+    const tags = nameTags([...outer, ...tagsOf(tool, job, context)]);
     submissions.push({ ...submissionOf(toolbox, tool, job, context), ...(tags.length > 0 ? { tags } : {}) });
   }
   const implicit = mapOver ? implicitOf(toolbox, tool, jobs, submissions, mapOver, context) : [];
   return { submissions, implicit };
 }
 
-function tagsOf({ inputs }: ExpandedJob, context: ToolContext): (readonly string[] | undefined)[] {
+/** An operation passes on only the tags of collections, because its copies of datasets keep their own. */
+function tagsOf(tool: Tool, { inputs }: ExpandedJob, context: ToolContext): (readonly string[] | undefined)[] {
   return Object.values(inputs)
     .flat()
     .flatMap(({ kind, id }) => {
+      if (tool.action === 'operation') return kind === 'collection' ? [context.collection(id)?.tags] : [];
       if (kind === 'dataset') return [context.dataset(id)?.record.tags];
       const collection = context.collection(id);
       return [collection?.tags, ...(collection?.elements ?? []).map(({ dataset }) => dataset.record.tags)];
@@ -101,16 +105,13 @@ function submissionOf(toolbox: Planner, tool: Tool, job: ExpandedJob, context: T
           collections: collections.map(({ name, label, collectionType, hidden, discover }) => ({
             name,
             label,
-            collectionType: tool.id === '__APPLY_RULES__' ? typeByRules(job.state) : collectionType,
+            collectionType,
+            ...(isOperation && operationOutputType(tool, name, job, context)),
             hidden,
             discovered: isOperation || discover.length > 0,
           })),
         }),
   };
-}
-
-function typeByRules({ rules = null }: JsonObject): string {
-  return typeFromRules(readRules(rules));
 }
 
 /** A job may leave out an output that others have: the collection is of those that have it. */
@@ -126,7 +127,7 @@ function implicitOf(
   for (const [index, { outputs, collections = [] }] of submissions.entries()) {
     const items = [
       ...outputs.filter(({ element }) => element === undefined).map((output) => ({ ...output, inner: '' })),
-      ...collections.map((one) => ({ ...one, inner: `:${one.collectionType}` })),
+      ...collections.map((one) => ({ ...one, inner: `:${asList(one.collectionType)}` })),
     ];
     const job = jobs[index];
     let labels: ReadonlyMap<string, string> | undefined;
@@ -144,7 +145,16 @@ function implicitOf(
       one.identifiers[index] = identifiers[index];
     }
   }
-  return [...found.values()];
+  const sheets = mapOver.over.flatMap(({ id }) => context.collection(id)?.sheet ?? []);
+  return [...found.values()].map((one) => withRows(one, sheets));
+}
+
+/** The outputs of a run over a sample sheet are a sample sheet with the same rows, if they have its identifiers. */
+function withRows(made: ImplicitCollection, sheets: readonly SampleSheet[]): ImplicitCollection {
+  const collectionType = asSheet(made.collectionType);
+  const names = made.identifiers.flatMap((path) => path?.[0] ?? []);
+  const sheet = sheets.find(({ rows }) => names.every((name) => Object.hasOwn(rows, name)));
+  return collectionType && sheet ? { ...made, collectionType, sheet } : made;
 }
 
 /** Elements are called as those of the first collection, or of the one that the output names (`default_identifier_source`). */

@@ -239,9 +239,14 @@ function substituted(
 
 const REFERENCE = /\\(?:g<([^>]*)>|(0[0-7]{0,2}|[0-3][0-7]{2})|(\d{1,2})|([\s\S]?))/g;
 
-/** A replacement with `\1`, `\g<name>` and escapes, read once. */
 function expander(template: string, program: Program): (match: MatchValue) => string {
   if (!template.includes('\\')) return () => template;
+  const parts = replacementParts(template, program);
+  return (match) => parts.map((part) => (typeof part === 'string' ? part : (match.part(part) ?? ''))).join('');
+}
+
+/** Parses a replacement with `\1`, `\g<name>` and escapes into literal texts and group numbers. */
+export function replacementParts(template: string, program: Program): (string | number)[] {
   const parts: (string | number)[] = [];
   let from = 0;
   for (const found of template.matchAll(REFERENCE)) {
@@ -253,7 +258,7 @@ function expander(template: string, program: Program): (match: MatchValue) => st
     else parts.push(escapeOf(char ?? ''));
   }
   parts.push(template.slice(from));
-  return (match) => parts.map((part) => (typeof part === 'string' ? part : (match.part(part) ?? ''))).join('');
+  return parts;
 }
 
 function groupIndex(name: string, program: Program): number {

@@ -3,7 +3,9 @@
  * filter, `<discover_datasets>`, `<stdio>`. It runs on the interpreter's own machine within a number of steps, because
  * JavaScript's engine holds its thread for as long as an evil pattern likes.
  */
+
 import { Fault } from './errors.js';
+import { replacementParts } from './module-re.js';
 import { Input, runRegex } from './regex-machine.js';
 import { type Program, programOf } from './regex-program.js';
 import { FLAGS } from './regex-syntax.js';
@@ -65,6 +67,20 @@ export class BoundedPattern {
   ) {
     try {
       this.program = programOf(source, ignoreCase ? FLAGS.I : 0);
+    } catch (error) {
+      if (error instanceof Fault) throw new PatternRefused(error.reason);
+      throw error;
+    }
+  }
+
+  get groupCount(): number {
+    return this.program.groups;
+  }
+
+  /** A template for `Match.expand`, as literal texts and group numbers. Throws PatternRefused. */
+  replacement(template: string): (string | number)[] {
+    try {
+      return replacementParts(template, this.program);
     } catch (error) {
       if (error instanceof Fault) throw new PatternRefused(error.reason);
       throw error;

@@ -8,3 +8,8 @@ export function isSheetType(type: string): boolean {
 export function asList(type: string): string {
   return isSheetType(type) ? type.replace('sample_sheet', 'list') : type;
 }
+
+/** The sample sheet type with the structure of a list type. Undefined if there is none: a sheet cannot hold lists. */
+export function asSheet(type: string): string | undefined {
+  return /^list(?::paired(?:_or_unpaired)?)?$/.test(type) ? type.replace('list', 'sample_sheet') : undefined;
+}

@@ -2,8 +2,9 @@
  * Several datasets as templates see them: those of a `multiple` parameter, and a collection, nested as it is. Elements
  * are found by number, by identifier as it is written, and by identifier as `keys()` gives it, which is sanitized.
  */
+import type { SampleSheet } from '../../../protocol/account/entries.js';
 import { str } from '../cheetah/template.js';
-import { Callable, TemplateObject, type Value } from '../cheetah/values.js';
+import { Callable, Float, TemplateObject, type Value } from '../cheetah/values.js';
 import { nameSanitize, type Sanitize } from '../parameters/sanitizer.js';
 import { cleanText, type DatasetValue, type NoDataset } from './template-values.js';
 
@@ -62,6 +63,7 @@ export interface CollectionFacts {
   name: string;
   hid: number;
   type: string;
+  sheet?: SampleSheet | undefined;
   /** What it is called in the collection that it is part of, or that was mapped over. */
   identifier: string | undefined;
 }
@@ -107,6 +109,16 @@ export class CollectionValue extends TemplateObject {
         return this;
       case 'keys':
         return new Callable('keys', () => elements.map(({ identifier }) => this.clean(identifier)));
+      case 'sample_sheet_row':
+        return new Callable('sample_sheet_row', ({ positional: [key] }) => {
+          const found = facts.sheet && this.element(str(key ?? ''));
+          return found
+            ? this.row(found.identifier).map((one) => (typeof one === 'string' ? this.clean(one) : one))
+            : null;
+        });
+      // Each identifier with its row, as the user wrote them. They are safe in a config file, but not in a command.
+      case 'unsanitized_sample_sheet':
+        return facts.sheet ? elements.map(({ identifier }) => [identifier, ...this.row(identifier)]) : null;
       case 'all_paths':
         return this.paths();
       case 'get_datasets_for_group':
@@ -121,9 +133,18 @@ export class CollectionValue extends TemplateObject {
     }
   }
 
+  private row(identifier: string): Value[] {
+    const values = this.facts.sheet?.rows[identifier] ?? [];
+    return values.map((one) => (typeof one === 'number' && !Number.isInteger(one) ? new Float(one) : one));
+  }
+
   private named(key: string): Value | undefined {
+    return this.element(key)?.value;
+  }
+
+  private element(key: string): CollectionElement | undefined {
     const exact = this.elements.find(({ identifier }) => identifier === key);
-    return (exact ?? this.elements.find(({ identifier }) => this.clean(identifier) === key))?.value;
+    return exact ?? this.elements.find(({ identifier }) => this.clean(identifier) === key);
   }
 
   private first(): DatasetValue | undefined {

@@ -218,8 +218,8 @@ class Builder {
     const [reference] = 'references' in read ? read.references : [];
     const collection = reference && collectionOf(reference, this.deps.context);
     if (!collection) return this.options.purpose === 'filter' ? null : new NoCollection();
-    const { name, hid, collectionType: type } = collection;
-    const facts = { name, hid, type, identifier: reference?.elementIdentifier };
+    const { name, hid, collectionType: type, sheet } = collection;
+    const facts = { name, hid, type, sheet, identifier: reference?.elementIdentifier };
     return new CollectionValue(facts, this.elements(collection.tree ?? collection.elements, hid), this.clean);
   }
 

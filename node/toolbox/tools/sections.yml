@@ -26,6 +26,9 @@
       __CROSS_PRODUCT_FLAT__,
       __CROSS_PRODUCT_NESTED__,
       __SPLIT_PAIRED_AND_UNPAIRED__,
+      __NEST__,
+      __CONVERT_SAMPLE_SHEET__,
+      __SAMPLE_SHEET_TO_TABULAR__,
     ]
 - id: expression_tools
   name: Expression Tools

@@ -58,6 +58,7 @@ export function nextOf(invocation: Invocation, step: number, takesValue: (path: 
     if (known.is === 'failed') return known;
     if (known.jobs.length > 0) return { is: 'waiting', jobs: known.jobs };
   }
+  const needsSuccess = operationOf(found.tool?.id ?? '')?.needs === 'success';
   const connected: Connected = new Map();
   const jobs: string[] = [];
   let isOpen = false;
@@ -78,7 +79,7 @@ export function nextOf(invocation: Invocation, step: number, takesValue: (path: 
         continue;
       }
       values.push(given.value);
-      const known = inputOf(invocation, given.value, { step, source, isRead: takesValue(path) });
+      const known = inputOf(invocation, given.value, { step, source, isRead: needsSuccess || takesValue(path) });
       if (known.is === 'failed') return known;
       jobs.push(...known.jobs);
     }

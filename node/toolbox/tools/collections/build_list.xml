@@ -1,31 +1,36 @@
 <tool id="__BUILD_LIST__" name="Build list" version="1.2.0" profile="21.05" tool_type="node">
-  <description>of datasets</description>
-  <edam_operations>
-    <edam_operation>operation_2409</edam_operation>
-  </edam_operations>
-  <inputs>
-    <repeat name="datasets" title="Dataset">
-      <param name="input" type="data" optional="true" label="Dataset" help="With lists of the same length one list is made for each of their places."/>
-      <conditional name="id_cond">
-        <param name="id_select" type="select" label="Call it">
-          <option value="idx" selected="true">by its number</option>
-          <option value="identifier">as it is called now</option>
-          <option value="manual">otherwise</option>
-        </param>
-        <when value="idx"/>
-        <when value="identifier"/>
-        <when value="manual">
-          <param name="identifier" type="text" label="Name"/>
-        </when>
-      </conditional>
-    </repeat>
-  </inputs>
-  <outputs>
-    <collection name="output" type="list" label="${on_string} (as list)"/>
-  </outputs>
-  <help><![CDATA[
+  <macros>
+    <xml name="definition">
+      <description>of datasets</description>
+      <edam_operations>
+        <edam_operation>operation_2409</edam_operation>
+      </edam_operations>
+      <inputs>
+        <repeat name="datasets" title="Dataset">
+          <param name="input" type="data" optional="true" label="Dataset" help="With lists of the same length one list is made for each of their places."/>
+          <conditional name="id_cond">
+            <param name="id_select" type="select" label="Call it">
+              <option value="idx" selected="true">by its number</option>
+              <option value="identifier">as it is called now</option>
+              <option value="manual">otherwise</option>
+            </param>
+            <when value="idx"/>
+            <when value="identifier"/>
+            <when value="manual">
+              <param name="identifier" type="text" label="Name"/>
+            </when>
+          </conditional>
+        </repeat>
+      </inputs>
+      <outputs>
+        <collection name="output" type="list" label="${on_string} (as list)"/>
+      </outputs>
+      <help><![CDATA[
 Makes a list of single datasets.
 
 The new collection shares the bytes of the old one: it takes no more of your quota.
-  ]]></help>
+      ]]></help>
+    </xml>
+  </macros>
+  <expand macro="definition"/>
 </tool>

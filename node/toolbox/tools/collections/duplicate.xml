@@ -5,7 +5,7 @@
   </edam_operations>
   <inputs>
     <param name="input" type="data" label="Dataset"/>
-    <param name="number" type="integer" value="2" min="1" max="10000" label="How many times"/>
+    <param name="number" type="integer" value="2" min="0" max="10000" label="How many times"/>
     <param name="element_identifier" type="text" value="" label="Name of the elements" help="A number follows: sample 1, sample 2, …"/>
   </inputs>
   <outputs>

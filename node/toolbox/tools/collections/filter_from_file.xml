@@ -1,30 +1,35 @@
-<tool id="__FILTER_FROM_FILE__" name="Filter collection" version="1.0.0" profile="21.05" tool_type="node">
-  <description>by a list of names</description>
-  <edam_operations>
-    <edam_operation>operation_3695</edam_operation>
-  </edam_operations>
-  <inputs>
-    <param name="input" type="data_collection" label="Collection"/>
-    <conditional name="how">
-      <param name="how_filter" type="select" label="Leave out">
-        <option value="remove_if_absent" selected="true">what the file does not name</option>
-        <option value="remove_if_present">what the file names</option>
-      </param>
-      <when value="remove_if_absent">
-        <param name="filter_source" type="data" format="txt" label="File with a name to a line"/>
-      </when>
-      <when value="remove_if_present">
-        <param name="filter_source" type="data" format="txt" label="File with a name to a line"/>
-      </when>
-    </conditional>
-  </inputs>
-  <outputs>
-    <collection name="output_filtered" type_source="input" label="${on_string} (filtered)"/>
-    <collection name="output_discarded" type_source="input" label="${on_string} (discarded)"/>
-  </outputs>
-  <help><![CDATA[
+<tool id="__FILTER_FROM_FILE__" name="Filter collection" version="1.1.0" profile="21.05" tool_type="node">
+  <macros>
+    <xml name="definition">
+      <description>by a list of names</description>
+      <edam_operations>
+        <edam_operation>operation_3695</edam_operation>
+      </edam_operations>
+      <inputs>
+        <param name="input" type="data_collection" label="Collection"/>
+        <conditional name="how">
+          <param name="how_filter" type="select" label="Leave out">
+            <option value="remove_if_absent" selected="true">what the file does not name</option>
+            <option value="remove_if_present">what the file names</option>
+          </param>
+          <when value="remove_if_absent">
+            <param name="filter_source" type="data" format="txt" label="File with a name to a line"/>
+          </when>
+          <when value="remove_if_present">
+            <param name="filter_source" type="data" format="txt" label="File with a name to a line"/>
+          </when>
+        </conditional>
+      </inputs>
+      <outputs>
+        <collection name="output_filtered" type_source="input" label="${on_string} (filtered)"/>
+        <collection name="output_discarded" type_source="input" label="${on_string} (discarded)"/>
+      </outputs>
+      <help><![CDATA[
 Makes two collections: one of what stays and one of what is left out.
 
 The new collection shares the bytes of the old one: it takes no more of your quota.
-  ]]></help>
+      ]]></help>
+    </xml>
+  </macros>
+  <expand macro="definition"/>
 </tool>

@@ -1,19 +1,24 @@
-<tool id="__HARMONIZELISTS__" name="Harmonize two collections" version="1.0.0" profile="21.05" tool_type="node">
-  <description>to the same elements in the same order</description>
-  <edam_operations>
-    <edam_operation>operation_0335</edam_operation>
-  </edam_operations>
-  <inputs>
-    <param name="input1" type="data_collection" collection_type="list,list:paired" label="Collection whose order counts"/>
-    <param name="input2" type="data_collection" collection_type="list,list:paired" label="Collection to bring into that order"/>
-  </inputs>
-  <outputs>
-    <collection name="output1" type_source="input1" label="${input1.name} (harmonized with ${input2.name})"/>
-    <collection name="output2" type_source="input2" label="${input2.name} (harmonized with ${input1.name})"/>
-  </outputs>
-  <help><![CDATA[
-Keeps of two collections the elements that both have, in the order of the first, so that a tool can go along both.
+<tool id="__HARMONIZELISTS__" name="Harmonize two collections" version="1.1.0" profile="21.05" tool_type="node">
+  <macros>
+    <xml name="definition" token_optional="false">
+      <description>to the same elements in the same order</description>
+      <edam_operations>
+        <edam_operation>operation_0335</edam_operation>
+      </edam_operations>
+      <inputs>
+        <param name="input1" type="data_collection" collection_type="list,list:paired" label="Collection whose order counts"/>
+        <param name="input2" type="data_collection" collection_type="list,list:paired" optional="@OPTIONAL@" label="Collection to bring into that order"/>
+      </inputs>
+      <outputs>
+        <collection name="output1" type_source="input1" label="${input1.name} (harmonized with ${input2.name})"/>
+        <collection name="output2" type_source="input2" label="${input2.name} (harmonized with ${input1.name})"/>
+      </outputs>
+      <help><![CDATA[
+Keeps of two collections the elements that both have, in the order of the first, so that a tool can go along both. Since version 1.1.0 the second collection is optional: without it, the second output has a null in place of each dataset of the first.
 
 The new collection shares the bytes of the old one: it takes no more of your quota.
-  ]]></help>
+      ]]></help>
+    </xml>
+  </macros>
+  <expand macro="definition" optional="true"/>
 </tool>

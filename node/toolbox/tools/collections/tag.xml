@@ -13,7 +13,7 @@
     </param>
   </inputs>
   <outputs>
-    <collection name="output" type_source="input" label="${on_string} (tagged)"/>
+    <collection name="output" type_source="input" label="${on_string} (Tagged)"/>
   </outputs>
   <help><![CDATA[
 Tags the elements of a collection. `name:sample1`, or `#sample1`, goes on to what is made of the element; `group:treated` makes it part of a group.

@@ -76,6 +76,15 @@ const elementsOf = ({ body }: Answer) => elementsIn(body);
 const names = (elements: readonly Element[] | undefined) => elements?.map((one) => one.element_identifier);
 
 describe('making collections', () => {
+  it.each([true, false])('tags the elements and puts the forward dataset first (copy_elements: %s)', async (copy) => {
+    const { paste, make } = await world();
+    const elements = [hda('reverse', await paste('r\n')), { ...hda('forward', await paste('f\n')), tags: ['#one'] }];
+    expect(elementsOf(await make('paired', elements, { copy_elements: copy }))).toMatchObject([
+      { element_identifier: 'forward', object: { tags: ['name:one'] } },
+      { element_identifier: 'reverse', object: { tags: [] } },
+    ]);
+  });
+
   it('a list of pairs is made in one request and shown with its pairs in it, as one item of the history', async () => {
     const here = await world();
     const id = await listOfPairs(here);
@@ -383,7 +392,7 @@ describe('running a tool over collections', () => {
     }
     const answer = await run('double', { one: { batch: true, values: [{ id: body.id, src: 'hdca' }] }, label: 'x' });
     expect(answer.body.implicit_collections, answer.text).toMatchObject([
-      { collection_type: 'list', element_count: 2 },
+      { collection_type: 'sample_sheet', element_count: 2 },
     ]);
 
     const sources = ['a', 'b'].map((name) => ({ name, src: 'pasted', paste_content: name, row: [1, null] }));

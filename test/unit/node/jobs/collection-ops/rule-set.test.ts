@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
+import { readRules } from '../../../../../node/jobs/collection-ops/apply-rules.js';
 import { applyRules } from '../../../../../node/jobs/collection-ops/rule-set.js';
+import type { JsonObject } from '../../../../../protocol/account/entry.js';
 
 function withoutMatches(name: string, rows: number, expressions: string[]) {
   const filters = expressions.map((expression) => ({
@@ -22,4 +24,35 @@ it.each([
 
 it('refuses a pattern that backtracks on one name after few steps', () => {
   expect(() => withoutMatches(`${'a'.repeat(40)}!`, 1, ['^(a+)+$'])).toThrow('the limit is 105000');
+});
+
+function cellsAfter(identifier: string, rule: JsonObject) {
+  const rules: JsonObject[] = [
+    { type: 'add_column_metadata', value: 'identifier0' },
+    { target_column: 0, ...rule },
+  ];
+  return applyRules(readRules({ rules }), [{ identifiers: [identifier], indices: [4], tags: [] }])[0]?.cells.slice(1);
+}
+
+const REGEX = { type: 'add_column_regex', expression: '(?P<letter>a)(b)' };
+
+it.each<[string, JsonObject, string[]]>([
+  ['ab', { ...REGEX, replacement: String.raw`\2\\1\g<letter>\101` }, [String.raw`b\1aA`]],
+  ['x', { ...REGEX, group_count: 2, allow_unmatched: true }, ['', '']],
+  ['x', { type: 'add_column_metadata', value: 'index0' }, ['4']],
+  ['🧬ab', { type: 'add_column_substr', substr_type: 'keep_prefix', length: 2 }, ['🧬a']],
+  ['1_0', { type: 'add_filter_compare', compare_type: 'greater_than', value: '9' }, []],
+])('applies to %s the rule %j', (identifier, rule, cells) => {
+  expect(cellsAfter(identifier, rule)).toEqual(cells);
+});
+
+it.each<[string, JsonObject]>([
+  ['invalid group reference 3', { ...REGEX, replacement: '\\3' }],
+  ['it asks for 3 groups', { ...REGEX, group_count: 3 }],
+  ['"ab" is not a number', { type: 'sort', numeric: true }],
+  ['numeric', { type: 'sort' }],
+  ['no such type of rule', { type: 'shuffle' }],
+  ['not a sample sheet', { type: 'add_column_from_sample_sheet_index', value: 0 }],
+])('names the rule that fails: %s', (reason, rule) => {
+  expect(() => cellsAfter('ab', rule)).toThrow(new RegExp(`rule 2 \\(${rule.type}\\): .*${reason}`));
 });

@@ -70,7 +70,7 @@ export class OperationWorld {
     return id;
   }
 
-  async collection(collectionType: string, shape: Shape): Promise<string> {
+  async collection(collectionType: string, shape: Shape, more: JsonObject = {}): Promise<string> {
     const level = async (inner: Shape): Promise<Level> => {
       const made: Level = [];
       for (const [identifier, one] of Object.entries(inner)) {
@@ -83,7 +83,7 @@ export class OperationWorld {
     const members = await level(shape);
     await this.world.log.append(ANNA, (now) => {
       const base = { history: HISTORY, hid: now.nextHid(HISTORY), createdAt: 1, collectionType };
-      const payload = { ...base, id, name: `a ${collectionType}`, elements: [] };
+      const payload = { ...base, id, name: `a ${collectionType}`, elements: [], ...more };
       return [{ type: 'collection.created', payload }, ...levelDrafts(id, members, base)];
     });
     return id;

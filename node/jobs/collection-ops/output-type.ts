@@ -1,0 +1,38 @@
+/** The type of an operation's output collection, which must be known when the job is submitted. Pure. */
+import type { ExpandedJob, Tool, ToolCollection, ToolContext } from '../../toolbox/tool.js';
+import type { SubmittedCollection } from '../job.js';
+import { readRules, typeFromRules } from './apply-rules.js';
+
+type OutputType = Partial<Pick<SubmittedCollection, 'collectionType' | 'sheet'>>;
+
+/** Empty where the type that the wrapper declares is right. Errors: `operations/impossible`. */
+export function operationOutputType(tool: Tool, output: string, job: ExpandedJob, context: ToolContext): OutputType {
+  const given = (path = '') => context.collection(job.inputs[path]?.[0]?.id ?? '');
+  const source = given(tool.outputs.find(({ name }) => name === output)?.typeSource);
+  switch (tool.id) {
+    case '__APPLY_RULES__':
+      return { collectionType: typeFromRules(readRules(job.state.rules ?? null)) };
+    case '__NEST__':
+      return { collectionType: given('input')?.collectionType === 'list:paired' ? 'list:list:paired' : 'list:list' };
+    case '__CONVERT_SAMPLE_SHEET__':
+      return {};
+    case '__HARMONIZELISTS__':
+      return typeOf(source ?? given('input1'));
+    case '__MERGE_COLLECTION__':
+      return Object.keys(job.inputs).every((path) => columnsOf(given(path)) === columnsOf(source))
+        ? typeOf(source)
+        : {};
+    default:
+      return typeOf(source);
+  }
+}
+
+function typeOf(source: ToolCollection | undefined): OutputType {
+  if (source === undefined) return {};
+  const { collectionType, sheetType, sheet } = source;
+  return { collectionType: sheetType ?? collectionType, sheet: sheet && { columns: sheet.columns, rows: {} } };
+}
+
+function columnsOf(collection: ToolCollection | undefined): string | undefined {
+  return collection?.sheet?.columns.map(({ name, type }) => `${name}:${type}`).join();
+}
