@@ -18,6 +18,7 @@ import { toolIcon } from './icon.js';
 import type { LoadedTool } from './loaded.js';
 import { planOutputs } from './outputs/outputs.js';
 import { toolForm } from './parameters/form.js';
+import { currentState, isFormerVersion } from './parameters/former.js';
 import { parameterDefinitions } from './parameters/parameter-definitions.js';
 import { expand } from './parameters/parameters.js';
 import { problemOf, type ToolProblem } from './problem.js';
@@ -150,7 +151,8 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       const address = stock.versions.has(id) ? undefined : toolAddress(id);
       const versions = meantBy(id, stock);
       const named = (wanted: string | undefined) => versions.find((tool) => tool.version === wanted);
-      return version === undefined ? (named(address?.version) ?? versions[0]) : named(version);
+      if (version === undefined) return named(address?.version) ?? versions[0];
+      return named(version) ?? versions.find((tool) => isFormerVersion(tool, version));
     },
     problems: () => stock.problems,
     async reload() {
@@ -164,7 +166,8 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       }
     },
     tests: (tool) => loaded(tool).tests,
-    expand: (tool, inputs, context, more) => expand(loaded(tool).inputs, inputs, context, converterFor, more),
+    expand: (tool, inputs, context, more) =>
+      expand(loaded(tool).inputs, currentState(tool, inputs), context, converterFor, more),
     outputPlan,
     plan: (...job) => outputPlan(...job).outputs,
     planCollections: (...job) => outputPlan(...job).collections,

@@ -8,6 +8,8 @@ import { type AccountView, contentOf, type JobRecord } from '../../../protocol/a
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
+import { loaded } from '../../toolbox/loaded.js';
+import { currentJob, currentOutput } from '../../toolbox/parameters/former.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
 import type { Destination } from '../destination.js';
@@ -121,7 +123,7 @@ export async function prepareRun(
     for (const one of extra) links.push({ path: `${filesFolder(file)}/${one.path}`, target: blobs.path(one.blob) });
   }
   const digests = runDigests(view, tool, job.params);
-  const submitted = { state: job.params, inputs: job.inputs };
+  const submitted = currentJob(loaded(tool), { state: job.params, inputs: job.inputs });
   const known = toolContext(view, job.history, { blobs, tables });
   const { job: expanded, context } = asConverted(view, submitted, known, conversions);
   if (toolbox.expand && conversions.some(isFetch)) {
@@ -133,13 +135,14 @@ export async function prepareRun(
   }
   const plan = toolbox.outputPlan(tool, expanded, context);
   const planned = new Map(plan.outputs.map((output) => [output.name, output]));
+  const recordedNames = new Map(Object.keys(job.outputs).map((name) => [currentOutput(tool, name), name]));
   const files: Parameters<Toolbox['prepare']>[3] = {
     inputPath: (dataset) => {
       const blob = inputBlobs[dataset];
       if (blob === undefined) throw new Error(`dataset ${dataset} is not an input of this job, or has no content`);
       return linked.get(dataset) ?? blobs.path(blob);
     },
-    outputPath: outputFile,
+    outputPath: (name) => outputFile(recordedNames.get(name) ?? name),
     plan,
     workFolder: runPaths(run.folder).working,
     // An index is a path for templates: `$input.metadata.bam_index`.
@@ -155,7 +158,7 @@ export async function prepareRun(
     (await toolbox.evaluate?.(tool, expanded, context, { ...files, cores, memoryMb })) ??
     toolbox.prepare(tool, expanded, context, files);
   const outputs = Object.keys(job.outputs).map((name): RunOutput => {
-    const { fromWorkDir, metadata, discover, precreateFolder } = planned.get(name) ?? {};
+    const { fromWorkDir, metadata, discover, precreateFolder } = planned.get(currentOutput(tool, name)) ?? {};
     const record = view.get('dataset', job.outputs[name] ?? '');
     return {
       name,

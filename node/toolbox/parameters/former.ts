@@ -1,0 +1,121 @@
+/**
+ * Translates the versions, parameter paths, values and output names that a bundled tool had in an earlier release into
+ * the current ones. Old requests, workflows and jobs therefore keep working, while the wrapper and its form have only
+ * Galaxy's names. The names are declared in former-names.ts. Pure.
+ */
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { LoadedParameter, LoadedTool } from '../loaded.js';
+import type { ExpandedJob, Tool } from '../tool.js';
+import { isObject, parseJson } from './data-reference.js';
+import { FORMER_NAMES, type FormerNames } from './former-names.js';
+import { defaultValue } from './parameter-value.js';
+import { chosenCase } from './parameters.js';
+
+type Named = Pick<Tool, 'id' | 'bundled'>;
+
+const INSTANCE_NUMBER = /_\d{1,4}(?=\|)/g;
+
+function formerNames({ id, bundled }: Named): FormerNames | undefined {
+  return bundled && own(FORMER_NAMES, id);
+}
+
+function own<T>(table: Readonly<Record<string, T>> | undefined, key: string): T | undefined {
+  return table && Object.hasOwn(table, key) ? table[key] : undefined;
+}
+
+export function isFormerVersion(tool: Named, version: string): boolean {
+  return formerNames(tool)?.versions?.includes(version) ?? false;
+}
+
+export function currentOutput(tool: Named, name: string): string {
+  return own(formerNames(tool)?.outputs, name) ?? name;
+}
+
+/** The current path of a parameter or connection such as `queries_0|input2`. */
+export function currentPath(tool: Named, path: string): string {
+  const renamed = own(formerNames(tool)?.paths, path.replace(INSTANCE_NUMBER, '_#'));
+  const numbers = [...(path.match(INSTANCE_NUMBER) ?? [])];
+  return renamed?.replaceAll('_#', () => numbers.shift() ?? '_0') ?? path;
+}
+
+function currentValue(tool: Named, path: string, value: JsonValue): JsonValue {
+  const values = own(formerNames(tool)?.values, path.replace(INSTANCE_NUMBER, '_#'));
+  if (values === undefined) return value;
+  const translate = (one: JsonValue) =>
+    one !== null && typeof one === 'object' ? one : (own(values, String(one).toLowerCase()) ?? one);
+  if (isObject(value) && Array.isArray(value.values)) return { ...value, values: value.values.map(translate) };
+  return Array.isArray(value) ? value.map(translate) : translate(value);
+}
+
+/** Translates flat, nested or mixed inputs and keeps their shape. A value under a former path replaces the current one. */
+export function currentState(tool: Named, state: JsonObject): JsonObject {
+  const { paths = {}, values = {} } = formerNames(tool) ?? {};
+  const declared = [...Object.keys(paths), ...Object.keys(values)];
+  if (declared.length === 0) return state;
+  const moved: { names: string[]; value: JsonValue }[] = [];
+
+  const translateGroup = (group: JsonObject, prefix: string): JsonObject => {
+    const entries = Object.entries(group).flatMap(([name, value]): [string, JsonValue][] => {
+      const path = currentPath(tool, prefix + name);
+      if (path === prefix + name) return [[name, translateEntry(path, value)]];
+      moved.push({ names: name.includes('|') ? [path] : path.split('|'), value: currentValue(tool, path, value) });
+      return [];
+    });
+    return Object.fromEntries(entries);
+  };
+  const translateEntry = (path: string, value: JsonValue): JsonValue => {
+    const pattern = path.replace(INSTANCE_NUMBER, '_#');
+    const isGroup = declared.some((one) => one.startsWith(`${pattern}|`) || one.startsWith(`${pattern}_#|`));
+    const group = isGroup ? decoded(value) : undefined;
+    if (isObject(group)) return translateGroup(group, `${path}|`);
+    if (!Array.isArray(group)) return currentValue(tool, path, value);
+    return group.map((one, index) => (isObject(one) ? translateGroup(one, `${path}_${index}|`) : one));
+  };
+
+  const kept = translateGroup(state, '');
+  return moved.reduce((result, { names, value }) => withValue(result, names, value), kept);
+}
+
+/** Old workflow files store a group as JSON text. */
+function decoded(value: JsonValue | undefined): JsonValue | undefined {
+  return typeof value === 'string' ? parseJson(value) : value;
+}
+
+/** Sets a value in `group`. Inner groups are copied first, because they may belong to the caller. */
+function withValue(group: JsonObject, [name = '', ...rest]: string[], value: JsonValue): JsonObject {
+  const [, repeat, index] = /^(.+)_(\d+)$/.exec(name) ?? [];
+  const inner = (held: JsonValue | undefined) => withValue(isObject(held) ? { ...held } : {}, rest, value);
+  if (rest.length === 0) group[name] = value;
+  else if (repeat === undefined) group[name] = inner(decoded(group[name]));
+  else {
+    const held = decoded(group[repeat]);
+    const instances = Array.isArray(held) ? [...held] : [];
+    while (instances.length < Number(index)) instances.push({});
+    instances[Number(index)] = inner(instances[Number(index)]);
+    group[repeat] = instances;
+  }
+  return group;
+}
+
+/** A job that may have been queued before an upgrade. Parameters that were added since then get their defaults. */
+export function currentJob(tool: Named & Pick<LoadedTool, 'inputs'>, job: ExpandedJob): ExpandedJob {
+  if (formerNames(tool) === undefined) return job;
+  const inputs = Object.entries(job.inputs).map(([path, given]) => [currentPath(tool, path), given]);
+  return { state: completed(tool.inputs, currentState(tool, job.state)), inputs: Object.fromEntries(inputs) };
+}
+
+function completed(parameters: readonly LoadedParameter[], given: JsonValue | undefined): JsonObject {
+  const state = isObject(given) ? { ...given } : {};
+  for (const parameter of parameters) state[parameter.name] = completedValue(parameter, state[parameter.name]);
+  return state;
+}
+
+function completedValue(parameter: LoadedParameter, held: JsonValue | undefined): JsonValue {
+  const { type, test, cases, inputs = [] } = parameter;
+  if (type === 'repeat') return Array.isArray(held) ? held.map((one) => completed(inputs, one)) : [];
+  if (type === 'section') return completed(inputs, held);
+  if (test === undefined) return held === undefined ? (defaultValue(parameter) ?? null) : held;
+  const state = completed([test], held);
+  const index = chosenCase(parameter, state[test.name] ?? null);
+  return { ...completed(cases?.[index ?? -1]?.inputs ?? [], state), __current_case__: index ?? null };
+}
