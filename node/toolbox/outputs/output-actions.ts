@@ -2,20 +2,20 @@
  * `<actions>` of an output: a datatype, a build or other metadata that a wrapper gives it, often by what was chosen. All
  * of it follows from the parameters, so it is decided with the outputs, before the job runs.
  */
+
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { BoundedPattern, Effort, PatternExhausted, PatternRefused } from '../cheetah/pattern.js';
-import { Input } from '../cheetah/regex-machine.js';
-import type { RenderOptions, Template } from '../cheetah/template.js';
-import type { Value } from '../cheetah/values.js';
+import { metadataOf } from '../../../protocol/account/records.js';
+import { type RenderOptions, str, type Template } from '../cheetah/template.js';
+import { Dict, type Value } from '../cheetah/values.js';
 import { extensionOf, genomeBuildOf } from '../dataset-facts.js';
 import { malformed, unsupported } from '../errors.js';
 import { isObject, readReferences } from '../parameters/data-reference.js';
-import { pythonPattern } from '../parameters/python-pattern.js';
 import { collectionOf, datasetsIn, within } from '../parameters/scope.js';
 import { type Accepts, DatasetValue } from '../rendering/template-values.js';
 import type { ExpandedJob, ToolContext, ToolDataset } from '../tool.js';
 import { type Rendering, templateAt } from '../wrapper/source-template.js';
-import { elements, flag, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { elements, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { type ActionFilter, parseActionFilter, type Rows } from './action-filters.js';
 
 export type OutputAction =
   | {
@@ -35,14 +35,14 @@ interface ActionWhen {
 }
 
 interface ActionOption {
-  source: { from: 'param'; name: string; attribute: string | undefined } | { from: 'table'; name: string };
+  source:
+    | { from: 'param'; name: string; attribute: string | undefined }
+    | { from: 'table'; name: string }
+    | { from: 'file'; name: string; separator: string };
   column: number;
   offset: number;
   filters: ActionFilter[];
 }
-
-type Rows = (readonly string[])[];
-type ActionFilter = (rows: Rows, facts: ActionFacts) => Rows;
 
 export interface ActionFacts {
   job: ExpandedJob;
@@ -50,6 +50,8 @@ export interface ActionFacts {
   accepts: Accepts;
   /** Bounds of templates in them. */
   bounds?: RenderOptions;
+  /** The output with its datatype before the actions; a `<conditional>` may test it. */
+  output?: { name: string; extension: string };
 }
 
 export interface ActionsResult {
@@ -59,8 +61,6 @@ export interface ActionsResult {
 }
 
 const DEPTH_MAX = 20;
-/** One `re_search` may take so many steps. */
-const SEARCH_STEPS_MAX = 50_000;
 
 export function parseActions(parent: XmlElement, rendering: Rendering, depth = 0): OutputAction[] {
   if (depth > DEPTH_MAX) throw malformed('<actions> are nested too deeply', parent);
@@ -84,7 +84,7 @@ function parseAction(given: XmlElement, rendering: Rendering): OutputAction {
     what: type,
     name,
     default: otherwise === undefined ? undefined : templateAt(otherwise, place, rendering),
-    option: option && parseOption(option),
+    option: option && option.attributes.type !== 'null_option' ? parseOption(option) : undefined,
   };
 }
 
@@ -106,100 +106,21 @@ function parseCase(given: XmlElement, rendering: Rendering, depth: number): Outp
 
 function parseOption(given: XmlElement): ActionOption {
   const { type, name = '', param_attribute: attribute, column, offset } = given.attributes;
-  const numbers = { column: Number(column ?? 0), offset: Number(offset ?? 0) };
+  const numbers = { column: Number(column ?? 0), offset: Number(offset ?? -1) };
   if (!Number.isInteger(numbers.column) || !Number.isInteger(numbers.offset)) {
     throw malformed('column and offset of an <option> are whole numbers', given);
   }
-  const filters = elements(given).map(parseFilter);
+  const filters = elements(given).map(parseActionFilter);
   switch (type) {
     case 'from_param':
       return { source: { from: 'param', name, attribute }, ...numbers, filters };
+    case 'from_file':
+      return { source: { from: 'file', name, separator: given.attributes.separator ?? '\t' }, ...numbers, filters };
     case 'from_data_table':
       return { source: { from: 'table', name }, ...numbers, filters };
     default:
       throw unsupported(`<option type="${type ?? ''}"> in an <action>`, given);
   }
-}
-
-function parseFilter(given: XmlElement): ActionFilter {
-  if (given.name !== 'filter') throw unsupported(`<${given.name}> in an <option>`, given);
-  const { type = '', column: written, ref, value, compare = 'eq', strip, old, new: changed } = given.attributes;
-  const column = written === undefined ? undefined : Number(written);
-  if (column !== undefined && !Number.isInteger(column)) throw malformed(`column="${written}" is no number`, given);
-  const each = (change: (text: string) => string): ActionFilter => {
-    return (rows) =>
-      rows.map((row) => row.map((text, index) => (column === undefined || index === column ? change(text) : text)));
-  };
-  switch (type) {
-    case 'param_value': {
-      const keep = flag(given.attributes.keep, true);
-      const test = COMPARES[compare];
-      if (!test || column === undefined) throw unsupported(`the filter "${type}" with compare="${compare}"`, given);
-      if (compare === 're_search' && value !== undefined) pythonPattern(value, given);
-      return (rows, facts) => {
-        const wanted = value ?? namedValue(ref ?? '', given.attributes.param_attribute, facts);
-        if (wanted === undefined) return [];
-        return rows.filter((row) => test(row[column] ?? '', wanted, facts) === keep);
-      };
-    }
-    case 'insert_column':
-      return (rows, facts) => {
-        const text = value ?? namedValue(ref ?? '', undefined, facts) ?? '';
-        return rows.map((row) => (column === undefined ? [...row, text] : row.toSpliced(column, 0, text)));
-      };
-    case 'column_strip':
-      return each((text) => stripped(text, strip));
-    case 'column_replace':
-      return each((text) => text.replaceAll(old ?? '', changed ?? ''));
-    case 'string_function': {
-      const change = FUNCTIONS[given.attributes.name ?? ''];
-      if (!change) throw unsupported(`the string function "${given.attributes.name ?? ''}"`, given);
-      return each(change);
-    }
-    case 'multiple_splitter': {
-      const separator = given.attributes.separator ?? ',';
-      return (rows) => rows.flatMap((row) => (row[column ?? 0] ?? '').split(separator).map((part) => [part]));
-    }
-    default:
-      throw unsupported(`the filter "${type}" in an <option>`, given);
-  }
-}
-
-const COMPARES: Readonly<Record<string, (text: string, wanted: string, facts: ActionFacts) => boolean>> = {
-  eq: (text, wanted) => text === wanted,
-  ne: (text, wanted) => text !== wanted,
-  startswith: (text, wanted) => text.startsWith(wanted),
-  endswith: (text, wanted) => text.endsWith(wanted),
-  in: (text, wanted) => wanted.includes(text),
-  re_search: searched,
-};
-
-/** A row whose pattern is none, or takes too long, does not fit. */
-function searched(text: string, pattern: string, { bounds }: ActionFacts): boolean {
-  try {
-    const effort = new Effort(Math.min(SEARCH_STEPS_MAX, bounds?.effort?.left ?? SEARCH_STEPS_MAX));
-    const found = new BoundedPattern(pattern).isIn(new Input(text), effort);
-    bounds?.effort?.step(1);
-    return found;
-  } catch (error) {
-    if (error instanceof PatternRefused || error instanceof PatternExhausted) return false;
-    throw error;
-  }
-}
-
-const FUNCTIONS: Readonly<Record<string, (text: string) => string>> = {
-  lower: (text) => text.toLowerCase(),
-  upper: (text) => text.toUpperCase(),
-  strip: (text) => text.trim(),
-};
-
-function stripped(text: string, characters: string | undefined): string {
-  if (!characters) return text.trim();
-  const set = new Set(characters);
-  let [from, to] = [0, text.length];
-  while (from < to && set.has(text[from] ?? '')) from += 1;
-  while (to > from && set.has(text[to - 1] ?? '')) to -= 1;
-  return text.slice(from, to);
 }
 
 /** In order: a later action overrides an earlier one. `names`: what defaults, which are templates, may say. */
@@ -211,11 +132,14 @@ export function runActions(
 ): ActionsResult {
   for (const action of actions) {
     if (action.kind === 'case') {
-      const chosen = action.whens.find((when) => fits(when, action.parameter, facts));
-      if (chosen) runActions(chosen.actions, facts, names, into);
+      // Every case that fits applies: a dataset is an instance of several datatypes.
+      for (const when of action.whens) {
+        if (fits(when, action.parameter, facts, names, into.format)) runActions(when.actions, facts, names, into);
+      }
       continue;
     }
-    const value = (action.option && optionValue(action.option, facts)) ?? action.default?.render(names(), facts.bounds);
+    const value =
+      (action.option && optionValue(action.option, facts, names)) ?? action.default?.render(names(), facts.bounds);
     if (value === undefined || value === '') continue;
     if (action.what === 'format') into.format = value;
     else if (action.name === 'dbkey') into.genomeBuild = value;
@@ -224,27 +148,48 @@ export function runActions(
   return into;
 }
 
-function fits(when: ActionWhen, parameter: string, facts: ActionFacts): boolean {
+function fits(
+  when: ActionWhen,
+  parameter: string,
+  facts: ActionFacts,
+  names: () => Map<string, Value>,
+  format: string | undefined,
+): boolean {
   if (when.datatype !== undefined) {
+    if (parameter === facts.output?.name) return facts.accepts(when.datatype, format ?? facts.output.extension);
     const dataset = datasetNamed(parameter, facts);
     return dataset !== undefined && facts.accepts(when.datatype, extensionOf(dataset));
   }
+  if (booleanText(parameter, facts, names) === when.value) return true;
   const held = stateAt(parameter, facts.job.state);
   const text = pythonText(held);
   // Old wrappers write a truth value as Python prints it, newer ones as XML does.
   return text === when.value || (typeof held === 'boolean' && String(held) === when.value?.toLowerCase());
 }
 
-function optionValue(option: ActionOption, facts: ActionFacts): string | undefined {
+function optionValue(option: ActionOption, facts: ActionFacts, names: () => Map<string, Value>): string | undefined {
+  const { source } = option;
+  const { tables } = facts.context;
+  const lookup = (name: string, attribute?: string) =>
+    (attribute ? undefined : booleanText(name, facts, names)) ?? namedValue(name, attribute, facts);
   let rows: Rows;
-  if (option.source.from === 'table') {
-    rows = [...(facts.context.tables?.table(option.source.name)?.rows ?? [])];
-  } else {
-    const value = namedValue(option.source.name, option.source.attribute, facts);
+  if (source.from === 'table') rows = tables?.table(source.name)?.rows ?? [];
+  else if (source.from === 'file') rows = tables?.file?.(source.name, source.separator) ?? [];
+  else {
+    const value = lookup(source.name, source.attribute);
     rows = value === undefined ? [] : [[value]];
   }
-  for (const filter of option.filters) rows = filter(rows, facts);
-  return rows.at(option.offset)?.[option.column];
+  for (const filter of option.filters) rows = filter(rows, lookup);
+  return rows.at(option.offset)?.at(option.column);
+}
+
+/** Actions see a boolean as templates do: as its `truevalue` or `falsevalue`. */
+function booleanText(path: string, { job }: ActionFacts, names: () => Map<string, Value>): string | undefined {
+  if (typeof stateAt(path, job.state) !== 'boolean') return undefined;
+  const [first = '', ...rest] = path.split(/[.|]/);
+  let value = names().get(first);
+  for (const key of rest) value = value instanceof Dict ? value.get(key) : undefined;
+  return value === undefined ? undefined : str(value);
 }
 
 /** A parameter's text, or an attribute of the dataset that it names. */
@@ -280,7 +225,7 @@ function attributeOf(dataset: ToolDataset, attribute: string, facts: ActionFacts
   const value = new DatasetValue(dataset, '', undefined, facts.accepts, (text) => text);
   const direct = attribute.startsWith('metadata.') ? undefined : value.attribute(attribute);
   if (direct !== undefined && direct !== null) return String(direct);
-  const metadata = dataset.content?.metadata[attribute.replace(/^metadata\./, '')];
+  const metadata = metadataOf(dataset.content, dataset.record)[attribute.replace(/^metadata\./, '')];
   return metadata === undefined ? undefined : pythonText(metadata);
 }
 

@@ -94,11 +94,13 @@ class Planner {
 
   /** Once for each output, because templates and whole collections are asked: itself, and as it is where it inherits. */
   private decided(output: LoadedOutput): { own: Unlabelled; inheriting(dataset: ToolDataset): Unlabelled } {
-    const set = this.actions(output);
-    const format = set.format ?? this.changedFormat(output);
+    const changed = this.changedFormat(output);
+    const extension = changed ?? this.baseFormat(output);
+    const set = this.actions(output, extension);
+    const format = set.format ?? changed;
     const own = {
       name: output.name,
-      extension: format ?? this.baseFormat(output),
+      extension: format ?? extension,
       hidden: output.hidden,
       fromWorkDir: output.fromWorkDir,
       genomeBuild: set.genomeBuild ?? this.build(output, undefined),
@@ -167,10 +169,11 @@ class Planner {
     return like ? extensionOf(like.dataset) : this.baseFormat(output);
   }
 
-  private actions(output: LoadedOutput): ActionsResult {
+  private actions(output: LoadedOutput, extension: string): ActionsResult {
     const { context, accepts, log } = this.deps;
     try {
-      return runActions(output.actions, { job: this.job, context, accepts, bounds: this.bounds }, this.labelNames);
+      const facts = { job: this.job, context, accepts, bounds: this.bounds, output: { name: output.name, extension } };
+      return runActions(output.actions, facts, this.labelNames);
     } catch (error) {
       refuseLimit(error);
       log.debug(

@@ -194,10 +194,17 @@ const ACTIONS: Record<string, string> = {
   '<action type="metadata">': 'sets a metadatum: a `default`, or an `<option>`',
   '<action type="format">': 'sets the format',
   '<option type="from_param">': 'a parameter, or an attribute of its dataset',
-  '<option type="from_data_table">': 'a row of a data table',
+  '<option type="from_data_table">':
+    'a row of a data table: the last one that the filters leave, or the one at `offset`',
+  '<option type="from_file">': 'a row of a file in `tool-data`',
   ...Object.fromEntries(
     [
-      ['param_value', 'rows by a parameter; `compare` is `eq`, `ne`, `startswith`, `endswith` or `in`'],
+      [
+        'param_value',
+        'rows by a parameter; `compare` is `eq`, `neq`, `gt`, `gte`, `lt`, `lte`, `startswith`, `endswith`, `in` or `re_search`',
+      ],
+      ['metadata_value', 'rows by a metadata field of an input'],
+      ['boolean', 'rows whose column is true after `cast`'],
       ['insert_column', 'a column more'],
       ['column_strip', 'blanks or characters off the ends'],
       ['column_replace', 'one text for another'],
@@ -217,11 +224,8 @@ function actionXml(name: string): XmlElement {
 }
 
 describe('actions of outputs', () => {
-  held(
-    'actions',
-    ACTIONS,
-    ['<option type="from_file">', '<filter type="metadata_value">', '<filter type="boolean">'],
-    (name) => parseActions(actionXml(name), { check: true, python: 3 }),
+  held('actions', ACTIONS, ['<option type="other">', '<filter type="other">'], (name) =>
+    parseActions(actionXml(name), { check: true, python: 3 }),
   );
 });
 
