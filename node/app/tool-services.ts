@@ -25,6 +25,7 @@ export async function createToolServices(core: NodeCore) {
     { datatypes, log: logger, programs },
     live.follow(() => ({
       folders: [...options['tools.folders']],
+      privateHosts: options['uploads.privateHosts'],
       bundled: core.runtime.bundledTools,
       installed: folder.file(TOOL_FOLDERS.installed),
       cache: folder.file(TOOL_FOLDERS.cache),

@@ -2,6 +2,7 @@
  * A tool as the toolbox holds it: the public `Tool` with what only the toolbox needs (compiled templates, checks,
  * failure rules). Its head is in memory for every tool, its body for those in use.
  */
+
 import type { CompiledExpression, Template } from './cheetah/template.js';
 import type { Spot } from './errors.js';
 import type { OutputAction } from './outputs/output-actions.js';
@@ -13,6 +14,7 @@ import type { ValidatorModel } from './parameters/validator-model.js';
 import type { Note } from './problem.js';
 import type { DiscoverRule, FailureRule, Tool, ToolOutput, ToolParameter } from './tool.js';
 import type { Part } from './user-tool/expression.js';
+import type { CodeHook } from './wrapper/code-xml.js';
 import type { ProfileRules } from './wrapper/profile.js';
 import type { ToolTest } from './wrapper/test-case.js';
 
@@ -104,6 +106,7 @@ export interface ToolBody {
   userCommand?: UserCommand | undefined;
   /** The JavaScript of an expression tool, which has no `command`. */
   expression?: { code: string; spot: Spot } | undefined;
+  hooks?: CodeHook[] | undefined;
   configFiles: ConfigFile[];
   environment: EnvironmentVariable[];
   failureRules: FailureRule[];

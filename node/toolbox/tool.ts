@@ -438,6 +438,10 @@ export interface Toolbox {
       metadataPath?(dataset: string, name: string): string | undefined;
       /** What `outputPlan` said of this job; without it the outputs are planned here. */
       plan?: OutputPlan;
+      /** The time that templates see. */
+      now?: number;
+      /** The target of a link that will be made in the job's folder, so that a template can read it now. */
+      linkTarget?(path: string): string | undefined;
     },
   ): PreparedCommand;
   /**
@@ -452,6 +456,8 @@ export interface Toolbox {
   ): Promise<PreparedCommand> | undefined;
   /** The values of an expression tool's outputs, by name. Errors: `toolbox/expression`, `toolbox/expression-failed`. */
   compute?(tool: Tool, job: ExpandedJob, context: ToolContext, readStart: ReadStart): Promise<JsonObject>;
+  /** Fetches the choices of `<options from_url>`: all of them for a form, or those in the cases that a run chooses. */
+  loadChoices?(tool: Tool, run?: { inputs: JsonObject; context: ToolContext }): Promise<void>;
   /** A user's own tool (GalaxyUserTool), made of what its owner wrote; undefined when this node takes none. Throws as a loader. */
   ofUser?(uuid: string, representation: JsonObject): Tool | undefined;
   /** What administrators have added by the API (user-tool/dynamic-tools.ts), instead of what it was before. */

@@ -21,7 +21,10 @@ import { toolForm } from './parameters/form.js';
 import { currentState, isFormerVersion } from './parameters/former.js';
 import { parameterDefinitions } from './parameters/parameter-definitions.js';
 import { expand } from './parameters/parameters.js';
+import { RemoteChoices } from './parameters/remote-choices.js';
+import { requestEffort } from './parameters/scope.js';
 import { problemOf, type ToolProblem } from './problem.js';
+import { hookErrors } from './rendering/code-hooks.js';
 import { prepareCommand } from './rendering/command.js';
 import { shownWithLack } from './requirements/requirement-shown.js';
 import type { RequirementResolver } from './requirements/requirements.js';
@@ -65,6 +68,8 @@ export interface ToolboxOptions {
   keepsCache?: boolean;
   /** False: no tools that users write for themselves. */
   userTools?: boolean;
+  /** The hosts in private networks that `<options from_url>` may reach. */
+  privateHosts?: readonly string[];
 }
 
 interface LoadDeps {
@@ -92,6 +97,11 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   const { log } = deps;
   const accepts = (formats: readonly string[], extension: string) => deps.datatypes.accepts(formats, extension);
   const isolate = deps.isolate ?? new ThreadIsolate({ clock: systemClock });
+  const remoteChoices = new RemoteChoices({
+    clock: systemClock,
+    isolate,
+    privateHosts: () => options.privateHosts ?? [],
+  });
   const adopted = new AdoptedTools();
   const known = new WeakMap<Tool, LoadedTool>();
   let installed: Stock = { versions: new Map(), ofSheds: new Map(), sections: [], problems: [] };
@@ -166,8 +176,18 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       }
     },
     tests: (tool) => loaded(tool).tests,
-    expand: (tool, inputs, context, more) =>
-      expand(loaded(tool).inputs, currentState(tool, inputs), context, converterFor, more),
+    expand(tool, inputs, context, { effort = requestEffort(), keepsInvalid = false } = {}) {
+      const expansion = expand(loaded(tool).inputs, currentState(tool, inputs), context, converterFor, {
+        effort,
+        keepsInvalid,
+      });
+      for (const job of Object.keys(expansion.errors).length === 0 ? expansion.jobs : []) {
+        const errors = hookErrors(loaded(tool), job, { context, accepts }, effort);
+        if (Object.keys(errors).length > 0) return { jobs: keepsInvalid ? [job] : [], errors };
+      }
+      return expansion;
+    },
+    loadChoices: (tool, run) => remoteChoices.load(loaded(tool).inputs, run),
     outputPlan,
     plan: (...job) => outputPlan(...job).outputs,
     planCollections: (...job) => outputPlan(...job).collections,

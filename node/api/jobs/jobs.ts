@@ -216,6 +216,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     }
     const history = view.get('history', record.history);
     if (history) await readChoices(view, history, deps);
+    await toolbox.loadChoices?.(tool);
     const form = toolbox.form(tool, toolContext(view, record.history, deps), record.params);
     return { ...form, job_id: record.id, job_remap: replacementOffered(view, record), history_id: record.history };
   });

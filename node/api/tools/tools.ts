@@ -294,6 +294,7 @@ async function buildForm(
   const landing = body.landing_uuid && (await deps.landings.get(request.caller, 'tool', body.landing_uuid)).content;
   const inputs = landing ? landing.state : jsonField(body.inputs ?? {}, 'inputs');
   if (history) await readChoices(view, history, deps);
+  await toolbox.loadChoices?.(tool);
   return toolbox.form(tool, toolContext(view, history?.id ?? '', deps), parse(inputsSchema, inputs));
 }
 

@@ -13,7 +13,7 @@ import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
 import type { JobService } from '../../jobs/job.js';
 import { readFound } from '../../jobs/outputs/found.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
-import { planToolRun } from '../../jobs/submit/tool-run.js';
+import { planInTurns } from '../../jobs/submit/tool-run.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { LoadedTool } from '../../toolbox/loaded.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -160,7 +160,7 @@ export class ToolTestRunner {
     let submitted: Awaited<ReturnType<JobService['submit']>>;
     try {
       const { toolbox, blobs, tables } = this.deps;
-      const plan = planToolRun(toolbox, tool, inputs, toolContext(view, this.options.history, { blobs, tables }));
+      const plan = await planInTurns(toolbox, tool, inputs, toolContext(view, this.options.history, { blobs, tables }));
       if ('errors' in plan) {
         return refused(
           Object.entries(plan.errors)

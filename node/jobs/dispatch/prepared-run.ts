@@ -143,6 +143,8 @@ export async function prepareRun(
       return linked.get(dataset) ?? blobs.path(blob);
     },
     outputPath: (name) => outputFile(recordedNames.get(name) ?? name),
+    now: job.createdAt,
+    linkTarget: (path) => links.find((link) => link.path === path)?.target,
     plan,
     workFolder: runPaths(run.folder).working,
     // An index is a path for templates: `$input.metadata.bam_index`.

@@ -17,7 +17,7 @@ export type ToolRunPlan =
   /** Parameter (`queries_0|input2`) → sentence. Nothing may be submitted. */
   | { errors: Record<string, string> };
 
-type Planner = Pick<Toolbox, 'expand' | 'outputPlan'>;
+type Planner = Pick<Toolbox, 'expand' | 'outputPlan' | 'loadChoices'>;
 
 /** Jobs that are planned without a break. */
 const JOBS_A_TURN = 50;
@@ -32,6 +32,8 @@ export function planToolRun(toolbox: Planner, tool: Tool, inputs: JsonObject, co
 
 /** The same with breaks: a run over a long list leaves room for the node's other users. */
 export async function planInTurns(...given: Parameters<typeof planToolRun>): Promise<ToolRunPlan> {
+  const [toolbox, tool, inputs, context] = given;
+  await toolbox.loadChoices?.(tool, { inputs, context });
   const steps = planning(...given);
   for (;;) {
     const { done, value } = steps.next();

@@ -1,10 +1,11 @@
 /** What values are assigned to: names, items, several at once. */
+
 import type { ExpressionCompiler, Store } from './compile-expression.js';
 import { unsupported, valueError } from './errors.js';
 import { iterate } from './iterate.js';
 import { storeItem } from './subscript.js';
 import type { Target } from './syntax.js';
-import { typeName } from './values.js';
+import { TemplateObject, typeName } from './values.js';
 
 export function compileTarget(target: Target, compiler: ExpressionCompiler): Store {
   const { at } = target;
@@ -25,11 +26,11 @@ export function compileTarget(target: Target, compiler: ExpressionCompiler): Sto
       };
     }
     case 'attribute': {
-      // Only the node's values have attributes, and those are not to be changed.
       const object = compiler.compile(target.object);
-      return (frame) => {
+      return (frame, value) => {
         const held = object(frame);
         frame.machine.at = at;
+        if (held instanceof TemplateObject && held.assign(target.name, value)) return;
         throw unsupported(`setting the attribute '${target.name}' of a ${typeName(held)}`);
       };
     }

@@ -26,8 +26,6 @@ const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
   'intern',
   'locals',
   'memoryview',
-  'object',
-  'open',
   'print',
   'property',
   'quit',

@@ -26,6 +26,8 @@ export class Lexer {
   private depth = 0;
   /** End of the last token that was taken: where the template goes on. */
   position: number;
+  /** In plain Python, `#` starts a comment within brackets too. */
+  hasComments = false;
 
   constructor(
     readonly source: string,
@@ -171,6 +173,7 @@ export class Lexer {
       const char = this.source[at];
       if (char === ' ' || char === '\t' || char === '\f') at++;
       else if (this.depth > 0 && (char === '\n' || char === '\r')) at++;
+      else if (this.depth > 0 && this.hasComments && char === '#') at = this.source.indexOf('\n', at) + 1 || this.limit;
       else if (char === '\\' && this.source[at + 1] === '\n') at += 2;
       else if (char === '\\' && this.source[at + 1] === '\r') at += this.source[at + 2] === '\n' ? 3 : 2;
       else break;

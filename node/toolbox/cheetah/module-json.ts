@@ -1,7 +1,8 @@
 /** `json`: Python's spacing, escapes and numbers. */
+
 import { floatText } from './decimal.js';
 import { limitFault, PythonError, typeError, unsupported } from './errors.js';
-import { define, textOf, wholeOf } from './functions.js';
+import { call, define, textOf, wholeOf } from './functions.js';
 import { parseInteger } from './numbers.js';
 import {
   Dict,
@@ -238,4 +239,10 @@ const loads = define('loads', 's encoding?', ([given], meter) => {
 export const JSON_MEMBERS: readonly [string, Value][] = [
   ['dumps', dumps],
   ['loads', loads],
+  [
+    'load',
+    define('load', 'fp', ([file = null], meter) =>
+      call(loads, [call(meter.attribute(file, 'read') ?? null, [], meter)], meter),
+    ),
+  ],
 ];

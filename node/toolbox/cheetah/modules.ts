@@ -1,4 +1,5 @@
 /** The modules that a template may import, and what of each there is. Everything else is refused by name. */
+
 import { unsupported } from './errors.js';
 import { EXCEPTIONS } from './exceptions.js';
 import { COLLECTIONS, COPY, FUNCTOOLS, OPERATOR } from './module-collections.js';
@@ -10,8 +11,10 @@ import { RANDOM, UUID } from './module-random.js';
 import { reMembers } from './module-re.js';
 import { BINASCII, GLOB, OS_SYSTEM, STREAMS, TEMPFILE } from './module-system.js';
 import { SHLEX, STRING, SYS, TEXTWRAP } from './module-text.js';
+import { DATETIME, TIME } from './module-time.js';
 import { URL_TEXT } from './module-url.js';
 import type { Import } from './syntax.js';
+import { ABSTRACT_TYPES } from './types.js';
 import { PyObject, type Value } from './values.js';
 
 export class ModuleValue extends PyObject {
@@ -48,11 +51,19 @@ const os = new ModuleValue('os', [
   ...OS_SYSTEM,
 ]);
 
+const abc = new ModuleValue(
+  'collections.abc',
+  Array.from(ABSTRACT_TYPES.keys(), (one) => [one.name, one]),
+);
+const time = new ModuleValue('time', TIME);
 const urlText = new ModuleValue('urllib.parse', URL_TEXT);
 
 const MODULES: ReadonlyMap<string, ModuleValue> = new Map([
   ['binascii', new ModuleValue('binascii', BINASCII)],
-  ['collections', new ModuleValue('collections', COLLECTIONS)],
+  ['collections', new ModuleValue('collections', [...COLLECTIONS, ['abc', abc]])],
+  ['collections.abc', abc],
+  ['datetime', new ModuleValue('datetime', DATETIME)],
+  ['time', time],
   ['copy', new ModuleValue('copy', COPY)],
   ['functools', new ModuleValue('functools', FUNCTOOLS)],
   ['glob', new ModuleValue('glob', GLOB)],
@@ -81,6 +92,7 @@ const MODULES: ReadonlyMap<string, ModuleValue> = new Map([
 /** What Cheetah's own imports leave among the names of every template. */
 export const PRELOADED: ReadonlyMap<string, Value> = new Map<string, Value>([
   ['os', os],
+  ['time', time],
   ['sys', MODULES.get('sys') ?? null],
   ['exists', osPath.attribute('exists') ?? null],
 ]);

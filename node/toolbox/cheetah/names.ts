@@ -2,11 +2,14 @@
  * How names are found. A `$name` is looked for as Cheetah's NameMapper does: variables of the function, `#set global`,
  * the template's own functions, what the node hands in, imports, Python's builtins. A plain name is Python's own.
  */
+
 import { BUILTINS } from './builtins.js';
 import { attributeError, PythonError, typeError, unsupported } from './errors.js';
+import { define, textOf } from './functions.js';
 import type { Frame, Machine } from './machine.js';
 import { methodOf } from './methods.js';
 import { PRELOADED } from './modules.js';
+import { InputFile, OPEN } from './open-file.js';
 import { OPERATOR_METHODS } from './operator-methods.js';
 import { itemOf } from './subscript.js';
 import {
@@ -20,6 +23,17 @@ import {
   typeName,
   type Value,
 } from './values.js';
+
+class BareObject extends PyObject {
+  readonly typeName = 'object';
+  attribute(): undefined {}
+}
+
+/** Unlike `BUILTINS`, these do not hide a nested parameter of the same name. */
+const LATE_BUILTINS: ReadonlyMap<string, Value> = new Map([
+  ['open', OPEN],
+  ['object', define('object', '', () => new BareObject(), true)],
+]);
 
 const NO_ARGUMENTS = { positional: [], named: new Map<string, Value>() };
 
@@ -55,7 +69,7 @@ function searchList(machine: Machine, name: string): Value | undefined {
 }
 
 function pythonGlobal(machine: Machine, name: string): Value | undefined {
-  return firstOf(machine.modules.get(name), PRELOADED.get(name), builtin(machine, name));
+  return firstOf(machine.modules.get(name), PRELOADED.get(name), builtin(machine, name), LATE_BUILTINS.get(name));
 }
 
 function builtin(machine: Machine, name: string): Value | undefined {
@@ -73,7 +87,16 @@ export function plainName(frame: Frame, name: string): Value {
   const found = firstOf(given, pythonGlobal(machine, name));
   if (found !== undefined) return found;
   if (name === 'self') return selfOf(machine);
+  if (name === 'write' && !machine.bareNames) return writer(frame);
   throw new PythonError('NameError', `name '${name}' is not defined`);
+}
+
+/** Cheetah's `write`, by which a Python block adds to the template's text. */
+function writer({ out }: Frame): Value {
+  return define('write', 'text', ([text]) => {
+    out.write(textOf(text, 'write() argument'));
+    return null;
+  });
 }
 
 /** Cheetah's `varExists('a.b')` and `getVar('a.b', otherwise)`. */
@@ -155,6 +178,7 @@ export function findAttribute(object: Value, name: string, machine: Meter): Valu
   const operator = OPERATOR_METHODS.get(name);
   if (operator) return operator(object);
   if (/^__.*__$/.test(name) && name !== '__name__') throw unsupported(`the attribute '${name}'`);
+  if (object instanceof InputFile) return object.attribute(name);
   if (object instanceof Callable) {
     if (name === '__name__') return object.name;
     return object.attribute?.(name);

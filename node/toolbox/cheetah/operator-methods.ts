@@ -7,7 +7,7 @@ import { lengthOf } from './string-methods.js';
 import { deleteItem, itemOf, storeItem } from './subscript.js';
 import type { BinaryOperator, Comparison } from './syntax.js';
 import { repr, str } from './text.js';
-import { type Callable, plain, truth, type Value } from './values.js';
+import { type Callable, plain, TemplateObject, truth, type Value } from './values.js';
 
 const COMPARISONS: Readonly<Record<string, Comparison>> = {
   __eq__: '==',
@@ -24,12 +24,19 @@ const ARITHMETIC: Readonly<Record<string, BinaryOperator>> = {
   __mod__: '%',
 };
 
+/** QIIME 2 recognises a collection by the type of this method, which in Python shows whether a class defines it. */
+function strMethod(self: Value): Callable {
+  const isDefined = self instanceof TemplateObject && !['object', 'DatasetCollectionWrapper'].includes(self.typeName);
+  const method = define('__str__', '', (_, { python }) => str(self, python));
+  return Object.assign(method, { kind: isDefined ? 'method' : 'method-wrapper' });
+}
+
 /** By name, the method of a value. */
 export const OPERATOR_METHODS: ReadonlyMap<string, (self: Value) => Callable> = new Map<
   string,
   (self: Value) => Callable
 >([
-  ['__str__', (self) => define('__str__', '', (_, { python }) => str(self, python))],
+  ['__str__', strMethod],
   ['__repr__', (self) => define('__repr__', '', () => repr(plain(self)))],
   ['__len__', (self) => define('__len__', '', (_, meter) => lengthOf(self, meter))],
   ['__bool__', (self) => define('__bool__', '', () => truth(self))],

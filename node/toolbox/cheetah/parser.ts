@@ -10,7 +10,7 @@ import { DIRECTIVES, Directives } from './directives.js';
 import { limitFault, syntaxFault, unsupported } from './errors.js';
 import { ExpressionParser } from './expression.js';
 import { Lexer } from './lexer.js';
-import { readPython } from './statement.js';
+import { readPython } from './python-block.js';
 import type { Program } from './syntax.js';
 
 const NESTED_LINES_MAX = 50;
@@ -93,7 +93,7 @@ export class TemplateParser {
     return true;
   }
 
-  /** `<% import re %>`, `<%= value %>`: Python's simple statements, one a line; without a `%>` up to the end. */
+  /** `<% import re %>`, `<%= value %>`: a block of Python; without a `%>` up to the end. */
   private python(): void {
     const { source, position } = this;
     const found = source.indexOf('%>', position + 2);

@@ -21,6 +21,8 @@ export class Scratch {
     /** Where temporary files are. */
     readonly temporary = folder,
     seed = '',
+    /** The time that templates see, in milliseconds. */
+    readonly now?: number,
   ) {
     this.state = hash(seed);
   }

@@ -1,12 +1,8 @@
-/**
- * Python's simple statements, where a template holds Python itself: after `#silent` and between `<%` and `%>`. What
- * opens a block there (`for`, `if`, `def`) is refused: the template's own directives say the same.
- */
-import type { ParseContext } from './context.js';
+/** Python's simple statements: after `#silent`, and within the blocks of python-block.ts. */
 import { syntaxFault, unsupported } from './errors.js';
-import { ExpressionParser } from './expression.js';
+import type { ExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
-import { Lexer } from './lexer.js';
+import type { Lexer } from './lexer.js';
 import type { BinaryOperator, Import, Target, TemplateNode } from './syntax.js';
 
 /** Neither of both: `pass`. */
@@ -16,9 +12,6 @@ export interface Statement {
 }
 
 const ASSIGNMENT = /^(\*\*|\/\/|<<|>>|[-+*/%&|^])?=$/;
-const BLOCKS: ReadonlySet<string> = new Set([
-  ...['if', 'elif', 'else', 'for', 'while', 'try', 'except', 'finally', 'with', 'def', 'class', 'end'],
-]);
 
 /** `target = value`, `target += value`. */
 export function readAssignment(
@@ -66,43 +59,4 @@ export function readStatement(parser: ExpressionParser, lexer: Lexer, at: number
   // What was read as a value is what is assigned to: its names mean something else there.
   lexer.moveTo(token.start);
   return { node: readAssignment(parser, lexer, { at, global: false }) };
-}
-
-/** What stands between `<%` and `%>`, at `from` to `to`. */
-export function readPython(
-  source: string,
-  { from, to }: { from: number; to: number },
-  context: ParseContext,
-): { imports: Import[]; nodes: TemplateNode[] } {
-  const imports: Import[] = [];
-  const nodes: TemplateNode[] = [];
-  const lexer = new Lexer(source, from, to, context.python);
-  const parser = new ExpressionParser(lexer, context);
-  if (source[from] === '=') {
-    lexer.moveTo(from + 1);
-    lexer.enter();
-    const value = parser.parse();
-    if (lexer.peek().kind !== 'end') throw syntaxFault(`unexpected ${lexer.found()}`, lexer.peek().start);
-    return { imports, nodes: [{ kind: 'print', value, at: from }] };
-  }
-  while (lexer.position < to) {
-    const token = lexer.peek();
-    if (token.kind === 'end') {
-      // The end of a line, or a comment up to there.
-      const lineEnd = /[\r\n]/g;
-      lineEnd.lastIndex = token.start;
-      lexer.moveTo((lineEnd.exec(source)?.index ?? to) + 1);
-      continue;
-    }
-    if (token.kind === 'name' && BLOCKS.has(token.name)) {
-      throw unsupported(`'${token.name}' between <% and %>`, token.start);
-    }
-    const statement = readStatement(parser, lexer, token.start);
-    imports.push(...(statement.imports ?? []));
-    if (statement.node) nodes.push(statement.node);
-    if (!lexer.accept(';') && lexer.peek().kind !== 'end') {
-      throw syntaxFault(`unexpected ${lexer.found()}`, lexer.peek().start);
-    }
-  }
-  return { imports, nodes };
 }

@@ -15,8 +15,9 @@ import { Lexer } from './lexer.js';
 import { type Limits, Machine, type Names, type SharedSteps } from './machine.js';
 import { imported } from './modules.js';
 import { TemplateParser } from './parser.js';
+import { readPython } from './python-block.js';
 import type { Scratch } from './scratch.js';
-import { type FileFacts, typeName, type Value } from './values.js';
+import { type Arguments, Callable, type FileFacts, typeName, type Value } from './values.js';
 
 export type { Place, TemplateFault } from './errors.js';
 export { TemplateError } from './errors.js';
@@ -132,6 +133,46 @@ export function compileExpression(source: string, place: Place, options: Compile
         place,
         () => machine.at,
         () => run(machine.frame()),
+      );
+    },
+  };
+}
+
+export interface CompiledModule {
+  /** Runs the file, and then calls one of its functions. Throws TemplateError. */
+  call(name: string, args: Arguments, options?: RenderOptions): Value;
+}
+
+/** A Python file. `provided` replaces members that it imports from modules outside this interpreter. Throws TemplateError. */
+export function compileModule(source: string, place: Place, provided: Names): CompiledModule {
+  const { main, modules } = located(
+    source,
+    place,
+    () => 0,
+    () => {
+      const context = new ParseContext(3);
+      const { imports, nodes } = readPython(source, { from: 0, to: source.length }, context);
+      context.finish();
+      const used = imports.filter(({ name }) => context.uses(name));
+      const found = new Map(used.map((one) => [one.name, provided.get(one.member ?? '') ?? imported(one)]));
+      return { main: new StatementCompiler(new ExpressionCompiler(3, found)).body(nodes), modules: found };
+    },
+  );
+  return {
+    call: (name, args, given = {}) => {
+      const names = new Map<string, Value>([...modules, ['__name__', 'code']]);
+      const machine = new Machine(names, { limits: limitsOf(given), python: 3, effort: given.effort, bareNames: true });
+      return located(
+        source,
+        place,
+        () => machine.at,
+        () => {
+          const frame = machine.frame();
+          main(frame);
+          const called = frame.locals.get(name);
+          if (!(called instanceof Callable)) throw typeError(`'${name}' is not a function`);
+          return called.call(args, machine);
+        },
       );
     },
   };

@@ -188,6 +188,29 @@ export const TYPES: ReadonlyMap<string, Callable> = new Map(
   ].map((one) => [one.name, one]),
 );
 
+const SEQUENCES = ['list', 'tuple', 'str', 'range', 'DatasetListWrapper'];
+const MAPPINGS = ['dict', 'OrderedDict', 'defaultdict', 'Counter'];
+const SIZED = [...SEQUENCES, ...MAPPINGS, 'set', 'frozenset', 'dict_keys', 'dict_values', 'dict_items'];
+
+/** The classes of `collections.abc`, each with the names of the types that are its instances. */
+export const ABSTRACT_TYPES: ReadonlyMap<Callable, readonly string[]> = new Map(
+  Object.entries({
+    Mapping: MAPPINGS,
+    MutableMapping: MAPPINGS,
+    Sequence: SEQUENCES,
+    MutableSequence: ['list', 'DatasetListWrapper'],
+    Set: ['set', 'frozenset', 'dict_keys', 'dict_items'],
+    Sized: SIZED,
+    Collection: SIZED,
+    Iterable: [...SIZED, 'generator', 'map', 'filter', 'zip', 'enumerate', 'DatasetCollectionWrapper'],
+  }).map(([name, instances]) => {
+    const abstract = type(name, () => {
+      throw typeError(`Can't instantiate abstract class ${name}`);
+    });
+    return [abstract, instances];
+  }),
+);
+
 const others = new Map<string, Callable>();
 
 /** `type(value)`: the same object each time. */
@@ -207,6 +230,7 @@ export function isInstance(value: Value, types: Value): boolean {
   if (!(types instanceof Callable) || !types.isType) {
     throw typeError('isinstance() arg 2 must be a type, a tuple of types, or a union');
   }
+  if (types.name === 'object' || ABSTRACT_TYPES.get(types)?.includes(typeName(value))) return true;
   if (types === BASESTRING) return isInstance(value, STR);
   if (EXCEPTIONS.get(types.name) === types) return derives(typeName(value), types.name);
   if (value instanceof TemplateObject && value.is(types.name)) return true;

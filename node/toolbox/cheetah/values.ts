@@ -130,6 +130,8 @@ export type Arguments = { positional: Value[]; named: Map<string, Value> };
 
 /** A function or a type. `isType`: isinstance() may compare with it, and a `$` does not call it by itself. */
 export class Callable {
+  /** The name of its type, if it is not a type itself. */
+  kind = 'function';
   constructor(
     readonly name: string,
     readonly call: (args: Arguments, meter: Meter) => Value,
@@ -145,6 +147,8 @@ export interface FileFacts {
   isFolder(path: string): boolean;
   /** Undefined: it is not known. */
   size?(path: string): number | undefined;
+  /** Reads a part of one of the job's inputs. Undefined for any other path. */
+  read?(path: string, position: number, bytes: number): Uint8Array | undefined;
 }
 
 /** Counts what evaluation costs and throws when a limit is passed; also says what functions need to know around them. */
@@ -182,6 +186,10 @@ export abstract class TemplateObject {
   abstract text(): string;
   /** Undefined: there is none of that name, and a method of the plain value is tried. */
   abstract attribute(name: string): Value | undefined;
+  /** Returns false if the attribute cannot be assigned to. */
+  assign(_name: string, _value: Value): boolean {
+    return false;
+  }
   truth(): boolean {
     return true;
   }
@@ -248,7 +256,7 @@ export function typeName(value: Value): string {
   if (value instanceof Range) return 'range';
   if (value instanceof PyIterator) return value.kind;
   if (value instanceof DictView) return `dict_${value.kind}`;
-  if (value instanceof Callable) return value.isType ? 'type' : 'function';
+  if (value instanceof Callable) return value.isType ? 'type' : value.kind;
   return value.typeName;
 }
 

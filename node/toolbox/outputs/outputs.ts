@@ -1,4 +1,5 @@
 /** What a job will make, decided before it runs: which outputs, under which labels, in which formats. */
+
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Effort } from '../cheetah/pattern.js';
 import { type RenderOptions, type Template, TemplateError } from '../cheetah/template.js';
@@ -7,6 +8,7 @@ import { truth } from '../cheetah/values.js';
 import { extensionOf, genomeBuildOf } from '../dataset-facts.js';
 import { translated } from '../errors.js';
 import type { LoadedOutput, LoadedTool } from '../loaded.js';
+import { runOutputHooks } from '../rendering/code-hooks.js';
 import { datasetsOf, namesOf } from '../rendering/names.js';
 import { type Accepts, DatasetValue } from '../rendering/template-values.js';
 import type { DiscoverRule, ExpandedJob, OutputPlan, PlannedOutput, ToolContext, ToolDataset } from '../tool.js';
@@ -44,6 +46,7 @@ export function planOutputs(tool: LoadedTool, job: ExpandedJob, deps: PlanDeps):
     if (output.kind === 'collection') planner.collection(output, plan);
     else plan.outputs.push(planner.data(output));
   }
+  runOutputHooks(tool, job, deps, plan.outputs);
   return plan;
 }
 

@@ -64,7 +64,7 @@ function choicesNow(dynamic: DynamicOptions, options: readonly ToolOption[], sou
   const { rows, columns, known, missing } = found;
   const made = rows.slice(0, OPTIONS_MAX).map((row) => {
     const value = row[columns.value] ?? '';
-    return { value, label: row[columns.name] ?? value, selected: false };
+    return { value, label: row[columns.name] ?? value, selected: dynamic.source.kind === 'url' && row[2] === 'true' };
   });
   return { options: [...options, ...made], known, ...(missing === undefined ? {} : { missing }) };
 }
@@ -102,6 +102,7 @@ function sourceRows(
     const read = [...depends].flatMap((reference) => datasetsIn(scope.find(reference), context));
     return { rows: [], known: !read.some(({ content }) => content?.deferred) };
   }
+  if (source.kind === 'url') return { rows: [], ...source.loaded, known: source.loaded !== undefined };
   if (source.kind === 'table') {
     const table = context?.tables?.table(source.table);
     if (!table) {
@@ -137,7 +138,7 @@ function columnsOf(
   tableColumns: ReadonlyMap<string, number> | undefined,
 ): OptionColumns {
   const all = new Map([...(tableColumns ?? []), ...columns]);
-  const bare = all.size === 0 && source.kind === 'filters';
+  const bare = all.size === 0 && (source.kind === 'filters' || source.kind === 'url');
   const value = all.get('value') ?? (bare ? 1 : 0);
   const name = all.get('name') ?? (bare ? 0 : value);
   return {

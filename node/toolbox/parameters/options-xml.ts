@@ -1,9 +1,20 @@
 /** The choices of a parameter as the wrapper writes them: `<option>`s, nested ones, and `<options>` from elsewhere. */
+import type { Remote } from '../../remote/download.js';
 import { malformed, unsupported } from '../errors.js';
 import type { ToolOption, ToolOptionNode } from '../tool.js';
 import { columnPlaces } from '../wrapper/columns.js';
 import { element, elements, flag, textOf, type XmlElement } from '../wrapper/wrapper-xml.js';
+import { isObject, parseJson } from './data-reference.js';
 import { type OptionFilter, parseFilter } from './option-filters.js';
+
+export interface UrlSource {
+  kind: 'url';
+  remote: Remote;
+  /** JavaScript that turns the response into rows of a label and a value. */
+  postprocess: string;
+  /** Set by remote-choices.ts before a form is built or a job is checked, since neither can wait for a server. */
+  loaded?: { rows: string[][]; missing?: string };
+}
 
 /** Where choices come from when they are not written in the wrapper. */
 export interface DynamicOptions {
@@ -12,6 +23,7 @@ export interface DynamicOptions {
     /** A file of `tool-data`, from before there were tables. */
     | { kind: 'file'; file: string }
     | { kind: 'dataset'; reference: string }
+    | UrlSource
     | { kind: 'filters' };
   /** As `<column>` says; a table's own columns count besides. */
   columns: ReadonlyMap<string, number>;
@@ -62,7 +74,7 @@ export function optionTreeOf(child: XmlElement): ToolOptionNode[] {
 /** `<options>`; undefined when it holds nothing but `<option>`s, which then are the choices. */
 export function dynamicOptionsOf(given: XmlElement): DynamicOptions | undefined {
   const { attributes } = given;
-  for (const refused of ['from_parameter', 'from_url', 'meta_file_key', 'transform_lines']) {
+  for (const refused of ['from_parameter', 'meta_file_key', 'transform_lines']) {
     if (attributes[refused] !== undefined) throw unsupported(`<options ${refused}="${attributes[refused]}">`, given);
   }
   const unknown = Object.keys(attributes).find((name) => name.startsWith('from_') && !KNOWN_SOURCES.has(name));
@@ -70,13 +82,14 @@ export function dynamicOptionsOf(given: XmlElement): DynamicOptions | undefined 
   const { from_data_table: table, from_dataset: dataset } = attributes;
   const file = attributes.from_file?.trim();
   const filters = elements(given, 'filter').map(parseFilter);
-  if (!table && !file && !dataset && filters.length === 0) return undefined;
+  const url = urlSourceOf(given);
+  if (!url && !table && !file && !dataset && filters.length === 0) return undefined;
   for (const child of elements(given)) {
     if (!INSIDE.has(child.name)) throw unsupported(`<${child.name}> in <options>`, child);
   }
   const startsWith = attributes.startswith;
   return {
-    source: sourceOf(table, file, dataset),
+    source: url ?? sourceOf(table, file, dataset),
     columns: columnPlaces(given),
     separator: separatorOf(attributes.separator),
     startsWith,
@@ -88,14 +101,43 @@ export function dynamicOptionsOf(given: XmlElement): DynamicOptions | undefined 
   };
 }
 
+function urlSourceOf(given: XmlElement): UrlSource | undefined {
+  const { from_url: url, request_method: method } = given.attributes;
+  if (url === undefined) return undefined;
+  const text = (name: string) => textOf(element(given, name)).trim();
+  // The choices are fetched once for all users, so the request cannot name one of them.
+  if (/\$\{?__user/.test(url + text('request_headers') + text('request_body'))) {
+    throw unsupported('<options from_url> that depends on the user', given);
+  }
+  const written = parseJson(text('request_headers') || '{}');
+  if (!isObject(written)) throw malformed('<request_headers> must hold a JSON object', given);
+  const headers = Object.fromEntries(
+    Object.entries(written).map(([name, value]) => [name.toLowerCase(), String(value)]),
+  );
+  const post = { headers: { 'content-type': 'application/json', ...headers }, form: text('request_body') };
+  return {
+    kind: 'url',
+    remote: { url, ...(method === 'POST' ? post : { headers }) },
+    postprocess: text('postprocess_expression'),
+  };
+}
+
 function sourceOf(table?: string, file?: string, dataset?: string): DynamicOptions['source'] {
   if (table) return { kind: 'table', table };
   if (dataset) return { kind: 'dataset', reference: dataset };
   return file ? { kind: 'file', file } : { kind: 'filters' };
 }
 
-const KNOWN_SOURCES = new Set(['from_data_table', 'from_dataset', 'from_file']);
-const INSIDE = new Set(['column', 'filter', 'validator', 'option']);
+const KNOWN_SOURCES = new Set(['from_data_table', 'from_dataset', 'from_file', 'from_url']);
+const INSIDE = new Set([
+  'column',
+  'filter',
+  'validator',
+  'option',
+  'request_headers',
+  'request_body',
+  'postprocess_expression',
+]);
 
 /** `\t` may be written in words. */
 function separatorOf(written: string | undefined): string {

@@ -1,18 +1,18 @@
 /** Renders what a job runs. Plain data comes out; nothing is written and nothing started here. */
 
 import { dirname, join } from 'node:path';
-import { mainFile } from '../../../protocol/account/entries.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
-import { type FileFacts, type RenderOptions, Scratch, type Template } from '../cheetah/template.js';
+import { type RenderOptions, Scratch, type Template } from '../cheetah/template.js';
 import type { Value } from '../cheetah/values.js';
 import { toolErrors, translated } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
 import { type PlanDeps, planOutputs } from '../outputs/outputs.js';
-import type { ExpandedJob, OutputPlan, PreparedCommand, ToolContext } from '../tool.js';
+import type { ExpandedJob, OutputPlan, PreparedCommand } from '../tool.js';
 import { templateAt } from '../wrapper/source-template.js';
 import { dataManagerJson } from './data-manager-json.js';
+import { inputFacts, quotesIn, watchQuotes } from './input-files.js';
 import { inputsJson } from './inputs-json.js';
-import { datasetsOf, namesOf } from './names.js';
+import { namesOf } from './names.js';
 import { OutputCollectionValue, type OutputNode } from './output-values.js';
 import { NoDataset, OutputValue } from './template-values.js';
 
@@ -22,6 +22,7 @@ export interface CommandFiles {
   workFolder: string;
   metadataPath?(dataset: string, name: string): string | undefined;
   plan?: OutputPlan;
+  now?: number;
 }
 
 /**
@@ -58,7 +59,8 @@ export function prepareCommand(
   for (const [name, text] of Object.entries(tool.templates)) names.set(name, text);
   const temporary = join(files.workFolder, CONFIG_FOLDER, 'temporary');
   // The place is the run's own, and so are the numbers that follow from it.
-  const scratch = new Scratch(files.workFolder, temporary, files.workFolder);
+  const newScratch = () => new Scratch(files.workFolder, temporary, files.workFolder, files.now);
+  const scratch = newScratch();
   const around: RenderOptions = { scratch, files: inputFacts(job, deps.context, files) };
   const configs = tool.configFiles.map((file) => {
     const { name, filename } = file;
@@ -85,7 +87,16 @@ export function prepareCommand(
       render(templateAt(text, point.spot, { check: false, python: tool.rules.python }), names, around).trim();
     return { ...point, name: filled(point.name), url: filled(point.url) };
   });
-  const line = oneLine(render(command.template, names, around));
+  const { facts, quoteFree } = watchQuotes(inputFacts(job, deps.context, files));
+  const line = oneLine(render(command.template, names, { scratch, files: facts }));
+  const harmless = quoteFree();
+  if (
+    harmless &&
+    quotesIn(line) !== quotesIn(render(command.template, names, { scratch: newScratch(), files: harmless }))
+  ) {
+    const reason = "it would copy one of the characters ' ` $ from an input file into the command";
+    throw toolErrors('template', { file: command.spot.file, line: command.spot.line, reason });
+  }
   const full = command.interpreter ? interpreted(line, command.interpreter, dirname(tool.file)) : line;
   const folders = [...scratch.folders].map((folder) => `mkdir -p '${safePath(folder)}'\n`).join('');
   return {
@@ -154,21 +165,6 @@ function innerLevel(level: Map<string, OutputNode>, identifier: string): Map<str
     new OutputCollectionValue({ name: identifier, label: identifier, collectionType: '' }, elements),
   );
   return elements;
-}
-
-/** What a template may know of files: the job's inputs are there, and how large they are. */
-function inputFacts(job: ExpandedJob, context: ToolContext, files: CommandFiles): FileFacts {
-  let sizes: Map<string, number> | undefined;
-  const sizeOf = (path: string) => {
-    sizes ??= new Map(
-      datasetsOf(job, context)
-        .filter(({ content }) => mainFile(content) !== undefined)
-        .map(({ record, content }) => [files.inputPath(record.id), content?.size ?? 0]),
-    );
-    return sizes.get(path);
-  };
-  const isThere = (path: string) => sizeOf(path) !== undefined;
-  return { exists: isThere, isFile: isThere, isFolder: () => false, size: sizeOf };
 }
 
 function render(template: Template, names: Map<string, Value>, around: RenderOptions): string {

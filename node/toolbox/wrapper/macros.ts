@@ -33,8 +33,8 @@ export interface Definitions {
 export interface Expanded {
   root: XmlElement;
   templates: ReadonlyMap<string, string>;
-  /** Whether the Python of a `<code>` does nothing but fill lists of choices; absent: nobody has looked. */
-  fillsLists?: (code: XmlElement) => boolean;
+  /** The text of the file that a `<code>` names; undefined if it cannot be read. */
+  codeText?: (code: XmlElement) => string | undefined;
 }
 
 /** The `<macros>` of the file that an `<import>` names. Throws when it cannot be had. */

@@ -18,7 +18,7 @@ import {
   type WrapperSources,
 } from './sources.js';
 import { readTool } from './wrapper.js';
-import { isElement, parseXml, type XmlElement } from './wrapper-xml.js';
+import { parseXml, type XmlElement } from './wrapper-xml.js';
 import { decodeSource } from './xml-bytes.js';
 
 export type Verdict =
@@ -82,20 +82,11 @@ export async function expandWrapper(
   return { ...expandedFrom(root, sources), sources };
 }
 
-/** Functions by which Galaxy lets a wrapper change its jobs. None of them can be done without. */
-const HOOKS = /^[ \t]*def[ \t]+(?:exec_before_job|exec_before_process|exec_after_process|validate\w*)[ \t]*\(/m;
-
 function expandedFrom(root: XmlElement, sources: WrapperSources): Expanded {
   return {
     ...expandMacros(root, importedFrom(sources)),
-    fillsLists: (code) => {
-      const source = sources.imports.get(importKey(code.file, code.attributes.file?.trim() ?? ''));
-      return (
-        source !== undefined &&
-        code.children.every((child) => !isElement(child)) &&
-        !HOOKS.test(source.bytes.toString('utf8'))
-      );
-    },
+    codeText: (code) =>
+      sources.imports.get(importKey(code.file, code.attributes.file?.trim() ?? ''))?.bytes.toString('utf8'),
   };
 }
 
@@ -158,6 +149,10 @@ class LazyBody implements ToolBody {
 
   get expression() {
     return this.#body.expression;
+  }
+
+  get hooks() {
+    return this.#body.hooks;
   }
 
   get configFiles() {

@@ -11,6 +11,7 @@ import { parseInputs } from '../parameters/parameter-xml.js';
 import type { Note } from '../problem.js';
 import { parseRequirements } from '../requirements/requirement-xml.js';
 import { parseCitations, parseCreators, parseXrefs } from './about-xml.js';
+import { parseHooks } from './code-xml.js';
 import { DATA_MANAGER } from './data-manager-conf.js';
 import { parseDataSource } from './data-source-xml.js';
 import { INTERACTIVE, parseEntryPoints } from './entry-point-xml.js';
@@ -36,6 +37,7 @@ const KNOWN = new Set([
   'stdio',
   'version_command',
   'command',
+  'code',
   'environment_variables',
   'configfiles',
   'inputs',
@@ -53,7 +55,7 @@ const KNOWN = new Set([
 ]);
 
 /** Would be Python of the wrapper's inside the server, or a service that a node does not have. */
-const REFUSED = new Set(['code', 'action', 'type', 'expression', 'entry_points', 'request_param_translation']);
+const REFUSED = new Set(['action', 'type', 'expression', 'entry_points', 'request_param_translation']);
 
 /** Tools whose work the node does itself. */
 const INTERNAL = new Set(['upload1', '__DATA_FETCH__']);
@@ -85,6 +87,7 @@ export function readTool(expanded: Expanded, options: WrapperOptions): { head: T
   checkRequiredFiles(element(root, 'required_files'));
   if (!command && action === 'command') throw malformed('the tool has no <command>', root);
   const body = bodyOf(expanded, command, rules, notes, options.check);
+  body.hooks = parseHooks(expanded, notes);
   if (isExpression) body.expression = expressionOf(root, body);
   const head = headOf(root, action, rules, notes, options.file);
   if (root.attributes.tool_type === INTERACTIVE) {
@@ -174,13 +177,8 @@ function bodyOf(
   };
 }
 
-function checkElements({ root, fillsLists }: Expanded, notes: Note[]): void {
+function checkElements({ root }: Expanded, notes: Note[]): void {
   for (const child of elements(root)) {
-    if (child.name === 'code' && fillsLists?.(child)) {
-      const { file, line } = child;
-      notes.push({ file, line, message: 'the Python of <code> is not run: what it would offer to choose is typed' });
-      continue;
-    }
     if (child.name === 'request_param_translation' && root.attributes.tool_type === DATA_SOURCE) continue;
     if (child.name === 'entry_points' && root.attributes.tool_type === INTERACTIVE) continue;
     if (child.name === EXPRESSION && root.attributes.tool_type === EXPRESSION) continue;

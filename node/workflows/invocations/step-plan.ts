@@ -22,7 +22,7 @@ import type { StepValues } from './step-values.js';
 import { isWanted } from './when.js';
 
 export interface StepPlanDeps {
-  toolbox: Pick<Toolbox, 'expand' | 'outputPlan'>;
+  toolbox: Pick<Toolbox, 'expand' | 'outputPlan' | 'loadChoices'>;
   isolate: Isolate;
   context: ToolContext;
   values: StepValues;
@@ -114,6 +114,7 @@ export class StepPlanner {
     const { tool, step, requested } = this;
     const inputs = await this.withValues(slice.inputs);
     const state = stepState(step.state, requested, inputs, tool.inputs);
+    await toolbox.loadChoices?.(tool, { inputs: state, context });
     let { jobs, errors } = toolbox.expand(tool, state, context, this.options);
     const stored = Object.keys(errors).filter((path) => !Object.hasOwn(requested, path) && !inputs.has(path));
     const reset = [

@@ -1,0 +1,104 @@
+/** Fetches the choices of `<options from_url>`, under the same address rules as an upload. */
+
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { Recent } from '../../../protocol/runtime/recent.js';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { fetchText } from '../../remote/text.js';
+import type { LoadedParameter } from '../loaded.js';
+import type { ToolContext } from '../tool.js';
+import { type Isolate, LIMITS } from '../user-tool/evaluation.js';
+import { parseJson } from './data-reference.js';
+import type { UrlSource } from './options-xml.js';
+import { expand } from './parameters.js';
+import { mapState } from './state-map.js';
+
+type Loaded = NonNullable<UrlSource['loaded']>;
+
+const DEADLINE_MS = 10_000;
+const FRESH_MS = 10 * 60_000;
+const RETRY_MS = 30_000;
+const CACHED_MAX = 64;
+
+export class RemoteChoices {
+  private readonly cache = new Recent<string, { until: number; result: Promise<Loaded> }>(CACHED_MAX);
+
+  constructor(private readonly deps: { clock: Clock; isolate: Isolate; privateHosts(): readonly string[] }) {}
+
+  /** A server that fails leaves its select without choices, and with the reason. */
+  async load(
+    parameters: readonly LoadedParameter[],
+    run?: { inputs: JsonObject; context: ToolContext },
+  ): Promise<void> {
+    let sources = sourcesIn(parameters);
+    if (sources.length === 0) return;
+    const jobs = run && expand(parameters, run.inputs, run.context, undefined, { keepsInvalid: true }).jobs;
+    if (jobs?.length) {
+      sources = [];
+      for (const { state } of jobs) mapState(parameters, state, (parameter) => sources.push(...sourcesIn([parameter])));
+    }
+    await Promise.all(
+      [...new Set(sources)].map(async (source) => {
+        source.loaded = await this.cached(source);
+      }),
+    );
+  }
+
+  private cached(source: UrlSource): Promise<Loaded> {
+    const now = this.deps.clock.now();
+    const key = JSON.stringify([source.remote, source.postprocess]);
+    const known = this.cache.get(key);
+    if (known && now < known.until) return known.result;
+    const result = this.fetch(source).then((loaded) => {
+      if (loaded.missing === undefined) this.cache.set(key, { until: now + FRESH_MS, result });
+      return loaded;
+    });
+    this.cache.set(key, { until: now + RETRY_MS, result });
+    return result;
+  }
+
+  private async fetch({ remote, postprocess }: UrlSource): Promise<Loaded> {
+    const { clock, privateHosts } = this.deps;
+    const options = { privateHosts: privateHosts(), bytesMax: LIMITS.inputBytes };
+    let missing: string | undefined;
+    const failed = (error: unknown) => {
+      missing ??= `The choices could not be loaded: ${describeError(error)}`;
+      return null;
+    };
+    const response = await within(clock, DEADLINE_MS, undefined, (signal) =>
+      fetchText({ clock }, remote, { ...options, signal }),
+    )
+      .then(parseJson)
+      .catch(failed);
+    // As in Galaxy, the expression also runs without a response, so that it can offer a fallback.
+    const list = postprocess
+      ? await this.postprocessed(postprocess, JSON.stringify(response ?? null)).catch(failed)
+      : response;
+    if (!Array.isArray(list) || !list.every(Array.isArray)) {
+      return { rows: [], missing: missing ?? 'The server of the choices did not send a list of labels and values.' };
+    }
+    return { rows: list.map((row) => row.map(String)), ...(missing === undefined ? {} : { missing }) };
+  }
+
+  private async postprocessed(text: string, plain: string) {
+    const expression = { kind: text.startsWith('$(') ? 'expression' : 'body', code: text.replace(/^\$/, '') } as const;
+    const result = await this.deps.isolate.evaluate({
+      libraries: [],
+      plain,
+      marked: [],
+      runtime: '{}',
+      expressions: [expression],
+    });
+    if ('fault' in result) throw new Error(result.fault.reason);
+    return parseJson(result.values[0]?.plain ?? '');
+  }
+}
+
+function sourcesIn(parameters: readonly LoadedParameter[]): UrlSource[] {
+  return parameters.flatMap(({ dynamic, test, inputs = [], cases = [] }) =>
+    dynamic?.source.kind === 'url'
+      ? [dynamic.source]
+      : sourcesIn([...(test ? [test] : []), ...inputs, ...cases.flatMap((one) => one.inputs)]),
+  );
+}

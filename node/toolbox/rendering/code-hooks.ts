@@ -1,0 +1,162 @@
+/**
+ * Calls the hooks of a wrapper's `<code>` with the few objects of Galaxy's server that they commonly use. A hook that
+ * reaches for anything else stops with an error that it cannot catch.
+ */
+import { metadataOf } from '../../../protocol/account/records.js';
+import { unsupported } from '../cheetah/errors.js';
+import { call, define } from '../cheetah/functions.js';
+import { type RenderOptions, str, TemplateError } from '../cheetah/template.js';
+import { Dict, PyObject, type Value } from '../cheetah/values.js';
+import { extensionOf } from '../dataset-facts.js';
+import { toolErrors, translated } from '../errors.js';
+import type { LoadedTool } from '../loaded.js';
+import { datasetsIn } from '../parameters/scope.js';
+import type { ExpandedJob, PlannedOutput } from '../tool.js';
+import { CLASS_ATTRIBUTE } from '../wrapper/code-xml.js';
+import { type NamesDeps, namesOf } from './names.js';
+import { DatasetValue } from './template-values.js';
+
+const STEPS_MAX = 100_000;
+
+class HookObject extends PyObject {
+  constructor(
+    readonly typeName: string,
+    private readonly members: Record<string, Value> = {},
+    private readonly fallback?: (name: string) => Value | undefined,
+  ) {
+    super();
+  }
+
+  attribute(name: string): Value {
+    const found = Object.hasOwn(this.members, name) ? this.members[name] : this.fallback?.(name);
+    if (found === undefined) throw unsupported(`${this.typeName}.${name} in <code>`);
+    return found;
+  }
+
+  override text(): string {
+    throw unsupported(`${this.typeName} as text in <code>`);
+  }
+}
+
+/** The errors that `validate_input` reports, by parameter. */
+export function hookErrors(
+  tool: LoadedTool,
+  job: ExpandedJob,
+  deps: NamesDeps,
+  effort: RenderOptions['effort'],
+): Record<string, string> {
+  const hooks = (tool.hooks ?? []).filter(({ event }) => event === 'validate_input');
+  // The checks are about metadata, which an unfinished or empty input does not have.
+  const isKnown = ({ id, kind }: { id: string; kind: string }) =>
+    kind !== 'dataset' || deps.context.dataset(id)?.content?.size;
+  if (hooks.length === 0 || !Object.values(job.inputs).flat().every(isKnown)) return {};
+  const errors = new Dict();
+  const definitions = new Dict(
+    tool.inputs.map(({ name, type }) => [
+      name,
+      new HookObject(type === 'data' ? 'DataToolParameter' : 'ToolParameter', { name, type }),
+    ]),
+  );
+  const values = valuesOf(tool, job, deps);
+  const positional = [new HookObject('trans', { app: application() }), errors, values, definitions];
+  for (const { module, name } of hooks) {
+    try {
+      unchanged(tool, values, () =>
+        module.call(name, { positional, named: new Map() }, { stepsMax: STEPS_MAX, effort }),
+      );
+    } catch (error) {
+      // The result of a job does not depend on a check that needs more of Galaxy than this.
+      if (!(error instanceof TemplateError)) throw error;
+    }
+  }
+  return Object.fromEntries(errors.keys().map((key) => [str(key), str(errors.get(key) ?? '').slice(0, 1000)]));
+}
+
+/** Lets the hooks around the job set the datatype and metadata of its planned outputs. Errors: `toolbox/template`. */
+export function runOutputHooks(tool: LoadedTool, job: ExpandedJob, deps: NamesDeps, outputs: PlannedOutput[]): void {
+  for (const { event, module, name } of tool.hooks ?? []) {
+    if (event === 'validate_input') continue;
+    const values = valuesOf(tool, job, deps);
+    const named = new Map<string, Value>([
+      ['inp_data', new Dict(Object.keys(job.inputs).map((path) => [path, values.get(path) ?? new HookObject(path)]))],
+      ['out_data', new Dict(outputs.map((output) => [output.name, outputObject(output)]))],
+      ['param_dict', values],
+      ['tool', new HookObject('tool', { id: tool.id, name: tool.name, version: tool.version })],
+    ]);
+    if (event === 'exec_after_process') for (const log of ['stdout', 'stderr']) named.set(log, new HookObject(log));
+    const args = { positional: [application()], named };
+    unchanged(tool, values, () => translated(false, () => module.call(name, args, { stepsMax: STEPS_MAX })));
+  }
+}
+
+/** In Galaxy a hook can change the job's parameters. That would have no effect here, so the job must not run. */
+function unchanged(tool: LoadedTool, values: Dict, run: () => void): void {
+  const leaves = (value: Value): Value[] =>
+    value instanceof Dict ? value.values().flatMap(leaves) : Array.isArray(value) ? value.flatMap(leaves) : [value];
+  const before = leaves(values);
+  run();
+  const after = leaves(values);
+  if (after.length === before.length && after.every((value, index) => value === before[index])) return;
+  throw toolErrors('template', { file: tool.file, line: 1, reason: 'its <code> changes the parameters of the job' });
+}
+
+function valuesOf(tool: LoadedTool, job: ExpandedJob, deps: NamesDeps): Dict {
+  const names = namesOf(tool, job, deps, { purpose: 'filter', inputPath: () => '' });
+  return new Dict(
+    tool.inputs.map(({ name }) => {
+      const value = names.get(name) ?? null;
+      const [dataset] = value instanceof DatasetValue ? datasetsIn(job.state[name], deps.context) : [];
+      if (dataset === undefined) return [name, value];
+      const extension = extensionOf(dataset);
+      const datatype = Object.assign(new HookObject('datatype', { file_ext: extension }), {
+        is: (type: string) => deps.accepts([type], extension),
+      });
+      const known = metadataOf(dataset.content, dataset.record);
+      const metadata = new HookObject('metadata', {}, (key) => {
+        const one = Object.hasOwn(known, key) ? known[key] : null;
+        return Array.isArray(one) ? one.map(String) : typeof one === 'object' ? null : one;
+      });
+      return [name, new HookObject('dataset', { datatype, metadata }, (key) => (value as DatasetValue).attribute(key))];
+    }),
+  );
+}
+
+function outputObject(output: PlannedOutput): HookObject {
+  const assign = (name: string, value: Value) => {
+    // An empty text removes what the file's content suggests.
+    output.metadata = {
+      ...output.metadata,
+      [name]: typeof value === 'number' ? value : value === null ? '' : str(value),
+    };
+    return true;
+  };
+  const retype = define('change_datatype', 'ext', ([extension = null]) => {
+    output.extension = str(extension);
+    return null;
+  });
+  const members = { change_datatype: retype, metadata: Object.assign(new HookObject('metadata'), { assign }) };
+  return new HookObject('dataset', members, (name) =>
+    name === 'ext' || name === 'extension' ? output.extension : undefined,
+  );
+}
+
+function application(): HookObject {
+  const nothing = define('save', 'item?', () => null);
+  const session = new HookObject('session', { add: nothing, flush: nothing, commit: nothing });
+  const registry = new HookObject('datatypes_registry', {
+    get_datatype_by_extension: define(
+      'get_datatype_by_extension',
+      'ext',
+      ([extension = null]) =>
+        new HookObject('datatype', { [CLASS_ATTRIBUTE]: define(str(extension), '', () => null, true) }),
+    ),
+    change_datatype: define('change_datatype', 'data ext', ([data = null, extension = null], meter) => {
+      call(meter.attribute(data, 'change_datatype') ?? null, [extension], meter);
+      return data;
+    }),
+  });
+  return new HookObject('app', {
+    datatypes_registry: registry,
+    model: new HookObject('model', { context: session, session }),
+  });
+}

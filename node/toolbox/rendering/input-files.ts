@@ -1,0 +1,66 @@
+/** The files that a template can see and read: the inputs of its job, and no others. */
+
+import { closeSync, openSync, readSync } from 'node:fs';
+import { mainFile } from '../../../protocol/account/entries.js';
+import type { FileFacts } from '../cheetah/template.js';
+import type { ExpandedJob, ToolContext } from '../tool.js';
+import { datasetsOf } from './names.js';
+
+export interface InputPaths {
+  inputPath(dataset: string): string;
+  /** The target of a link that will be made in the job's folder, for an input or one of its extra files. */
+  linkTarget?(path: string): string | undefined;
+}
+
+/** These characters end a quoted word, or start a command within one. */
+const QUOTES = new Set(Buffer.from("'`$"));
+const UNDERSCORE = 0x5f;
+
+export function inputFacts(job: ExpandedJob, context: ToolContext, paths: InputPaths): FileFacts {
+  let sizes: Map<string, number> | undefined;
+  const size = (path: string) => {
+    sizes ??= new Map(
+      datasetsOf(job, context)
+        .filter(({ content }) => mainFile(content) !== undefined)
+        .map(({ record, content }) => [paths.inputPath(record.id), content?.size ?? 0]),
+    );
+    return sizes.get(path);
+  };
+  const stored = (path: string) => paths.linkTarget?.(path) ?? (size(path) === undefined ? undefined : path);
+  const exists = (path: string) => stored(path) !== undefined;
+  const read = (path: string, position: number, bytes: number) => {
+    const target = stored(path);
+    if (target === undefined) return undefined;
+    const buffer = Buffer.alloc(bytes);
+    const file = openSync(target, 'r');
+    try {
+      return buffer.subarray(0, readSync(file, buffer, 0, bytes, position));
+    } finally {
+      closeSync(file);
+    }
+  };
+  return { exists, isFile: exists, isFolder: () => false, size, read };
+}
+
+/**
+ * No sanitizer sees the content of a file. If a template has read quotes, `quoteFree` gives the same files without them:
+ * a second rendering then shows whether any reached the command.
+ */
+export function watchQuotes(files: FileFacts): { facts: FileFacts; quoteFree(): FileFacts | undefined } {
+  let hasQuotes = false;
+  const watched: FileFacts['read'] = (...part) => {
+    const bytes = files.read?.(...part);
+    hasQuotes ||= bytes?.some((byte) => QUOTES.has(byte)) ?? false;
+    return bytes;
+  };
+  const replaced: FileFacts['read'] = (...part) =>
+    files.read?.(...part)?.map((byte) => (QUOTES.has(byte) ? UNDERSCORE : byte));
+  return {
+    facts: { ...files, read: watched },
+    quoteFree: () => (hasQuotes ? { ...files, read: replaced } : undefined),
+  };
+}
+
+export function quotesIn(text: string): number {
+  return Buffer.from(text).filter((byte) => QUOTES.has(byte)).length;
+}

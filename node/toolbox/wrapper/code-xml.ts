@@ -1,0 +1,61 @@
+/** `<code>`: a Python file with hooks that Galaxy calls around a job. They run in the bounded interpreter (code-hooks.ts). */
+import { define } from '../cheetah/functions.js';
+import { type CompiledModule, compileModule, TemplateError } from '../cheetah/template.js';
+import { unsupported } from '../errors.js';
+import type { Note } from '../problem.js';
+import type { Expanded } from './macros.js';
+import { elements, type XmlElement } from './wrapper-xml.js';
+
+const EVENTS = ['validate_input', 'exec_before_job', 'exec_before_process', 'exec_after_process'] as const;
+
+export interface CodeHook {
+  event: (typeof EVENTS)[number];
+  /** The function in the module. */
+  name: string;
+  module: CompiledModule;
+}
+
+/** The interpreter refuses `__class__`, so the hooks' objects offer it under this name. */
+export const CLASS_ATTRIBUTE = 'its_class';
+const GALAXY_CLASSES = new Map([['DataToolParameter', define('DataToolParameter', '', () => null, true)]]);
+/** A hook around the job can be honoured if it sets the datatype or the metadata of outputs. */
+const SETS_OUTPUTS = /\bchange_datatype\(|\.metadata\.\w+\s*=[^=]/;
+
+export function parseHooks({ root, codeText }: Expanded, notes: Note[]): CodeHook[] {
+  return elements(root, 'code').flatMap((code) => {
+    const text = codeText?.(code);
+    if (text === undefined) throw unsupported('<code>', code);
+    return hooksIn(code, text, notes);
+  });
+}
+
+function hooksIn(code: XmlElement, text: string, notes: Note[]): CodeHook[] {
+  const note = (message: string) => {
+    notes.push({ file: code.file, line: code.line, message });
+    return [];
+  };
+  const renamed = Object.assign({}, ...elements(code).map(({ attributes }) => attributes)) as Record<string, string>;
+  const bodies = new Map(
+    text
+      .split(/^[ \t]*def[ \t]+/m)
+      .slice(1)
+      .map((body) => [/^\w*/.exec(body)?.[0], body]),
+  );
+  const hooks = EVENTS.map((event) => ({ event, name: renamed[event] ?? event })).filter(
+    ({ event, name }) => event in renamed || bodies.has(name),
+  );
+  if (hooks.length === 0) return note('the Python of <code> is not run: what it would offer to choose is typed');
+  const aroundJob = hooks.filter(({ event }) => event !== 'validate_input');
+  const refused = aroundJob.find(({ name }) => !SETS_OUTPUTS.test(bodies.get(name) ?? ''));
+  if (refused) throw unsupported(`<code> with the hook ${refused.event}`, code);
+  try {
+    const place = { file: code.attributes.file ?? code.file, line: 1 };
+    const module = compileModule(text.replaceAll('.__class__', `.${CLASS_ATTRIBUTE}`), place, GALAXY_CLASSES);
+    return hooks.map((hook) => ({ ...hook, module }));
+  } catch (error) {
+    if (!(error instanceof TemplateError)) throw error;
+    if (aroundJob.length > 0)
+      throw unsupported(`<code> with Python outside the supported subset (${error.message})`, code);
+    return note(`the checks of <code> are not run: ${error.message}`);
+  }
+}
