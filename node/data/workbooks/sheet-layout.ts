@@ -28,6 +28,8 @@ export function sheetLayout(
   const header = findHeader(sheet, (titles) => placesOf(wanted, titles).filter((at) => at !== ABSENT).length);
   const { titles } = header;
   const places = placesOf(wanted, titles);
+  // Without rows nothing can be misread, whatever the titles are.
+  if (sheet.rows.length <= 1) return { header, places, notes: ['The sheet has no rows below its titles.'] };
   const isFree = (at: number) => Boolean(titles[at]) && !places.includes(at);
   const missing = (title: string) =>
     unfit(

@@ -1,4 +1,4 @@
-<tool id="__MERGE_COLLECTION__" name="Merge collections" version="1.0.0" profile="21.05" tool_type="node">
+<tool id="__MERGE_COLLECTION__" name="Merge collections" version="1.0.0" profile="20.05" tool_type="node">
   <description>into one</description>
   <edam_operations>
     <edam_operation>operation_2409</edam_operation>

@@ -1,5 +1,8 @@
 <tool id="__SAMPLE_SHEET_TO_TABULAR__" name="Sample sheet to tabular" version="1.0.0" profile="21.05">
   <description>with one line for each element</description>
+  <macros>
+    <import>../shared/citations.xml</import>
+  </macros>
   <edam_operations>
     <edam_operation>operation_3359</edam_operation>
   </edam_operations>
@@ -50,4 +53,5 @@ ${'\t'.join($cells)}
   <help><![CDATA[
 Writes the rows of a sample sheet as a table without a header. The first column has the element identifiers. A tab or line break within a value becomes a space.
   ]]></help>
+  <expand macro="cite_coreutils"/>
 </tool>

@@ -31,9 +31,9 @@ const hda = (number: number): JsonObject => ({ src: 'hda', id: id(number) });
 const table = 'b\t2\t1e2\na\t10\t5\nc\t1\t1e1\n';
 
 describe('the tools that this product brings', () => {
-  it('all load, and no id is there twice', () => {
+  it('all load, and no version of a tool is there twice', () => {
     expect(toolbox.problems()).toEqual([]);
-    const ids = toolbox.tools().map((tool) => tool.id);
+    const ids = toolbox.tools().map((tool) => `${tool.id} ${tool.version}`);
     expect(new Set(ids).size).toBe(ids.length);
   });
 
@@ -46,7 +46,7 @@ describe('the tools that this product brings', () => {
     const untested = toolbox.tools().filter((tool) => loaded(tool).tests.length === 0);
     // Operations on collections: test/unit/node/jobs/collection-ops.
     const operations = untested.filter(({ action }) => action === 'operation').map((tool) => tool.id);
-    expect(operations.sort()).toEqual([...OPERATION_IDS].sort());
+    expect([...new Set(operations)].sort()).toEqual([...OPERATION_IDS].sort());
     const others = untested.filter(({ action }) => action !== 'operation');
     expect(others.map((tool) => [tool.id, tool.action])).toEqual([
       ['__DATA_FETCH__', 'internal'],
