@@ -3,6 +3,7 @@
  * never changed, so what was read of one is kept as long as its record is.
  */
 
+import { renameFormerNames } from './former-steps.js';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { Draft } from '../../protocol/account/entry.js';
 import { WORKFLOW_UUIDS_MAX } from '../../protocol/account/kinds/workflow.js';
@@ -31,6 +32,7 @@ export function definitionOf(view: AccountView, version: string): WorkflowDefini
   const bytes = gunzipSync(Buffer.from(parts.join(''), 'base64'), { maxOutputLength: WORKFLOW_BYTES_MAX });
   const definition = readGa(JSON.parse(bytes.toString('utf8')));
   markStandIns(definition, record.standIns);
+  renameFormerNames(definition);
   read.set(parts, definition);
   return definition;
 }

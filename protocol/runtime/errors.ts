@@ -36,6 +36,8 @@ export interface ErrorSpec {
   say: string;
   /** What the reader can do next. */
   mend: string;
+  /** Set for an error that lists several problems, so that its values are not cut to one line. */
+  isList?: true;
 }
 
 export type ErrorData = Record<string, string | number | boolean | undefined>;
@@ -55,7 +57,7 @@ export class DomainError extends Error {
   readonly data: ErrorData;
 
   constructor(code: string, spec: ErrorSpec, data: ErrorData, options?: { cause?: unknown }) {
-    super(fill(spec.say, data), options);
+    super(fill(spec.say, data, spec.isList ? printableList : printable), options);
     this.name = 'DomainError';
     this.code = code;
     this.kind = spec.kind;
@@ -137,6 +139,14 @@ export function printable(text: string): string {
   return clean.length > 300 ? `${clean.slice(0, 299)}…` : clean;
 }
 
-function fill(template: string, data: ErrorData): string {
-  return template.replace(/\{(\w+)\}/g, (_, name: string) => printable(String(data[name] ?? '?')));
+const LIST_CHARS_MAX = 30_000;
+
+/** Like `printable`, for a list of problems that the reader needs whole. */
+export function printableList(text: string): string {
+  const clean = withoutControlCharacters(text);
+  return clean.length > LIST_CHARS_MAX ? `${clean.slice(0, LIST_CHARS_MAX - 1)}…` : clean;
+}
+
+function fill(template: string, data: ErrorData, shown = printable): string {
+  return template.replace(/\{(\w+)\}/g, (_, name: string) => shown(String(data[name] ?? '?')));
 }

@@ -3,6 +3,7 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const workflowCommandErrors = defineErrors('workflow-command', {
   'no-file': { kind: 'not-found', say: 'There is no file {path}.', mend: 'Check the name.' },
+  'not-fetched': { kind: 'bad-request', say: 'The workflow could not be downloaded: {reason}', mend: 'Check the address, or download the file yourself.' },
   'too-large': { kind: 'too-large', say: '{path} is too large for a workflow.', mend: 'Is it another file?' },
   'no-name': {
     kind: 'bad-request',
@@ -25,9 +26,10 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
     mend: '`galaxy-node workflow check FILE` says what each input takes.',
   },
   'tools-missing': {
+ isList: true,
     kind: 'bad-request',
     say: 'Tools of this workflow are not installed on the node: {tools}.',
-    mend: 'Install them (`galaxy-node tool install`), or replace them in the workflow.{install}',
+    mend: 'Install them (`galaxy-node workflow install FILE`), or replace them in the workflow.{install}',
   },
   'folder-in-use': {
     kind: 'conflict',
@@ -35,5 +37,6 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
     mend: 'Name an empty folder, or a new one: nothing is overwritten.',
   },
   'not-uploaded': { kind: 'bad-request', say: 'The node could not take {file}: {reason}.', mend: 'Check the file.' },
-  refused: { kind: 'bad-request', say: 'The node refused: {reason}', mend: 'Correct that, and run it again.' },
+  refused: {
+ isList: true, kind: 'bad-request', say: 'The node refused: {reason}', mend: 'Correct that, and run it again.' },
 });

@@ -3,6 +3,7 @@
  * step, so a home that has never heard of it knows as much as the one that began it. Pure.
  */
 
+import { outputName } from '../former-steps.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
@@ -105,7 +106,7 @@ export function outputOf(invocation: Invocation, step: number, output: string): 
     case 'tool': {
       const made = outputsOf(invocation, step);
       if (made === undefined) return { is: 'open' };
-      const value = made.get(output);
+      const value = made.get(output) ?? [...made].find(([name]) => outputName(found, name) === output)?.[1];
       if (value) return { is: 'known', value };
       // The filters of a skipped job may have seen incomplete parameters.
       const isSkipped = (id: string) => invocation.view.get('job', id)?.outcome?.state === 'skipped';

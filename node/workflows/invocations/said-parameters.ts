@@ -3,6 +3,7 @@
  * a place in its tool. Values that depend on data are checked when their step is scheduled. Pure.
  */
 
+import { requestedOf } from '../former-steps.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
 import type { LoadedParameter } from '../../toolbox/loaded.js';
@@ -129,7 +130,7 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
 
 function toolProblems(level: Level, index: number, tool: Tool, check: Check): string[] {
   const step = level.definition.steps[index] as WorkflowStep;
-  const requested = level.parameters[index] ?? {};
+  const requested = requestedOf(step, level.parameters[index]);
   const sources = connectionsOf(level.definition, index);
   const open: Connected = new Map([...sources.keys()].map((path) => [path, []]));
   const finder = parameterFinder(tool.inputs, stateBeforeData(step.state, requested, open, tool.inputs));
@@ -173,7 +174,7 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
 
 function valueProblems(level: Level, index: number, tool: Tool, check: Check): string[] {
   const step = level.definition.steps[index] as WorkflowStep;
-  const requested = level.parameters[index] ?? {};
+  const requested = requestedOf(step, level.parameters[index]);
   const connected: Connected = new Map();
   for (const [path, sources] of connectionsOf(level.definition, index)) {
     const values = sources.map((from) => level.inputValue(from.step));

@@ -35,6 +35,8 @@ export interface SchedulerDeps {
 
 /** Before what the disk or the network refused is tried again. */
 const RETRY_MS = 5_000;
+/** The reason of a failure must fit into one log entry. */
+const DETAILS_CHARS_MAX = 8000;
 /** The schema of `invocation.ended` takes no more. */
 const MESSAGES_MAX = 100;
 
@@ -254,7 +256,7 @@ export class Scheduler implements Part {
       if (mayPass(error)) throw error;
       const isOurs = !isDomainError(error);
       if (isOurs) logger.error({ invocation: one.id, step, err: error }, 'a step of a workflow could not be planned');
-      const details = isOurs ? 'Something went wrong on this node. Its log has the details.' : describeError(error);
+      const details = isOurs ? 'Something went wrong on this node. Its log has the details.' : describeError(error).slice(0, DETAILS_CHARS_MAX);
       await this.end(one, 'failed', [{ reason: 'unexpected_failure', workflow_step_id: step, details }]);
       return false;
     }

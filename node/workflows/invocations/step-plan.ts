@@ -1,5 +1,6 @@
 /** Plans the jobs of a tool step: one for each slice of its mapping, with its own values and its own condition. */
 
+import { requestedOf } from '../former-steps.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { jsonBytes } from '../../data/datasets/outcome-size.js';
@@ -62,7 +63,7 @@ export class StepPlanner {
   }
 
   private get requested() {
-    return this.invocation.record.parameters?.[this.index] ?? {};
+    return requestedOf(this.step, this.invocation.record.parameters?.[this.index]);
   }
 
   /** Errors: `invocations/cannot-run`, and `StepFailure` for a condition that cannot be evaluated. */

@@ -1,0 +1,39 @@
+/** Brings steps that use an earlier release's names for a bundled tool up to date, when their workflow is read. */
+
+import type { JsonObject } from '../../protocol/account/entry.js';
+import { currentOutput, currentPath, currentState } from '../toolbox/parameters/former.js';
+import { shortToolId } from '../toolbox/tool-address.js';
+import type { WorkflowDefinition, WorkflowStep } from './definition.js';
+
+/** The current names are Galaxy's, so they also fit if the administrator has installed Galaxy's own wrapper. */
+function toolOf(step: Pick<WorkflowStep, 'tool'> | undefined) {
+  const { id = '', standInFor } = step?.tool ?? {};
+  return { id: standInFor ? shortToolId(id) : id, bundled: true } as const;
+}
+
+/** Changes the definition in place. */
+export function renameFormerNames({ steps }: WorkflowDefinition): void {
+  for (const step of steps) {
+    const tool = toolOf(step);
+    step.state = currentState(tool, step.state);
+    if (step.tool?.standInFor) step.tool.standInFor.state = step.state;
+    for (const one of [...step.outputs, ...step.actions]) one.output = currentOutput(tool, one.output);
+    for (const one of step.connections) {
+      one.input = currentPath(tool, one.input);
+      const source = steps[one.from.step];
+      // An output of a subworkflow that has no label is called `step:name`.
+      const [, inner, name = ''] = (source?.subworkflow && /^(\d+):(.+)$/.exec(one.from.output)) || [];
+      one.from.output = inner ? `${inner}:${outputName(source?.subworkflow?.steps[Number(inner)], name)}` : outputName(source, one.from.output);
+    }
+    if (step.subworkflow) renameFormerNames(step.subworkflow);
+  }
+}
+
+export function outputName(step: WorkflowStep | undefined, name: string): string {
+  return currentOutput(toolOf(step), name);
+}
+
+/** The parameters that a request gives to a step. */
+export function requestedOf(step: WorkflowStep, parameters: JsonObject = {}): JsonObject {
+  return currentState(toolOf(step), parameters);
+}
