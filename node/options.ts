@@ -304,15 +304,24 @@ export const NODE_OPTIONS = {
         readable: z.array(z.string()).default([]),
         network: z.boolean().default(false),
         limits: z.boolean().default(true),
+        arguments: z.array(z.string().max(1000)).max(100).optional(),
       })
       .nullable(),
     null,
-    'A container program for tools whose packages are neither on PATH nor given by tools.environment:\n{engine: podman, images: {samtools: IMAGE}, readable: [/srv/references]}. A wrapper names its own image, else\n`images` does, by package, else it is that of BioContainers: in `folder` for apptainer, among their own for podman and\ndocker. `pull`: what may be fetched: never, named (by a wrapper or `images`; the default), all.\n`readable`: folders that every container may read. `network: true`: containers reach the\nnetwork. `limits: false`: no bounds on cores, memory and processes, where the machine cannot set them. null: none.',
+    'A container program for tools whose packages are neither on PATH nor given by tools.environment:\n{engine: podman, images: {samtools: IMAGE}, readable: [/srv/references]}. A wrapper names its own image, else\n`images` does, by package, else it is that of BioContainers: in `folder` for apptainer, among their own for podman and\ndocker. `pull`: what may be fetched: never, named (by a wrapper or `images`; the default), all.\n`readable`: folders that every container may read. `network: true`: containers reach the\nnetwork. `limits: false`: no bounds on cores, memory and processes, where the machine cannot set them.\n`arguments`: further arguments for the engine, such as --nv for GPUs. null: none.',
   ),
   'tools.conda': option(
     absolutePath.nullable(),
     null,
-    'A conda installation (the folder that has envs) whose environments are named as Galaxy names them, for example\n__samtools@1.20. They are used for packages that are neither on PATH nor in a container; none is made. null: none.',
+    'A conda installation (the folder that has envs) whose environments are named as Galaxy names them, for example\n__samtools@1.20. The node creates its environments there. null: the folder conda in the data folder.',
+  ),
+  'tools.condaChannels': option(
+    z
+      .array(z.string().regex(/^[\w/][^\s]*$/, 'must be the name or the address of a channel'))
+      .min(1)
+      .max(20),
+    ['conda-forge', 'bioconda'],
+    'The channels from which the node creates conda environments, by priority.',
   ),
   'tools.userTools': liveOption(
     z.enum(['nobody', 'admins', 'everyone']),

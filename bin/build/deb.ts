@@ -199,7 +199,7 @@ Version: ${facts.version}
 Architecture: ${facts.architecture}
 Maintainer: ${facts.maintainer}
 Installed-Size: ${kibibytes}
-Depends: ${runtime}, libgcc-s1, libstdc++6, bubblewrap, init-system-helpers, systemd-standalone-sysusers | systemd | systemd-sysusers
+Depends: ${runtime}, libgcc-s1, libstdc++6, bubblewrap, mercurial, init-system-helpers, systemd-standalone-sysusers | systemd | systemd-sysusers
 Recommends: ca-certificates
 Suggests: bcftools, bedtools, bowtie2, bwa, datamash, fastp, fastqc, minimap2, samtools, seqtk
 Section: science

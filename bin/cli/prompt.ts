@@ -1,7 +1,9 @@
-/** Asks for a password without showing it. Never from the command line: arguments are visible to every user of a machine. */
+/** Asks for a confirmation, or for a password, which is never taken from the command line: arguments are visible to every user of a machine. */
+
 import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { defineErrors } from '../../protocol/runtime/errors.js';
+import { orAborted } from '../../protocol/runtime/waiting/deadline.js';
 
 const promptErrors = defineErrors('prompt', {
   'no-terminal': {
@@ -14,6 +16,11 @@ const promptErrors = defineErrors('prompt', {
     say: 'No password was given; nothing was changed.',
     mend: 'Run the command again.',
   },
+  unconfirmed: {
+    kind: 'bad-request',
+    say: 'This was not confirmed; nothing was changed.',
+    mend: 'Answer "y" in a terminal, or add --yes.',
+  },
   mismatch: { kind: 'bad-request', say: 'The two passwords differ.', mend: 'Run the command again.' },
   empty: { kind: 'bad-request', say: 'The password is empty.', mend: 'Run the command again.' },
 });
@@ -23,6 +30,13 @@ export async function askPassword(options: { fromStdin: boolean; confirm: boolea
   if (password === '') throw promptErrors('empty');
   if (!options.fromStdin && options.confirm && (await hidden('Again: ')) !== password) throw promptErrors('mismatch');
   return password;
+}
+
+/** Errors: `prompt/unconfirmed`, also without a terminal. */
+export async function confirm(question: string, signal: AbortSignal): Promise<void> {
+  if (!process.stdin.isTTY) throw promptErrors('unconfirmed');
+  process.stderr.write(`${question} [y/N] `);
+  if (!/^\s*y(?:es)?\s*$/i.test(await orAborted(firstLine(), signal))) throw promptErrors('unconfirmed');
 }
 
 async function firstLine(): Promise<string> {

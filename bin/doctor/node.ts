@@ -79,6 +79,7 @@ export async function nodeChecks(options: NodeOptions, folder: DataFolder): Prom
       const { tools, problems } = listTools(await openToolbox(options, folder.path, silentLogger));
       return judgePrograms(tools, problems.length);
     },
+    Mercurial: checkMercurial,
     'web client': () => checkClient(options['client.folder'], folder.path),
     ...checklist,
   };
@@ -107,6 +108,14 @@ function checkReadable(file: string): Verdict {
   return readFileSync(file, 'utf8').trim() === ''
     ? warning(`${file} is empty.`, 'Write it there.')
     : ok(`It is in ${file}.`);
+}
+
+async function checkMercurial(): Promise<Verdict> {
+  if ((await tryProgram(['hg', '--version'], jobPath())).hasWorked) return ok('hg works.');
+  return warning(
+    'hg is missing or does not work, so no tool can be installed from the main Tool Shed.',
+    'Install it: apt install mercurial',
+  );
 }
 
 /** Being installed is not enough: many systems forbid the namespaces that it needs. */

@@ -1,5 +1,7 @@
 /** `galaxy-node tool install` by name, `update`, `remove` and `repositories`. They work beside a running node and without one. */
+
 import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import type { Command } from 'commander';
 import type { NodeFolder, Outcome } from '../../node/commands/tool-admin/shed-offline.js';
 import type { NodeOptions } from '../../node/options.js';
@@ -16,10 +18,12 @@ import {
   shedOf,
 } from '../../node/toolbox/shed/names.js';
 import type { Listed } from '../../node/toolbox/shed/tool-list-file.js';
+import type { Toolbox } from '../../node/toolbox/tool.js';
 import { systemClock } from '../../protocol/runtime/clock.js';
 import { callControl } from '../../protocol/runtime/control.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { describeError, printable } from '../../protocol/runtime/errors.js';
+import { packageRoot } from '../../protocol/runtime/package.js';
 import { inBytes, inDate } from '../../protocol/runtime/text/amounts.js';
 import { withoutControlCharacters } from '../../protocol/runtime/text/text.js';
 import { columns } from '../cli/columns.js';
@@ -30,17 +34,21 @@ export interface InstallFlags extends CommonFlags {
   shed?: string;
   section?: string;
   list?: boolean;
+  programs?: boolean;
   dependencies: boolean;
 }
 
+/** The name of the list that comes with the product. */
+const TUTORIALS = 'tutorials';
 const PROGRESS_MS = 3000;
-const INTERRUPTED = 'Interrupted. What was installed whole stays; run the command again for the rest.';
+export const INTERRUPTED = 'Interrupted. What was installed whole stays; run the command again for the rest.';
 const loadAdmin = () => import('../../node/commands/tool-admin/shed-offline.js');
 
 /** A mistyped path such as `tools/seqk` has the form of a name too, so a folder `tools` here makes it a path. */
 export function isFromShed(what: string, flags: InstallFlags): boolean {
   if (flags.list || flags.shed !== undefined) return true;
   if (existsSync(what)) return false;
+  if (what === TUTORIALS) return true;
   if (readToolId(what) !== undefined || /^[^/]+\/[^/]+@/.test(what)) return true;
   return readName(what) !== undefined && !/\.(?:xml|ya?ml|lock)$/.test(what) && !existsSync(what.split('/')[0] ?? '');
 }
@@ -52,6 +60,10 @@ export function installFromShed(what: string, flags: InstallFlags, optionsOf: Op
       const sheds = [...(flags.shed === undefined ? [] : [flags.shed]), ...place.options['tools.sheds'], MAIN_SHED];
       const section = flags.section === undefined ? undefined : { label: flags.section.trim().slice(0, 255) };
       const defaults = { shed: shedOf(sheds[0] ?? MAIN_SHED), section, withDependencies: flags.dependencies };
+      if (what === TUTORIALS && !(flags.list && existsSync(what))) {
+        const entries = await listIn(join(packageRoot(), 'node/toolbox/tools/tutorials.yml'), defaults);
+        return installAll(installer, entries, { place, flags: { programs: true, ...flags }, signal });
+      }
       if (flags.list) return installAll(installer, await listIn(what, defaults), { place, flags, signal });
       const byId = readToolId(what);
       // The id may come from a stranger's workflow, so it does not choose the Tool Shed by itself.
@@ -59,7 +71,7 @@ export function installFromShed(what: string, flags: InstallFlags, optionsOf: Op
       if (named === undefined) throw shedErrors('bad-name', { text: what });
       const { wanted, added } = await installer.install({ ...defaults, ...named }, fetching(signal));
       const state = added.length > 0 ? 'installed' : 'already-installed';
-      return tell([{ repository: labelOf(wanted), state, added }], place, flags);
+      return tell([{ repository: labelOf(wanted), state, added }], place, flags, signal);
     },
     { ...flags, interrupted: INTERRUPTED },
   );
@@ -139,7 +151,7 @@ export function addShedCommands(tool: Command, optionsOf: OptionsOf<NodeOptions>
     );
 }
 
-async function open(place: NodeFolder): Promise<{ place: NodeFolder; installer: Installer }> {
+export async function open(place: NodeFolder): Promise<{ place: NodeFolder; installer: Installer }> {
   DataFolder.open(place.folder, 'node');
   return { place, installer: (await loadAdmin()).installerOf(systemClock, place) };
 }
@@ -164,27 +176,32 @@ async function listIn(file: string, defaults: Pick<Wish, 'shed' | 'section' | 'w
 async function installAll(
   installer: Installer,
   entries: readonly Listed[],
-  { place, flags, signal }: { place: NodeFolder; flags: CommonFlags; signal: AbortSignal },
+  { place, flags, signal }: { place: NodeFolder; flags: InstallFlags; signal: AbortSignal },
 ): Promise<number> {
   const { installEach } = await loadAdmin();
   const outcomes = await installEach(installer, entries, fetching(signal)).catch(async (error: unknown) => {
     await reload(place.folder);
     throw error;
   });
-  return tell(outcomes, place, flags);
+  return tell(outcomes, place, flags, signal);
 }
 
-async function tell(outcomes: Outcome[], place: NodeFolder, flags: CommonFlags): Promise<number> {
-  const { reportOf, reportText } = await loadAdmin();
+async function tell(outcomes: Outcome[], place: NodeFolder, flags: InstallFlags, signal: AbortSignal): Promise<number> {
+  const { environmentsText, installPrograms, reportOf, reportText } = await loadAdmin();
+  const labels = new Set(outcomes.flatMap(({ repository, added }) => [repository, ...added.map(labelOf)]));
+  const chosen = (toolbox: Toolbox) =>
+    toolbox.tools().filter(({ repository }) => repository && labels.has(labelOf(repository)));
+  const environments = flags.programs ? await installPrograms(systemClock, place, chosen, fetching(signal)) : [];
   // Also when nothing is new: an earlier command may have ended before it told the node.
   const reloaded = await reload(place.folder);
   const report = await reportOf(outcomes, place);
   const when = reloaded ? 'The running node has the new tools.' : 'The node has the new tools at its next start.';
-  printResult(flags, { ...report, reloaded }, () => [
+  printResult(flags, { ...report, environments, reloaded }, () => [
     ...(outcomes.length === 0 ? ['There is nothing to install.'] : reportText(report).map(withoutControlCharacters)),
+    ...environmentsText(environments).map(withoutControlCharacters),
     ...(report.tools.length > 0 ? [when] : []),
   ]);
-  return outcomes.some(({ state }) => state === 'failed') ? 1 : 0;
+  return [...outcomes, ...environments].some(({ state }) => state === 'failed') ? 1 : 0;
 }
 
 async function checkUpdates(
@@ -214,7 +231,7 @@ async function checkUpdates(
 }
 
 /** Whether a node runs, and has read its tools again. */
-async function reload(folder: string): Promise<boolean> {
+export async function reload(folder: string): Promise<boolean> {
   if (DataFolder.running(folder) === undefined) return false;
   await callControl(folder, 'reload-tools', {});
   return true;
@@ -225,7 +242,7 @@ function say(line: string): void {
   process.stderr.write(`${printable(line)}\n`);
 }
 
-function fetching(signal: AbortSignal) {
+export function fetching(signal: AbortSignal) {
   let saidAt = systemClock.monotonic();
   const sayNow = (line: string) => {
     saidAt = systemClock.monotonic();

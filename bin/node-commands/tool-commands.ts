@@ -68,6 +68,8 @@ export function addToolCommands(program: Command, optionsOf: OptionsOf<NodeOptio
     .argument('<what>', 'OWNER/NAME[@REVISION], the full id of a tool, a wrapper (XML), or a folder of wrappers')
     .option('--shed <url>', 'the Tool Shed; by default the first of tools.sheds, or else the main one')
     .option('--list', '<what> is a YAML file that lists tools, as for Ephemeris')
+    .option('--programs', 'also create the conda environments of tools from a Tool Shed')
+    .option('--no-programs', "create no environments for `tutorials`, the tools of Galaxy's first tutorials")
     .option('--no-dependencies', 'leave out the repositories that it needs')
     .option('--section <name>', 'the section of the tool panel in which it stands')
     .addHelpText(

@@ -2,19 +2,22 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import type { Command } from 'commander';
-import type { ToolsFound } from '../../node/commands/workflows.js';
+import type { MissingTool, ToolsFound } from '../../node/commands/workflows.js';
 import type { NodeOptions } from '../../node/options.js';
 import { installHint } from '../../node/toolbox/shed/names.js';
 import type { WorkflowDefinition } from '../../node/workflows/definition.js';
 import { callControl } from '../../protocol/runtime/control.js';
-import { printable } from '../../protocol/runtime/errors.js';
+import { printable, printableList } from '../../protocol/runtime/errors.js';
 import { counted, inBytes } from '../../protocol/runtime/text/amounts.js';
 import { collected } from '../cli/arguments.js';
+import { columns } from '../cli/columns.js';
 import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
 import { progressBar } from '../cli/progress.js';
 import { runCommand, runInterruptible } from '../cli/run.js';
+import { INTERRUPTED } from './shed-commands.js';
 import { workflowCommandErrors } from './workflow/errors.js';
 import type { Disk } from './workflow/inputs.js';
+import type { WorkflowInstallFlags } from './workflow/install.js';
 import type { WorkflowRun } from './workflow/run.js';
 
 interface RunFlags extends CommonFlags {
@@ -27,7 +30,7 @@ interface RunFlags extends CommonFlags {
 export function addWorkflowCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
   const workflow = program
     .command('workflow')
-    .description('Run a workflow from its file, or see what it needs.')
+    .description('Install the tools of a workflow, run it, or see what it needs.')
     .addHelpText('after', '\nExample:\n  $ galaxy-node workflow check variants.ga\n');
 
   dataFlags(workflow.command('run'))
@@ -55,7 +58,7 @@ Example:
       runInterruptible(
         async (signal) => {
           const { folder } = optionsOf(flags);
-          const definition = await read(file);
+          const definition = await read(file, signal);
           const { planInputs } = await import('./workflow/inputs.js');
           const inputs = planInputs(definition, flags.input, disk);
           const say = (line: string) => process.stderr.write(`${printable(line)}\n`);
@@ -77,6 +80,48 @@ Example:
       ),
     );
 
+  dataFlags(workflow.command('install'))
+    .description(
+      'Install the exact tools of a workflow and their programs, and name the reference data that is missing.',
+    )
+    .argument('<file>', 'a workflow (.ga, or YAML of format 2), or its http or https address')
+    .option('--yes', 'install without asking')
+    .option('--shed <url>', 'take the tools from this Tool Shed, unless their own is in tools.sheds')
+    .option('--no-programs', 'create no conda environments')
+    .addHelpText(
+      'after',
+      '\nExit code 1 when a tool or a program is still missing.\n\nExample:\n  $ galaxy-node workflow install rnaseq.ga\n',
+    )
+    .action((file: string, flags: WorkflowInstallFlags) =>
+      runInterruptible(
+        async (signal) => {
+          const { installWorkflow } = await import('./workflow/install.js');
+          return installWorkflow(await read(file, signal), optionsOf(flags), flags, signal);
+        },
+        { ...flags, interrupted: INTERRUPTED },
+      ),
+    );
+
+  dataFlags(workflow.command('missing'))
+    .description("List the tools that the users' workflows need and the running node lacks.")
+    .addHelpText('after', '\nExample:\n  $ galaxy-node workflow missing\n')
+    .action((flags: CommonFlags) =>
+      runCommand(async () => {
+        const found = (await callControl(optionsOf(flags).folder, 'missing-tools', {})) as {
+          tools: MissingTool[];
+          total: number;
+        };
+        const rows = found.tools.map(({ users, workflows, id }) => [String(users), String(workflows), printable(id)]);
+        const hint = `${counted(found.total, 'tool')} in all. Install one with: galaxy-node tool install --programs TOOL`;
+        printResult(flags, found, () =>
+          rows.length === 0
+            ? ['No workflow lacks a tool.']
+            : [...columns([['USERS', 'WORKFLOWS', 'TOOL'], ...rows]), hint],
+        );
+        return 0;
+      }, flags),
+    );
+
   dataFlags(workflow.command('check'))
     .description('What a workflow takes and gives, and which of its tools the running node lacks.')
     .argument('<file>', 'a workflow as Galaxy exports it: .ga, or YAML of format 2')
@@ -90,7 +135,7 @@ Example:
         const definition = await read(file);
         const { needsOf, needsText } = await import('./workflow/needs.js');
         const needs = { ...needsOf(definition), ...(await toolsThere(folder, definition)) };
-        printResult(flags, needs, () => needsText(needs).map(printable));
+        printResult(flags, needs, () => needsText(needs).map(printableList));
         return needs.missing.length > 0 ? 1 : 0;
       }, flags),
     );
@@ -105,7 +150,8 @@ export const disk: Disk = {
 };
 
 /** Errors: `workflow-command/no-file`, `workflow-command/too-large`, and those of `readWorkflow`. */
-async function read(path: string): Promise<WorkflowDefinition> {
+async function read(path: string, signal?: AbortSignal): Promise<WorkflowDefinition> {
+  if (/^https?:\/\//i.test(path)) return (await import('./workflow/download.js')).downloadWorkflow(path, signal);
   if (disk.kindOf(path) !== 'file') throw workflowCommandErrors('no-file', { path });
   const [{ readWorkflow }, { WORKFLOW_BYTES_MAX }] = await Promise.all([
     import('../../node/workflows/read.js'),
@@ -141,5 +187,5 @@ function runText({ ok, url, outputs, values, problems, state }: WorkflowRun): st
   const end = ok ? 'All steps ended well' : `It did not end well (${state})`;
   const lines = [`${end}: ${url}`, ...problems, ...files, ...words];
   if (ok && outputs.length > 0) lines.push(`${counted(outputs.length, 'file')} written.`);
-  return lines.map(printable);
+  return lines.map(printableList);
 }

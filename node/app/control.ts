@@ -6,7 +6,7 @@ import type { ControlHandler } from '../../protocol/runtime/control.js';
 import { jobCommands } from '../commands/jobs.js';
 import { userAdminCommands } from '../commands/user-admin.js';
 import { linkCommands, userCommands } from '../commands/users.js';
-import { workflowCommands } from '../commands/workflows.js';
+import { missingToolsOfUsers, workflowCommands } from '../commands/workflows.js';
 import { notIsolatedText } from '../jobs/isolation/job-isolation.js';
 import { awayCommand } from '../network/away/command.js';
 import { drainCommand } from '../network/drain/command.js';
@@ -51,6 +51,7 @@ export function controlCommands(deps: ControlDeps): Record<string, ControlHandle
     ...userAdminCommands({ accounts, histories }),
     ...(deps.eraseUser && { 'user-erase': deps.eraseUser }),
     ...workflowCommands(accounts, toolbox, deps.url),
+    'missing-tools': () => missingToolsOfUsers(accounts, core.log, toolbox),
     ...jobCommands({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
     ...optionCommands(core.live),
     drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),

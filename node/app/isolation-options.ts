@@ -22,7 +22,7 @@ export function isolationOptionsOf({ options, folder, runtime }: NodeCore): JobI
     managedFolder,
     options['tools.folders'],
     options['tools.dataTables'],
-    options['tools.conda'],
+    options['tools.conda'] ?? folder.file(TOOL_FOLDERS.conda),
     options['tools.container']?.folder,
     options['tools.container']?.readable,
     options['client.folder'],

@@ -3,8 +3,9 @@
 import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../jobs/data-managers/data-managers.js';
 import { createDataTables } from '../toolbox/data-tables/data-tables.js';
+import { CondaCreator } from '../toolbox/requirements/conda-create.js';
 import { jobPath } from '../toolbox/requirements/job-path.js';
-import { createPrograms } from '../toolbox/requirements/programs.js';
+import { condaFolder, createPrograms } from '../toolbox/requirements/programs.js';
 import { ShedService } from '../toolbox/shed/shed-service.js';
 import { TOOL_FOLDERS } from '../toolbox/tool-folders.js';
 import { createToolbox } from '../toolbox/toolbox.js';
@@ -18,11 +19,11 @@ export async function createToolServices(core: NodeCore) {
   const { options, live, lifecycle, folder, key, store, ids, log, accounts } = core;
   const { clock, logger } = core.runtime;
   const datatypes = createDatatypes();
-  const machine = { path: jobPath(), environment: process.env };
+  const machine = { path: jobPath(), environment: process.env, dataFolder: folder.path };
   const { programs, stock } = createPrograms({ clock, log: logger }, options, machine);
   lifecycle.add('images and environments', stock);
   const toolbox = await createToolbox(
-    { datatypes, log: logger, programs },
+    { datatypes, log: logger, programs, beforeReload: () => stock.look() },
     live.follow(() => ({
       folders: [...options['tools.folders']],
       privateHosts: options['uploads.privateHosts'],
@@ -42,10 +43,23 @@ export async function createToolServices(core: NodeCore) {
     adopted: options['tools.dataTables'],
   }));
   const tables = createDataTables(tablesPlace);
+  const conda = new CondaCreator(
+    { clock },
+    { ...machine, folder: condaFolder(options, folder.path), channels: options['tools.condaChannels'] },
+  );
+  const createEnvironments = async (toolIds: readonly string[], signal: AbortSignal) => {
+    const tools = toolIds
+      .flatMap((id) => toolbox.tool(id) ?? [])
+      .filter((tool) => tool.repository && !programs.resolve(tool).container);
+    for (const { state, ...outcome } of await conda.provide(tools, { signal, say: () => {} })) {
+      if (state === 'failed') logger.warn(outcome, 'a conda environment could not be created');
+    }
+    await stock.look();
+  };
   const sheds = lifecycle.add(
     'tool sheds',
     new ShedService(
-      { clock, path: machine.path, datatypes, toolbox, log: logger },
+      { clock, path: machine.path, datatypes, toolbox, log: logger, createPrograms: createEnvironments },
       live.follow(() => ({
         tools: folder.file(TOOL_FOLDERS.installed),
         tables: tablesPlace,

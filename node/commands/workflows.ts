@@ -1,8 +1,14 @@
 /** What `galaxy-node workflow` asks of the running node before it speaks its API: whose account it uses, and which tools are there. */
+
 import { z } from 'zod';
+import type { AccountLog } from '../../protocol/log/account-log.js';
+import { Slices } from '../../protocol/runtime/slices.js';
 import type { Accounts } from '../accounts/accounts.js';
 import type { Toolbox } from '../toolbox/tool.js';
+import { allSteps } from '../workflows/definition.js';
+import { lackingVersion } from '../workflows/missing.js';
 import { toolOfStep } from '../workflows/step-model.js';
+import { definitionOf, newestVersions } from '../workflows/versions.js';
 import { commandErrors, parseArguments } from './users.js';
 
 export interface CommandSession {
@@ -69,6 +75,44 @@ export function workflowCommands(
       return found;
     },
   };
+}
+
+export interface MissingTool {
+  id: string;
+  workflows: number;
+  users: number;
+}
+
+const MISSING_MAX = 1000;
+
+/** The tools that the newest versions of the users' workflows lack, the most wanted first. It names no user and no workflow. */
+export async function missingToolsOfUsers(
+  accounts: Pick<Accounts, 'list'>,
+  log: Pick<AccountLog, 'view'>,
+  toolbox: Toolbox,
+): Promise<{ tools: MissingTool[]; total: number }> {
+  const found = new Map<string, { workflows: number; users: Set<string> }>();
+  const slices = new Slices('looking for missing tools');
+  for (const { id: account } of await accounts.list({ deleted: false })) {
+    const view = await log.view(account);
+    await slices.each(newestVersions(view), ([workflow, version]) => {
+      const record = view.get('workflow', workflow);
+      if (record === undefined || record.deleted) return;
+      for (const id of new Set(
+        allSteps(definitionOf(view, version)).flatMap((step) => lackingVersion(step, toolbox) ?? []),
+      )) {
+        const { workflows, users } = found.get(id) ?? { workflows: 0, users: new Set<string>() };
+        found.set(id, { workflows: workflows + 1, users: users.add(account) });
+      }
+    });
+  }
+  const tools = Array.from(found, ([id, { workflows, users }]) => ({
+    id: id.slice(0, 255),
+    workflows,
+    users: users.size,
+  }));
+  tools.sort((a, b) => b.users - a.users || b.workflows - a.workflows);
+  return { tools: tools.slice(0, MISSING_MAX), total: tools.length };
 }
 
 /** Whoever listens everywhere is reached on the loopback address. */

@@ -6,8 +6,10 @@
  * That is all it says: the toolbox's resolver decides what confines it here, and without anything it is refused when it
  * is submitted, and again when it is prepared. The runner sees the decision as `place`.
  */
+
 import { z } from 'zod';
 import { validation } from '../../protocol/account/content.js';
+import type { JobOutcome } from '../../protocol/account/entries.js';
 import { deferral, type LinkedFile, linkedFile, origin } from '../../protocol/account/entries.js';
 import type { JsonObject } from '../../protocol/account/entry.js';
 import type { FileSource } from '../data/file-sources/file-sources.js';
@@ -134,6 +136,7 @@ export interface ContainerPlace extends Enclosed {
   network: boolean;
   /** Whether the engine bounds cores, memory and processes. */
   limits: boolean;
+  arguments?: readonly string[] | undefined;
   /** The tool is not trusted: nothing of the image, and of the run only what is the tool's, can be written. */
   confined: boolean;
   /** For the engine's own program; none of it goes into the container. */
@@ -192,6 +195,7 @@ export interface RunSpec {
   facts?: {
     commandLine: string;
     inputBlobs: Record<string, string>;
+    programs?: JobOutcome['programs'];
     digests?: { tool: string; inputs: string } | undefined;
     epoch: number;
     environment?: string | undefined;

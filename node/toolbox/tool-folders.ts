@@ -6,6 +6,8 @@ export const TOOL_FOLDERS = {
   tables: 'tool-data',
   /** Genomes and indexes that data managers made. */
   managed: 'tool-data/managed',
+  /** Conda environments, unless `tools.conda` names another installation. */
+  conda: 'conda',
   /** A file: what earlier starts found out about wrappers. */
   cache: 'cache/tools',
 } as const;

@@ -482,6 +482,8 @@ export interface ResolvedPackage {
   by: 'path' | 'environment' | 'container' | 'conda' | 'nothing';
   /** The folder of its conda environment. */
   prefix?: string;
+  /** Whether that environment was made for the version that the wrapper names. */
+  exact?: boolean;
   /** On PATH, or looked for in vain. */
   programs: string[];
 }

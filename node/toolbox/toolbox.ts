@@ -51,6 +51,8 @@ export interface ToolboxDeps {
   programs?: Pick<RequirementResolver, 'lacks' | 'resolve'> & Partial<Pick<RequirementResolver, 'packageImage'>>;
   /** Where expressions of user tools are evaluated; by default a thread that begins when it is needed. */
   isolate?: Isolate;
+  /** Lists the environments again, so that a tool that was just installed finds its programs at once. */
+  beforeReload?(): Promise<void>;
 }
 
 export interface ToolboxOptions {
@@ -166,6 +168,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     },
     problems: () => stock.problems,
     async reload() {
+      await deps.beforeReload?.();
       // Two at once would race to be the last: the second waits for the first and loads again.
       while (loading) await loading.catch(() => {});
       loading = load();

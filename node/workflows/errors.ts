@@ -31,7 +31,7 @@ export const workflowErrors = defineErrors('workflows', {
     mend: 'Correct that in the workflow, or ask your administrator for the tools.',
   },
   'tools-missing': {
- isList: true,
+    isList: true,
     kind: 'bad-request',
     say: 'The workflow cannot be run: these tools are not installed here: {tools}.',
     mend: 'Correct that in the workflow, or ask your administrator for the tools.{install}',

@@ -23,7 +23,9 @@ export function renameFormerNames({ steps }: WorkflowDefinition): void {
       const source = steps[one.from.step];
       // An output of a subworkflow that has no label is called `step:name`.
       const [, inner, name = ''] = (source?.subworkflow && /^(\d+):(.+)$/.exec(one.from.output)) || [];
-      one.from.output = inner ? `${inner}:${outputName(source?.subworkflow?.steps[Number(inner)], name)}` : outputName(source, one.from.output);
+      one.from.output = inner
+        ? `${inner}:${outputName(source?.subworkflow?.steps[Number(inner)], name)}`
+        : outputName(source, one.from.output);
     }
     if (step.subworkflow) renameFormerNames(step.subworkflow);
   }

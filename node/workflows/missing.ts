@@ -1,6 +1,7 @@
 /** What a workflow needs that is not installed here, and what takes the place of another version. Pure. */
-import { toolAddress } from '../toolbox/tool-address.js';
-import type { WorkflowDefinition } from './definition.js';
+import type { Toolbox } from '../toolbox/tool.js';
+import { lineageOf, toolAddress } from '../toolbox/tool-address.js';
+import type { WorkflowDefinition, WorkflowStep } from './definition.js';
 import { type StepModelDeps, toolOfStep } from './step-model.js';
 
 type Deps = Pick<StepModelDeps, 'toolbox' | 'ownTool'>;
@@ -12,6 +13,18 @@ export function replacedVersions({ steps }: WorkflowDefinition, deps: Deps): str
     return toolOfStep(step, deps).change ?? [];
   });
   return [...new Set(changes)];
+}
+
+/** The id of a step's tool if the node lacks it, or if it is from a Tool Shed and the node lacks that version. */
+export function lackingVersion(
+  { tool: named }: Pick<WorkflowStep, 'tool'>,
+  toolbox: Pick<Toolbox, 'tool'>,
+): string | undefined {
+  if (named === undefined || named.uuid !== undefined) return undefined;
+  const { tool, change } = toolOfStep({ tool: named }, { toolbox, ownTool: () => undefined });
+  const isOfShed = named.id.includes('/repos/');
+  if (tool !== undefined && (!isOfShed || change === undefined || tool.bundled)) return undefined;
+  return isOfShed && named.version ? `${lineageOf(named.id)}/${named.version}` : named.id;
 }
 
 /** A repository of a Tool Shed, as Galaxy tells administrators what to install. */

@@ -3,13 +3,13 @@
  * never changed, so what was read of one is kept as long as its record is.
  */
 
-import { renameFormerNames } from './former-steps.js';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import type { Draft } from '../../protocol/account/entry.js';
 import { WORKFLOW_UUIDS_MAX } from '../../protocol/account/kinds/workflow.js';
 import type { AccountView, WorkflowVersionRecord } from '../../protocol/account/records.js';
 import type { WorkflowDefinition } from './definition.js';
 import { workflowErrors } from './errors.js';
+import { renameFormerNames } from './former-steps.js';
 import { readGa, writeGa } from './ga.js';
 import { markStandIns, standInPositions } from './stand-ins.js';
 

@@ -3,7 +3,11 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 
 export const workflowCommandErrors = defineErrors('workflow-command', {
   'no-file': { kind: 'not-found', say: 'There is no file {path}.', mend: 'Check the name.' },
-  'not-fetched': { kind: 'bad-request', say: 'The workflow could not be downloaded: {reason}', mend: 'Check the address, or download the file yourself.' },
+  'not-fetched': {
+    kind: 'bad-request',
+    say: 'The workflow could not be downloaded: {reason}',
+    mend: 'Check the address, or download the file yourself.',
+  },
   'too-large': { kind: 'too-large', say: '{path} is too large for a workflow.', mend: 'Is it another file?' },
   'no-name': {
     kind: 'bad-request',
@@ -26,7 +30,7 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
     mend: '`galaxy-node workflow check FILE` says what each input takes.',
   },
   'tools-missing': {
- isList: true,
+    isList: true,
     kind: 'bad-request',
     say: 'Tools of this workflow are not installed on the node: {tools}.',
     mend: 'Install them (`galaxy-node workflow install FILE`), or replace them in the workflow.{install}',
@@ -38,5 +42,9 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
   },
   'not-uploaded': { kind: 'bad-request', say: 'The node could not take {file}: {reason}.', mend: 'Check the file.' },
   refused: {
- isList: true, kind: 'bad-request', say: 'The node refused: {reason}', mend: 'Correct that, and run it again.' },
+    isList: true,
+    kind: 'bad-request',
+    say: 'The node refused: {reason}',
+    mend: 'Correct that, and run it again.',
+  },
 });

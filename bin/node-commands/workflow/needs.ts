@@ -36,7 +36,9 @@ export function needsText({ name, steps, inputs, outputs, missing, changes }: Ne
     ...changes,
     missing.length > 0 ? `Not installed on this node: ${missing.join(', ')}.` : 'The node has all of its tools.',
     ...installCommands(missing).map((command) => `  ${command}`),
-    ...(missing.length + changes.length > 0 ? ['`galaxy-node workflow install FILE` installs the exact versions of all tools, with their programs.'] : []),
+    ...(missing.length + changes.length > 0
+      ? ['`galaxy-node workflow install FILE` installs the exact versions of all tools, with their programs.']
+      : []),
   ];
 }
 

@@ -75,7 +75,8 @@ export interface ApiDeps {
   userTools: UserTools;
   dynamicTools: Pick<DynamicTools, 'list' | 'get' | 'create' | 'deactivate'>;
   tables: DataTables;
-  sheds: Pick<ShedService, 'list' | 'get' | 'install' | 'remove' | 'newest'>;
+  sheds: Pick<ShedService, 'list' | 'get' | 'install' | 'remove' | 'newest'> &
+    Partial<Pick<ShedService, 'installPrograms'>>;
   jobs: JobService;
   /** Absent while they are switched off. */
   interactive?: InteractiveTools | undefined;

@@ -20,15 +20,14 @@ export const NO_PACKAGE: JsonObject = {
   cacheable: false,
 };
 
-export function packageStatus({ name, version, by }: ResolvedPackage): JsonObject {
+export function packageStatus({ name, version, by, exact = false }: ResolvedPackage): JsonObject {
   const common = { name, version: version ?? null, cacheable: false };
   if (by === 'nothing') return { ...NO_PACKAGE, ...common };
   return {
     ...common,
     model_class: 'Dependency',
     dependency_type: by,
-    // What is there is taken in the version that it has.
-    exact: false,
+    exact,
     dependency_resolver: { model_class: 'DependencyResolver', resolver_type: by },
   };
 }

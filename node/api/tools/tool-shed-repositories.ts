@@ -21,6 +21,7 @@ const named = z.object({ tool_shed_url: shedAddress, name: namePart, owner: name
 /** The node installs no programs, so the two flags that ask for them are not read. */
 const installBody = named.extend({
   install_repository_dependencies: flag.nullish(),
+  install_resolver_dependencies: flag.nullish(),
   tool_panel_section_id: word.nullish(),
   new_tool_panel_section_label: word.nullish(),
 });
@@ -71,11 +72,17 @@ export const toolShedRepositoryRoutes: Routes<'sheds'> = (app, { sheds }) => {
     app.post(path, async (request) => {
       requireAdmin(request);
       const body = parse(installBody, request.body);
-      const added = await sheds.install({
-        ...{ shed: body.tool_shed_url, owner: body.owner, name: body.name, revision: body.changeset_revision },
-        section: { id: body.tool_panel_section_id || undefined, label: body.new_tool_panel_section_label || undefined },
-        withDependencies: body.install_repository_dependencies ?? false,
-      });
+      const added = await sheds.install(
+        {
+          ...{ shed: body.tool_shed_url, owner: body.owner, name: body.name, revision: body.changeset_revision },
+          section: {
+            id: body.tool_panel_section_id || undefined,
+            label: body.new_tool_panel_section_label || undefined,
+          },
+          withDependencies: body.install_repository_dependencies ?? false,
+        },
+        { withPrograms: body.install_resolver_dependencies ?? false },
+      );
       // By this other shape Ephemeris knows that it has skipped a repository.
       return added.length > 0 ? added.map(shown) : { status: 'ok', message: 'The revision is already installed.' };
     });

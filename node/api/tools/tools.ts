@@ -38,6 +38,7 @@ const conversionBody = z.object({
 });
 
 type Uses =
+  | 'sheds'
   | 'options'
   | 'identity'
   | 'toolbox'
@@ -216,8 +217,9 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
     }
     if (part === 'install_dependencies') {
       requireAdmin(request);
-      // The node installs no programs. It says where each package comes from, or that it is missing.
-      return toolbox.packages?.(findTool(deps, request, id, undefined)).map(packageStatus) ?? [];
+      const tool = findTool(deps, request, id, undefined);
+      if (tool.repository) await deps.sheds.installPrograms?.([tool.id]);
+      return toolbox.packages?.(tool).map(packageStatus) ?? [];
     }
     if (part !== 'build') throw apiErrors('no-endpoint', { method: 'POST', path: '/api/tools/…' });
     const body = parse(buildBody, request.body);

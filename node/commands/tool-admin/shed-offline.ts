@@ -1,4 +1,5 @@
 /** What the commands do with repositories of Tool Sheds. They work on the data folder, whether or not its node runs. */
+
 import { join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -7,13 +8,16 @@ import { counted } from '../../../protocol/runtime/text/amounts.js';
 import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
 import type { NodeOptions } from '../../options.js';
 import { createDataTables } from '../../toolbox/data-tables/data-tables.js';
+import { CondaCreator, type EnvironmentOutcome } from '../../toolbox/requirements/conda-create.js';
 import { jobPath } from '../../toolbox/requirements/job-path.js';
+import { condaFolder } from '../../toolbox/requirements/programs.js';
 import { shedErrors } from '../../toolbox/shed/errors.js';
 import type { InstalledRepository } from '../../toolbox/shed/installed.js';
 import { Installer, type NewRepository, type Wish } from '../../toolbox/shed/installer.js';
 import { keyOf, labelOf, readName, shedHost, shedOf } from '../../toolbox/shed/names.js';
 import type { Fetching } from '../../toolbox/shed/repository-files.js';
 import type { Listed } from '../../toolbox/shed/tool-list-file.js';
+import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
 import { type Lacking, lackingOf } from './lacking.js';
 import { openToolbox } from './toolbox-offline.js';
@@ -40,7 +44,7 @@ export interface InstallReport {
 /** Each further entry would wait for its tries as well, which for a long list is hours. */
 const SILENCES_MAX = 3;
 
-function tablesOf({ options, folder }: NodeFolder) {
+export function tablesOf({ options, folder }: NodeFolder) {
   return { folder: join(folder, TOOL_FOLDERS.tables), adopted: options['tools.dataTables'] };
 }
 
@@ -87,6 +91,34 @@ function failed(repository: string, error: unknown): Outcome {
   return { repository, state: 'failed', added: [], error: { code, message: describeError(error) } };
 }
 
+/** Creates the environments of the chosen tools, except those that run in a container or are bundled and can run already. */
+export async function installPrograms(
+  clock: Clock,
+  place: NodeFolder,
+  choose: (toolbox: Toolbox) => Tool[],
+  fetching: Fetching,
+): Promise<EnvironmentOutcome[]> {
+  const { options, folder } = place;
+  const { toolbox, resolver } = await openToolbox(options, folder, silentLogger);
+  const tools = choose(toolbox).filter((tool) =>
+    tool.bundled ? resolver.lacks(tool) : !resolver.resolve(tool).container,
+  );
+  const settings = { folder: condaFolder(options, folder), channels: options['tools.condaChannels'] };
+  return new CondaCreator({ clock }, { ...settings, path: jobPath(), environment: process.env }).provide(
+    tools,
+    fetching,
+  );
+}
+
+export function environmentsText(environments: readonly EnvironmentOutcome[]): string[] {
+  return environments.flatMap(({ state, packages, error }) => {
+    if (state === 'present') return [];
+    return state === 'created'
+      ? `Created the environment for ${packages.join(', ')}.`
+      : `No environment for ${packages.join(', ')}: ${error}`;
+  });
+}
+
 /** Where the new tools stand, and what they still lack. */
 export async function reportOf(outcomes: Outcome[], place: NodeFolder): Promise<InstallReport> {
   const ids = new Set(outcomes.flatMap(({ added }) => added.flatMap(({ tools }) => tools)));
@@ -106,7 +138,7 @@ export function reportText({ outcomes, tools, lacking }: InstallReport): string[
       .flatMap(({ added }) => added)
       .flatMap((one) => [
         `Installed ${labelOf(one)} from ${shedHost(one.shed)}, with ${counted(one.tools.length, 'tool')}.`,
-        ...one.tools.map((id) => `  ${id} is in the section "${sections.get(id)}".`),
+        ...one.tools.filter((id) => sections.has(id)).map((id) => `  ${id} is in the section "${sections.get(id)}".`),
         ...one.tables.map((table) => `  The data table ${table} is new.`),
         ...one.notes.map((note) => `  ${note}`),
       ]),

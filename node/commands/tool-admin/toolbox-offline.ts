@@ -1,7 +1,7 @@
 /** The toolbox of a data folder without its node: what `tool list`, `show` and `install` look at. */
 
 import { mkdirSync } from 'node:fs';
-import { basename, join, resolve } from 'node:path';
+import { basename, dirname, join, resolve } from 'node:path';
 import { systemClock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
@@ -40,7 +40,7 @@ export async function openToolbox(
     { datatypes: createDatatypes(), log },
     { folders: configured, installed, cache: join(folder, TOOL_FOLDERS.cache), keepsCache: false },
   );
-  const resolver = await resolverOf(options, log);
+  const resolver = await resolverOf(options, log, folder);
   return {
     toolbox,
     resolver,
@@ -52,8 +52,8 @@ export async function openToolbox(
   };
 }
 
-async function resolverOf(options: ProgramOptions, log: Logger): Promise<RequirementResolver> {
-  const machine = { path: jobPath(), environment: process.env };
+async function resolverOf(options: ProgramOptions, log: Logger, dataFolder: string): Promise<RequirementResolver> {
+  const machine = { path: jobPath(), environment: process.env, dataFolder };
   const { programs, stock } = createPrograms({ clock: systemClock, log }, options, machine);
   await stock.look();
   return programs;
@@ -101,7 +101,7 @@ export async function installOffline(
     mkdirSync(toolData, { recursive: true, mode: 0o700 });
     const adopted = options['tools.dataTables'];
     tables = defineSampleTables(sampleTables, toolData, basename(folder), adopted);
-    const programs = await resolverOf(options, log);
+    const programs = await resolverOf(options, log, dirname(toolData));
     lacking = lackingOf(copied, { programs, tables: createDataTables({ folder: toolData, adopted }) });
   }
   return {

@@ -28,7 +28,7 @@ export function fitOutcome(outcome: JobOutcome, bytesMax = OUTCOME_BYTES_MAX): J
       message: clip(o.message ?? '', 512),
     }),
     (o) => mapOutputs(o, ({ createdFrom: _, ...content }) => ({ ...content, info: '', blurb: '' })),
-    ({ inputBlobs: _, toolVersion: __, digests: ___, ...o }) => ({ ...o, commandLine: '' }),
+    ({ inputBlobs: _, toolVersion: __, digests: ___, programs: ____, ...o }) => ({ ...o, commandLine: '' }),
   ];
   let fitting = outcome;
   for (const step of steps) {

@@ -279,11 +279,11 @@ export class Dispatcher {
   }
 
   private give(item: TrackedJob, ready: ReadyRun, why: string): void {
-    const { commandLine, inputBlobs, digests, epoch } = ready;
+    const { commandLine, inputBlobs, digests, programs, epoch } = ready;
     const spec = {
       ...ready.spec,
       ...(item.note.request === undefined ? {} : { request: item.note.request }),
-      facts: { commandLine, inputBlobs, digests, epoch, environment: item.destination?.environment },
+      facts: { commandLine, inputBlobs, digests, programs, epoch, environment: item.destination?.environment },
     };
     this.events.moved(item, 'starting', why);
     if (!this.deps.executor.run(spec, this.afterRun.eventsOf(item, { ...ready, spec }))) this.afterRun.notTaken(item);

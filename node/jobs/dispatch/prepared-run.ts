@@ -25,13 +25,14 @@ import type { FetchFile } from '../submit/spool.js';
 import { type ToolContextDeps, toolContext } from '../submit/tool-context.js';
 import { fetchWork } from '../upload/fetch-work.js';
 import { inputDatasets } from './readiness.js';
-import { type Programs, runPlace } from './run-place.js';
+import { type Programs, programsUsed, runPlace } from './run-place.js';
 
 export interface PreparedRun {
   spec: RunSpec;
   commandLine: string;
   /** Dataset → the blob that it stood for. */
   inputBlobs: Record<string, string>;
+  programs?: JobOutcome['programs'];
   digests?: JobOutcome['digests'];
 }
 
@@ -209,6 +210,7 @@ export async function prepareRun(
     commandLine,
     inputBlobs,
     digests,
+    programs: programsUsed(deps.programs, tool),
   };
 }
 

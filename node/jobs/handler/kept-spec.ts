@@ -4,6 +4,7 @@
  */
 
 import { z } from 'zod';
+import { usedPrograms } from '../../../protocol/account/kinds/job.js';
 import { ENGINES } from '../../toolbox/requirements/requirement-engine.js';
 import type { DiscoverRule, EntryPoint, FailureRule, PreparedCommand } from '../../toolbox/tool.js';
 import { dataManager } from '../../toolbox/wrapper/data-manager-conf.js';
@@ -106,6 +107,7 @@ const place: z.ZodType<RunPlace> = z.discriminatedUnion('kind', [
     pull: z.boolean(),
     network: z.boolean(),
     limits: z.boolean(),
+    arguments: texts.optional(),
     confined: z.boolean(),
     engineEnvironment: textsByName,
   }),
@@ -167,6 +169,7 @@ export const keptSpec: z.ZodType<RunSpec> = z.looseObject({
     .looseObject({
       commandLine: z.string(),
       inputBlobs: textsByName,
+      programs: usedPrograms.optional(),
       digests: z.looseObject({ tool: z.string(), inputs: z.string() }).optional(),
       epoch: z.number(),
       environment: z.string().optional(),

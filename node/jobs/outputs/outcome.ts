@@ -32,6 +32,7 @@ export interface RunFacts {
   cores: number;
   memoryMb: number;
   inputBlobs: Record<string, string>;
+  programs?: JobOutcome['programs'];
   digests?: JobOutcome['digests'];
   /** By output name: what the node took over. */
   adopted: ReadonlyMap<string, AdoptedOutput>;
@@ -130,6 +131,7 @@ export function fromRun(base: OutcomeBase, result: RunResult, facts: RunFacts): 
     ...(result.toolVersion ? { toolVersion: clip(result.toolVersion, 1024) } : {}),
     ...(facts.found === undefined ? {} : { found: facts.found }),
     inputBlobs: facts.inputBlobs,
+    ...(facts.programs && { programs: facts.programs }),
     ...(facts.digests && { digests: facts.digests }),
     metrics,
   });

@@ -68,6 +68,7 @@ export class RunEnd {
       cores: spec.cores,
       memoryMb: spec.memoryMb,
       inputBlobs: ready.inputBlobs,
+      programs: spec.facts?.programs,
       digests: spec.facts?.digests,
       adopted,
       ...(await takeLogs(ready, result, blobs)),

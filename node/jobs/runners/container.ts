@@ -51,6 +51,7 @@ function ociCommand(run: Enclosure, place: ContainerPlace, { uid, gid }: { uid: 
       const fields = ['type=bind', `source=${mount.path}`, `target=${mount.at}`];
       return `--mount=${csv([...fields, ...(mount.writable ? [] : ['readonly'])])}`;
     }),
+    ...(place.arguments ?? []),
     ...[`--workdir=${cwd}`, '--entrypoint=/bin/sh', image, entry],
   ];
   return { argv, environment: { ...engineEnvironment }, end: [engine, 'kill', name] };
@@ -69,6 +70,7 @@ function apptainerCommand(run: Enclosure, place: ContainerPlace): ContainerComma
       const fields = ['type=bind', `source=${mount.path}`, `destination=${mount.at}`];
       return `--mount=${csv([...fields, ...(mount.writable ? [] : ['ro'])])}`;
     }),
+    ...(place.arguments ?? []),
     ...[`--pwd=${run.cwd}`, image, '/bin/sh', run.entry],
   ];
   const prefix = engine === 'apptainer' ? 'APPTAINERENV' : 'SINGULARITYENV';

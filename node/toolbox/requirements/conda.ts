@@ -20,14 +20,35 @@ export function environmentName(packages: readonly Package[]): string {
  * kept a wrapper's capitals in the name.
  */
 export function findEnvironment(packages: readonly Package[], present: ReadonlySet<string>): string | undefined {
-  for (const versions of [packages, packages.map(({ name }) => ({ name, version: undefined }))]) {
-    for (const spelt of [versions.map((one) => ({ ...one, name: one.name.toLowerCase() })), versions]) {
-      const name = environmentName(spelt);
-      if (present.has(name)) return name;
-    }
-  }
-  return undefined;
+  return (
+    exactEnvironment(packages, present) ??
+    exactEnvironment(
+      packages.map(({ name }) => ({ name, version: undefined })),
+      present,
+    )
+  );
 }
+
+/** A file with this ending lies beside an environment until it is complete. Conda cannot build one elsewhere and move it. */
+export const UNFINISHED = '.unfinished';
+
+export function exactEnvironment(packages: readonly Package[], present: ReadonlySet<string>): string | undefined {
+  const names = [environmentName(inLowerCase(packages)), environmentName(packages)];
+  return names.find((name) => present.has(name) && !present.has(name + UNFINISHED));
+}
+
+export function inLowerCase(packages: readonly Package[]): Package[] {
+  return packages.map(({ name, version }) => ({ name: name.toLowerCase(), version }));
+}
+
+/** An image of BioContainers is a conda environment in /usr/local. As in Galaxy, the scripts of compilers are left out. */
+export const IMAGE_ACTIVATION = `export CONDA_PREFIX=/usr/local
+for galaxy_script in "$CONDA_PREFIX"/etc/conda/activate.d/*.sh; do
+  case "$galaxy_script" in */activate-*) continue ;; esac
+  if [ -f "$galaxy_script" ]; then . "$galaxy_script"; fi
+done
+unset galaxy_script
+`;
 
 /** Set-up text. The last folder comes first on PATH. As with conda, what a package's script returns does not count. */
 export function activationText(folders: readonly string[]): string {

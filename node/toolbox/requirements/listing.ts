@@ -13,6 +13,8 @@ export interface ListingSource<T> {
   /** For messages: a folder, or an engine's images. */
   what: string;
   everyMs: number;
+  /** True if the folder need not exist. */
+  isOptional?: boolean;
   /** The same text while nothing has changed. Undefined: that cannot be told, and it is read again. */
   stamp(): Promise<string | undefined>;
   read(signal: AbortSignal): Promise<T>;
@@ -56,8 +58,9 @@ export class Listing<T> {
     } catch (error) {
       if (signal.aborted) return;
       this.stamp = undefined;
-      if (error instanceof Error && 'code' in error && error.code === 'ENOENT') this.value = undefined;
-      this.failed(error);
+      const isAbsent = error instanceof Error && 'code' in error && error.code === 'ENOENT';
+      if (isAbsent) this.value = undefined;
+      if (!isAbsent || !this.source.isOptional) this.failed(error);
     }
   }
 

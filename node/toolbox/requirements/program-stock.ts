@@ -40,7 +40,7 @@ export class ProgramStock implements Stock {
 
   constructor(
     private readonly deps: StockDeps,
-    { path, container, conda, engineEnvironment }: RequirementOptions,
+    { path, container, conda, isCondaOptional = false, engineEnvironment }: RequirementOptions,
   ) {
     this.background = new Background(deps);
     if (container?.folder !== undefined) {
@@ -50,10 +50,10 @@ export class ProgramStock implements Stock {
       );
     }
     if (conda)
-      this.conda = new Listing(
-        deps,
-        folderSource(deps, join(conda, 'envs'), () => new Set<string>()),
-      );
+      this.conda = new Listing(deps, {
+        ...folderSource(deps, join(conda, 'envs'), () => new Set<string>()),
+        isOptional: isCondaOptional,
+      });
     const engine = container?.engine;
     if (engine !== undefined && keepsImages(engine)) {
       this.engine = new Listing(deps, engineSource(engine, { ...engineEnvironment, PATH: path }));

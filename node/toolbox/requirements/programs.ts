@@ -1,4 +1,6 @@
 /** The resolver of a node's options with the stock that it asks: the same for a running node and for `galaxy-node tool`. */
+import { resolve } from 'node:path';
+import { TOOL_FOLDERS } from '../tool-folders.js';
 import { ProgramStock, type StockDeps } from './program-stock.js';
 import { engineEnvironment } from './requirement-engine.js';
 import { type ContainerChoice, RequirementResolver } from './requirements.js';
@@ -7,20 +9,34 @@ export interface ProgramOptions {
   'tools.environment': string | null;
   'tools.container': ContainerChoice | null;
   'tools.conda'?: string | null;
+  'tools.dataManagerFolder'?: string | null;
   'interactive.enabled'?: boolean;
+}
+
+export function condaFolder(options: Pick<ProgramOptions, 'tools.conda'>, dataFolder: string): string {
+  return options['tools.conda'] ?? resolve(dataFolder, TOOL_FOLDERS.conda);
 }
 
 /** `path`: of jobs. The stock has to be started, or asked to look, before the resolver finds anything in it. */
 export function createPrograms(
   deps: StockDeps,
   options: ProgramOptions,
-  { path, environment }: { path: string; environment: Readonly<Record<string, string | undefined>> },
+  {
+    path,
+    environment,
+    dataFolder,
+  }: { path: string; dataFolder?: string | undefined; environment: Readonly<Record<string, string | undefined>> },
 ): { programs: RequirementResolver; stock: ProgramStock } {
   const settings = {
     path,
     environment: options['tools.environment'],
     container: options['tools.container'],
-    conda: options['tools.conda'] ?? null,
+    conda: dataFolder === undefined ? (options['tools.conda'] ?? null) : condaFolder(options, dataFolder),
+    isCondaOptional: !options['tools.conda'],
+    referenceFolders: [
+      dataFolder && resolve(dataFolder, TOOL_FOLDERS.tables),
+      options['tools.dataManagerFolder'],
+    ].flatMap((one) => one || []),
     interactive: options['interactive.enabled'] ?? false,
     engineEnvironment: engineEnvironment(environment),
   };

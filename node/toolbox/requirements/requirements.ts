@@ -1,6 +1,7 @@
 /**
  * Where the programs of a tool come from, decided for each tool by what the machine and the configuration have, in this
- * order: programs on PATH, a container (`image-choice.ts`), conda environments, a script of the administrator's that is read
+ * order: a conda environment of the exact versions, programs on PATH, a container (`image-choice.ts`), other conda
+ * environments, a script of the administrator's that is read
  * before the job. That script answers for every package, so where there is one no package is looked for in images. The
  * answer says for each package which of them, or what is missing. A wrapper that names an image and no package says nothing
  * that could be looked for: it runs in its image where containers are configured, and on PATH where they are not.
@@ -13,14 +14,21 @@
  * is there already: nobody makes this node fetch something by writing a tool.
  *
  * PATH is looked at, and nothing is run for it: a version is what the wrapper's author used and no promise of ours, so an
- * other version is not refused. Rejected: installing packages, which is the administrator's to decide.
+ * other version is not refused. Environments are created only when the administrator asks (conda-create.ts).
  */
-import { accessSync, constants, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { toolErrors } from '../errors.js';
 import type { ResolvedPackage, Tool } from '../tool.js';
-import { activationText, environmentName, findEnvironment } from './conda.js';
+import {
+  activationText,
+  environmentName,
+  exactEnvironment,
+  findEnvironment,
+  IMAGE_ACTIVATION,
+  inLowerCase,
+} from './conda.js';
 import {
   type ChosenImage,
   chooseImage,
@@ -32,7 +40,7 @@ import {
   imageOfPackages,
   onlyImage,
 } from './image-choice.js';
-import type { Package } from './image-names.js';
+import { BIOCONTAINERS, type Package } from './image-names.js';
 import { ENTER_PROGRAM, whyNotInteractive } from './interactive-needs.js';
 import type { Engine } from './requirement-engine.js';
 import {
@@ -54,6 +62,8 @@ export interface ContainerChoice extends ImageRules {
   network: boolean;
   /** Whether the engine bounds cores, memory and processes. */
   limits: boolean;
+  /** Further arguments for the engine. Confined tools do not get them. */
+  arguments?: readonly string[] | undefined;
 }
 
 export interface RequirementOptions {
@@ -64,6 +74,10 @@ export interface RequirementOptions {
   container: ContainerChoice | null;
   /** A conda installation: the folder that has `envs`. */
   conda?: string | null;
+  /** True for the node's own folder of environments, which exists only once one has been created. */
+  isCondaOptional?: boolean;
+  /** The node's folders of reference data, which the containers of trusted tools can read. */
+  referenceFolders?: readonly string[];
   /** Whether interactive tools may run. */
   interactive?: boolean;
   /** Variables for the engine's own program. */
@@ -147,9 +161,17 @@ export class RequirementResolver {
     if (container !== null && chosen !== undefined && this.has(container.engine)) {
       const inside = packages.map((one) => ({ ...one, by: 'container' as const }));
       const use = this.use(tool, container, chosen);
-      return { ...named, packages: inside, container: use, imageFrom: chosen.from, place: 'container' };
+      const isOfPackages = chosen.image === this.packageImage(tool)?.image || chosen.image.includes(BIOCONTAINERS);
+      return {
+        ...named,
+        setUp: isOfPackages ? IMAGE_ACTIVATION : '',
+        packages: inside,
+        container: use,
+        imageFrom: chosen.from,
+        place: 'container',
+      };
     }
-    const given = lacking.length > 0 || hasLibrary ? this.withConda(tool, packages) : packages;
+    const given = this.withConda(tool, packages, lacking.length > 0 || hasLibrary ? findEnvironment : exactEnvironment);
     const rest = given.filter(({ by }) => by === 'nothing');
     const activation = activationText(condaPrefixes(given));
     const place = this.outside(tool);
@@ -270,29 +292,43 @@ export class RequirementResolver {
     const { engine, readable, limits } = choice;
     const { engineEnvironment = {} } = this.options;
     const network = tool.confine === undefined && choice.network;
-    return { engine, readable, limits, image, pull, network, engineEnvironment };
+    const use = { engine, readable, limits, image, pull, network, engineEnvironment };
+    if (tool.confine !== undefined) return use;
+    const references = (this.options.referenceFolders ?? []).filter((folder) => existsSync(folder));
+    return {
+      ...use,
+      readable: [...new Set([...readable, ...references])],
+      ...(choice.arguments && { arguments: choice.arguments }),
+    };
   }
 
   /** One environment for all its packages, else one for each that has one. */
-  private withConda(tool: NeedsPrograms, resolved: ResolvedPackage[]): ResolvedPackage[] {
+  private withConda(tool: NeedsPrograms, resolved: ResolvedPackage[], find: typeof findEnvironment): ResolvedPackage[] {
     const { conda } = this.options;
     const { environments } = this.stock;
     const packages = packagesOf(tool);
     if (!conda || environments === undefined || packages.length === 0) return resolved;
-    const together = findEnvironment(packages, environments);
+    const together = find(packages, environments);
     // Each environment has an interpreter of its own, which does not see the libraries of another.
     const isApart = (one: Package) => !isLanguageLibrary(one) || packages.filter(isLanguageLibrary).length === 1;
     return resolved.map((one) => {
       if (!packages.some(({ name }) => name === one.name)) return one;
-      const name = together ?? (isApart(one) ? findEnvironment([one], environments) : undefined);
-      return name === undefined ? one : { ...one, by: 'conda', prefix: join(conda, 'envs', name) };
+      const name = together ?? (isApart(one) ? find([one], environments) : undefined);
+      return name === undefined
+        ? one
+        : {
+            ...one,
+            by: 'conda',
+            prefix: join(conda, 'envs', name),
+            exact: name === exactEnvironment(together ? packages : [one], environments),
+          };
     });
   }
 
   private notInConda(tool: NeedsPrograms): string[] {
     const { conda } = this.options;
-    const packages = packagesOf(tool).map(({ name, version }) => ({ name: name.toLowerCase(), version }));
-    if (!conda || packages.length === 0) return [];
+    const packages = inLowerCase(packagesOf(tool));
+    if (!conda || this.options.isCondaOptional || packages.length === 0) return [];
     return [`${join(conda, 'envs')} has no environment ${environmentName(packages)}.`];
   }
 }
@@ -305,12 +341,12 @@ export function condaPrefixes(packages: readonly ResolvedPackage[]): string[] {
 }
 
 /** What goes into the names of images and environments. Macros often name a package twice, which counts once. */
-function packagesOf({ requirements }: Pick<Tool, 'requirements'>): Package[] {
+export function packagesOf({ requirements }: Pick<Tool, 'requirements'>): Package[] {
   const packages = requirements.filter(({ type }) => type === 'package');
   return [...new Map(packages.map((one) => [`${one.name}\n${one.version}`, one])).values()];
 }
 
-function isLanguageLibrary({ name }: Package): boolean {
+export function isLanguageLibrary({ name }: Package): boolean {
   const plain = name.toLowerCase();
   if (PACKAGE_PROGRAMS.has(plain)) return false;
   return PYTHON_LIBRARIES.has(plain) || [...LIBRARIES.keys()].some((pattern) => pattern.test(plain));

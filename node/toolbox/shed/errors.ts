@@ -49,7 +49,7 @@ export const shedErrors = defineErrors('shed', {
   'no-files': {
     kind: 'bad-request',
     say: 'The files of {repository} could not be fetched. The archive: {archive} Mercurial: {mercurial}',
-    mend: 'Nothing was installed. Try again later.',
+    mend: 'Nothing was installed. Install Mercurial if it is missing (apt install mercurial); otherwise try again later.',
   },
   'bad-archive': {
     kind: 'bad-request',

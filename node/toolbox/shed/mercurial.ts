@@ -1,5 +1,5 @@
 /**
- * A revision by `hg clone`, for a Tool Shed that gives no archives. The clone is never checked out: Mercurial packs the
+ * A revision by `hg clone`. The clone is never checked out: Mercurial packs the
  * revision, and that archive goes through the same checks as one from the Tool Shed. It also keeps subrepositories,
  * which would be fetched from wherever the repository says, out of the matter.
  */
@@ -24,7 +24,11 @@ export async function archiveByClone(
   { clock, path }: MercurialDeps,
   { shed, owner, name, revision }: Revision,
   archive: string,
-  { signal, bytesMax }: { signal: AbortSignal; bytesMax: number },
+  {
+    signal,
+    bytesMax,
+    onBytes,
+  }: { signal: AbortSignal; bytesMax: number; onBytes?(arrived: number, size: undefined): void },
 ): Promise<void> {
   const clone = `${archive}.clone`;
   const ending = new AbortController();
@@ -33,7 +37,10 @@ export async function archiveByClone(
   signal.addEventListener('abort', end, { once: true });
   // Mercurial has no bound of its own on what a server sends.
   const watching = (async () => {
-    while ((await sizeOf(clone)) <= bytesMax) await sleep(clock, LOOK_MS, ending.signal);
+    for (let bytes = 0; bytes <= bytesMax; bytes = await sizeOf(clone)) {
+      onBytes?.(bytes, undefined);
+      await sleep(clock, LOOK_MS, ending.signal);
+    }
     ending.abort(new Error(`the clone is larger than ${inBytes(bytesMax)}`));
   })().catch(() => {});
   try {

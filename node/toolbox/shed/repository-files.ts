@@ -1,4 +1,4 @@
-/** Fetches the files of one revision: as the Tool Shed's archive, and by Mercurial when it gives none. */
+/** Fetches the files of one revision: by Mercurial, or else as an archive, which the main Tool Shed denies to visitors. */
 import { createWriteStream } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { pipeline } from 'node:stream/promises';
@@ -27,18 +27,17 @@ export async function fetchFiles(
   const { bytesMax } = ARCHIVE_BOUNDS;
   const url = `${of.shed}/repos/${of.owner}/${of.name}/archive/${of.revision}.tar.gz`;
   const sentence = (error: unknown) => describeError(error).replace(/\.?$/, '.');
-  let by: 'archive' | 'hg' = 'archive';
+  let by: 'archive' | 'hg' = 'hg';
   try {
-    const bytes = download(deps, { url }, { privateHosts: ownHost(of.shed), bytesMax, signal, onProgress: onBytes });
-    await pipeline(bytes, createWriteStream(archive));
+    await archiveByClone(deps, of, archive, { signal, bytesMax, onBytes });
   } catch (first) {
     signal.throwIfAborted();
-    say(`The Tool Shed gives no archive of ${labelOf(of)}; trying hg clone.`);
-    by = 'hg';
-    await rm(archive, { force: true });
-    await archiveByClone(deps, of, archive, { signal, bytesMax }).catch((cause: unknown) => {
+    say(`${labelOf(of)} could not be cloned; trying the Tool Shed's archive.`);
+    by = 'archive';
+    const bytes = download(deps, { url }, { privateHosts: ownHost(of.shed), bytesMax, signal, onProgress: onBytes });
+    await pipeline(bytes, createWriteStream(archive)).catch((cause: unknown) => {
       signal.throwIfAborted();
-      const reasons = { archive: sentence(first), mercurial: sentence(cause) };
+      const reasons = { archive: sentence(cause), mercurial: sentence(first) };
       throw shedErrors('no-files', { repository: labelOf(of), ...reasons }, { cause });
     });
   }

@@ -31,7 +31,11 @@ export class ShedService implements Part {
   private readonly ended = new Map<string, RepositoryState>();
 
   constructor(
-    private readonly deps: InstallerDeps & { toolbox: Pick<Toolbox, 'reload'>; log: Logger },
+    private readonly deps: InstallerDeps & {
+      toolbox: Pick<Toolbox, 'reload'>;
+      log: Logger;
+      createPrograms?(tools: readonly string[], signal: AbortSignal): Promise<void>;
+    },
     private readonly options: InstallerOptions,
   ) {
     this.installer = new Installer(deps, options);
@@ -54,7 +58,7 @@ export class ShedService implements Part {
   }
 
   /** Errors: those of `shed`. */
-  async install(asked: Wish & Revision): Promise<RepositoryState[]> {
+  async install(asked: Wish & Revision, { withPrograms = false } = {}): Promise<RepositoryState[]> {
     const wish = { ...asked, shed: listedShed(asked.shed, this.options.sheds) };
     if (this.waiting.size >= WAITING_MAX) throw shedErrors('busy', { max: WAITING_MAX });
     const { shed, owner, name, revision } = wish;
@@ -64,6 +68,7 @@ export class ShedService implements Part {
     try {
       const { wanted, added } = await this.inTurn(() => this.run(wish));
       if (wanted.revision !== revision) this.remember(state.id, { ...wanted, id: idOf(wanted), status: 'Installed' });
+      if (withPrograms) await this.installPrograms(added.flatMap(({ tools }) => tools));
       return added.map(stateOf);
     } catch (error) {
       this.remember(state.id, { ...state, status: 'Error', error: describeError(error) });
@@ -71,6 +76,11 @@ export class ShedService implements Part {
     } finally {
       this.waiting.delete(state);
     }
+  }
+
+  /** Creates the conda environments of tools from Tool Sheds. Failures go to the log, and show in the tools' dependencies. */
+  installPrograms(tools: readonly string[]): Promise<void> {
+    return this.inTurn(async () => this.deps.createPrograms?.(tools, this.stopping.signal));
   }
 
   remove(one: Revision): Promise<void> {

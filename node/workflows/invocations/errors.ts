@@ -4,13 +4,13 @@ import { defineErrors } from '../../../protocol/runtime/errors.js';
 export const invocationErrors = defineErrors('invocations', {
   'not-found': { kind: 'not-found', say: 'There is no {what} with id {id} here.', mend: 'Check the id.' },
   'cannot-run': {
- isList: true,
+    isList: true,
     kind: 'bad-request',
     say: 'The workflow cannot be run: {reason}.',
     mend: 'Correct the request, or the workflow, and run it again.',
   },
   'tools-missing': {
- isList: true,
+    isList: true,
     kind: 'bad-request',
     say: 'Workflow was not invoked; the following required tools are not installed: {tools}.',
     mend: 'Ask the administrator of this node to install them, or replace them in the workflow.{install}',

@@ -3,12 +3,12 @@
  * step, so a home that has never heard of it knows as much as the one that began it. Pure.
  */
 
-import { outputName } from '../former-steps.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput, InvocationRecord } from '../../../protocol/account/records.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
 import { innerOutputs } from '../check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../definition.js';
+import { outputName } from '../former-steps.js';
 import { inputRules } from './input-rules.js';
 
 /** An invocation with what it runs. */

@@ -3,7 +3,6 @@
  * a place in its tool. Values that depend on data are checked when their step is scheduled. Pure.
  */
 
-import { requestedOf } from '../former-steps.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { AccountView, InvocationInput } from '../../../protocol/account/records.js';
 import type { LoadedParameter } from '../../toolbox/loaded.js';
@@ -13,6 +12,7 @@ import type { Tool, Toolbox, ToolContext, ToolParameter } from '../../toolbox/to
 import { toolAddress } from '../../toolbox/tool-address.js';
 import { isInput, nameOfStep } from '../check.js';
 import { allSteps, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
+import { requestedOf } from '../former-steps.js';
 import { isOwnWrapper } from '../stand-ins.js';
 import {
   conditionInput,

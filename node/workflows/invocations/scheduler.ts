@@ -256,7 +256,9 @@ export class Scheduler implements Part {
       if (mayPass(error)) throw error;
       const isOurs = !isDomainError(error);
       if (isOurs) logger.error({ invocation: one.id, step, err: error }, 'a step of a workflow could not be planned');
-      const details = isOurs ? 'Something went wrong on this node. Its log has the details.' : describeError(error).slice(0, DETAILS_CHARS_MAX);
+      const details = isOurs
+        ? 'Something went wrong on this node. Its log has the details.'
+        : describeError(error).slice(0, DETAILS_CHARS_MAX);
       await this.end(one, 'failed', [{ reason: 'unexpected_failure', workflow_step_id: step, details }]);
       return false;
     }

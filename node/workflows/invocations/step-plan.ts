@@ -1,6 +1,5 @@
 /** Plans the jobs of a tool step: one for each slice of its mapping, with its own values and its own condition. */
 
-import { requestedOf } from '../former-steps.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { jsonBytes } from '../../data/datasets/outcome-size.js';
@@ -12,6 +11,7 @@ import { requestEffort } from '../../toolbox/parameters/scope.js';
 import type { ExpandedJob, OutputPlan, Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
 import type { Isolate } from '../../toolbox/user-tool/evaluation.js';
 import type { WorkflowStep } from '../definition.js';
+import { requestedOf } from '../former-steps.js';
 import { isControlInput, type ParameterFinder, parameterFinder } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
 import { mappingOf, type Slice } from './mapping.js';

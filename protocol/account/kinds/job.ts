@@ -55,6 +55,19 @@ const submitted = z.object({
 });
 type Submitted = Omit<z.output<typeof submitted>, 'id'>;
 
+/** The source of each package of a tool. `source` is the name of the conda environment or of the image. */
+export const usedPrograms = z
+  .array(
+    z.object({
+      name: z.string(),
+      version: z.string().optional(),
+      by: z.string(),
+      source: z.string().optional(),
+      exact: z.boolean(),
+    }),
+  )
+  .max(100);
+
 const outcome = z.object({
   id: entityId,
   epoch: z.number().int().nonnegative(),
@@ -83,6 +96,7 @@ const outcome = z.object({
   inputBlobs: z.record(z.string(), z.string().max(128)).optional(),
   /** Digests of the tool and of the inputs' properties when the command was rendered, for the job cache. */
   digests: z.object({ tool: z.string().max(64), inputs: z.string().max(64) }).optional(),
+  programs: usedPrograms.optional(),
   metrics: jsonObject.optional(),
 });
 export type JobOutcome = z.output<typeof outcome>;

@@ -19,7 +19,7 @@ const LEFT_OUT: ReadonlySet<string> = new Set([
   // These are saved in ways of their own.
   ...['folder.json', 'store', 'blobs', ...UNDER_WAY],
   // These are made or fetched again. A job that ran begins again, so its folder is not needed.
-  ...['cache', 'galaxy-client', 'visualizations', 'jobs'],
+  ...['cache', 'conda', 'galaxy-client', 'visualizations', 'jobs'],
   // A restored store has a new id, and the usage tables are then filled again from its logs.
   'usage',
   // The copies that an upgrade keeps are the way back for this store alone.

@@ -166,6 +166,7 @@ const RESTRICTED_LIBRARIES: [name: string, places: string[]][] = [
       'node/jobs/handler/handler-pool.ts',
       'node/jobs/runners/local.ts',
       'node/toolbox/shed/mercurial.ts',
+      'node/toolbox/requirements/conda-create.ts',
       'node/commands/tool-test/sam.ts',
       'node/toolbox/requirements/engine-images.ts',
       'node/remote/assets/npm-pack.ts',

@@ -1,0 +1,192 @@
+/** Creates the conda environments of tools with micromamba, mamba or conda, under the names that Galaxy gives them. */
+
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { delimiter, isAbsolute, join } from 'node:path';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { reasonText } from '../../../protocol/runtime/errors.js';
+import { syncPath } from '../../../protocol/runtime/folders.js';
+import { inTime } from '../../../protocol/runtime/text/amounts.js';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import type { Tool } from '../tool.js';
+import { environmentName, exactEnvironment, inLowerCase, UNFINISHED } from './conda.js';
+import type { Package } from './image-names.js';
+import { isLanguageLibrary, packagesOf } from './requirements.js';
+
+export interface CondaSettings {
+  /** The installation: the folder that has `envs`. */
+  folder: string;
+  channels: readonly string[];
+  path: string;
+  /** Passed on, for proxies, certificates and conda's own settings. */
+  environment: Readonly<Record<string, string | undefined>>;
+}
+
+export interface EnvironmentOutcome {
+  name: string;
+  /** As conda takes them: `samtools=1.20`. */
+  packages: string[];
+  state: 'created' | 'present' | 'failed';
+  error?: string;
+}
+
+interface Progress {
+  signal: AbortSignal;
+  say(line: string): void;
+}
+
+const PROGRAMS = ['micromamba', 'mamba', 'conda'];
+const CREATE_MS = 2 * 60 * 60_000;
+const PROGRESS_MS = 30_000;
+const WAIT_MS = 1000;
+const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
+/** A wrapper must not name an option, a path or a channel of its own choice. */
+const SPECIFICATION = /^\w[\w.+-]*(?:=\w[\w.+*!=-]*)?$/;
+
+export class CondaCreator {
+  constructor(
+    private readonly deps: { clock: Clock },
+    private readonly settings: CondaSettings,
+  ) {}
+
+  private get envs(): string {
+    return join(this.settings.folder, 'envs');
+  }
+
+  /** As in Galaxy, a tool gets one environment for all its packages, or else one for each. Rejects only if it is aborted. */
+  async provide(tools: readonly Pick<Tool, 'requirements'>[], progress: Progress): Promise<EnvironmentOutcome[]> {
+    const outcomes = new Map<string, EnvironmentOutcome>();
+    const once = async (packages: Package[], counter: string) => {
+      const name = environmentName(inLowerCase(packages));
+      const outcome = outcomes.get(name) ?? (await this.environment(name, packages, counter, progress));
+      outcomes.set(name, outcome);
+      return outcome;
+    };
+    const sets = new Map(tools.map(packagesOf).flatMap((all) => (all.length > 0 ? [[environmentName(all), all]] : [])));
+    for (const [index, packages] of [...sets.values()].entries()) {
+      const counter = `[${index + 1}/${sets.size}]`;
+      const together = await once(packages, counter);
+      if (together.state !== 'failed' || packages.length === 1 || packages.filter(isLanguageLibrary).length > 1)
+        continue;
+      for (const one of packages) await once([one], counter);
+      outcomes.delete(together.name);
+    }
+    return [...outcomes.values()];
+  }
+
+  private async environment(
+    name: string,
+    wanted: Package[],
+    counter: string,
+    { signal, say }: Progress,
+  ): Promise<EnvironmentOutcome> {
+    const packages = inLowerCase(wanted).map((one) => (one.version ? `${one.name}=${one.version}` : one.name));
+    const isPresent = () => existsSync(this.envs) && exactEnvironment(wanted, new Set(readdirSync(this.envs)));
+    try {
+      if (isPresent()) return { name, packages, state: 'present' };
+      const invalid = packages.find((one) => !SPECIFICATION.test(one));
+      if (invalid !== undefined) throw new Error(`"${invalid}" is not a valid package for conda.`);
+      const program = this.program();
+      say(`${counter} Creating the environment for ${packages.join(', ')}.`);
+      await within(this.deps.clock, CREATE_MS, signal, async (limit) => {
+        await this.waitForOthers(name, { signal: limit, say });
+        if (!isPresent()) await this.create(program, name, packages, { signal: limit, say });
+      });
+      return { name, packages, state: 'created' };
+    } catch (error) {
+      signal.throwIfAborted();
+      return { name, packages, state: 'failed', error: reasonText(error) };
+    }
+  }
+
+  private program(): string {
+    const folders = [join(this.settings.folder, 'bin'), ...this.settings.path.split(delimiter).filter(isAbsolute)];
+    const found = PROGRAMS.flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
+    if (found === undefined)
+      throw new Error('None of micromamba, mamba and conda is on PATH. Install one, or set tools.container.');
+    return found;
+  }
+
+  /** The marker lists the processes that work on an environment. Conda goes on when the command that started it is killed. */
+  private async waitForOthers(name: string, { signal, say }: Progress): Promise<void> {
+    const marker = join(this.envs, name + UNFINISHED);
+    const others = () =>
+      existsSync(marker) ? readFileSync(marker, 'utf8').split(' ').map(Number).filter(isOtherProcess) : [];
+    if (others().length > 0)
+      say(`  Waiting for process ${others().join(', ')}. If it is not creating ${name}, empty ${marker}.`);
+    while (others().length > 0) await sleep(this.deps.clock, WAIT_MS, signal);
+  }
+
+  private async create(program: string, name: string, packages: string[], progress: Progress): Promise<void> {
+    const prefix = join(this.envs, name);
+    const marker = prefix + UNFINISHED;
+    const remove = () => rm(prefix, { recursive: true, force: true, maxRetries: 3 });
+    const attempt = async (...more: string[]) => {
+      await remove();
+      const channels = this.settings.channels.flatMap((channel) => ['--channel', channel]);
+      const args = ['create', '--yes', '--quiet', ...more, '--override-channels', ...channels, '--prefix', prefix];
+      await this.run(program, [...args, ...packages], marker, progress);
+    };
+    mkdirSync(this.envs, { recursive: true, mode: 0o755 });
+    writeFileSync(marker, String(process.pid));
+    await syncPath(this.envs);
+    try {
+      await attempt('--strict-channel-priority').catch((error: unknown) => {
+        // Old versions of a package may exist only in a channel of lower priority.
+        if (this.settings.channels.length === 1 || progress.signal.aborted) throw error;
+        return attempt();
+      });
+    } catch (error) {
+      await remove();
+      rmSync(marker, { force: true });
+      throw error;
+    }
+    rmSync(marker, { force: true });
+  }
+
+  private run(program: string, args: string[], marker: string, { signal, say }: Progress): Promise<void> {
+    const { folder, path, environment } = this.settings;
+    const inherited = Object.entries(environment).filter(([name]) => !name.startsWith('GALAXY_'));
+    // The node's user may have no writable home. A cache on the same file system also lets environments share files.
+    const env = {
+      CONDA_PKGS_DIRS: join(folder, 'pkgs'),
+      ...Object.fromEntries(inherited),
+      MAMBA_ROOT_PREFIX: folder,
+      XDG_CACHE_HOME: join(folder, 'cache'),
+      PATH: path,
+    };
+    let waitedMs = 0;
+    const tick = () => {
+      waitedMs += PROGRESS_MS;
+      say(`  Still working, after ${inTime(waitedMs)}.`);
+      stopTicking = this.deps.clock.after(PROGRESS_MS, tick);
+    };
+    let stopTicking = this.deps.clock.after(PROGRESS_MS, tick);
+    return new Promise<void>((resolve, reject) => {
+      const options = { env, cwd: folder, signal, killSignal: 'SIGKILL', maxBuffer: OUTPUT_BYTES_MAX } as const;
+      const child = execFile(program, args, options, (cause, stdout, stderr) => {
+        const lines = (stderr.trim() || stdout.trim())
+          .split('\n')
+          .slice(-6)
+          .map((line) => line.trim());
+        if (cause === null) resolve();
+        else
+          reject(
+            signal.aborted
+              ? signal.reason
+              : new Error(lines.join(' ').slice(-600) || `${program} ended with ${cause.code ?? cause.signal}.`),
+          );
+      });
+      writeFileSync(marker, `${process.pid} ${child.pid}`);
+    }).finally(() => stopTicking());
+  }
+}
+
+function isOtherProcess(pid: number): boolean {
+  try {
+    return pid > 0 && pid !== process.pid && process.kill(pid, 0);
+  } catch {
+    return false;
+  }
+}
