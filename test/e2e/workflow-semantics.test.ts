@@ -22,6 +22,10 @@ const WRAPPERS = {
     <param name="kind" type="select"><option value="cached"/><option value="history"/></param>
     <when value="cached"><param name="genome" type="select"><option value="hg38"/></param></when>
     <when value="history"><param name="genome" type="data" format="data"/></when></conditional></inputs>${OUT}`,
+  column: `<command>cut -f $column '$file' > '$out'</command><inputs><param name="file" type="data" format="tabular"/>
+    <param name="column" type="data_column" data_ref="file"/></inputs>${OUT}`,
+  reads: `<command>printf $reads.has_single_item > '$out'</command>
+    <inputs><param name="reads" type="data_collection" collection_type="paired_or_unpaired"/></inputs>${OUT}`,
   picky: `<command>grep -v bad '$file' > '$out'</command>
     <inputs><param name="file" type="data" format="data"/></inputs>${OUT}`,
   scatter: `<command>mkdir parts; cp '$file' parts/a.txt; cp '$file' '$pair.forward'; cp '$file' '$pair.reverse'</command>
@@ -189,6 +193,14 @@ describe('values', () => {
 });
 
 describe('shapes', () => {
+  it('maps a list of pairs over a parameter for paired or unpaired reads', async () => {
+    const steps = {
+      pairs: { tool_id: 'scatter', in: { file: 'files' } },
+      last: { tool_id: 'reads', in: { reads: 'pairs/pair' } },
+    };
+    expect(await result({ files: await list({ a: 'A' }) }, steps)).toEqual({ a: 'False' });
+  });
+
   it('keeps an empty inner list in its place', async () => {
     const files = await list({ a: { x: '1' }, b: {}, c: { y: '2' } }, 'txt', 'list:list');
     const tree = await result({ files }, { last: say({ file: 'files' }, { state: { word: '' } }) });
@@ -243,6 +255,17 @@ describe('failures', () => {
       a: 'good\n',
       b: '(paused)',
     });
+  });
+
+  it('fails only the job whose input lacks a column, whether or not that input was finished', async () => {
+    const files = await list({ a: 'x\t1\t2\n', b: 'y\t3\n' }, 'tabular');
+    for (const source of ['copy/out_file1', 'files']) {
+      const steps = {
+        copy: { tool_id: 'cat1', in: { input1: 'files' } },
+        last: { tool_id: 'column', state: { column: 3 }, in: { file: source } },
+      };
+      expect(await result({ files }, steps)).toEqual({ a: '2\n', b: '(error)' });
+    }
   });
 
   it('ends when a value will never come, because its job is paused', async () => {

@@ -19,10 +19,10 @@ import type { TableRows } from '../isolation/reference-files.js';
 import { filesFolder } from '../outputs/collect.js';
 import { staysInside } from '../outputs/work-files.js';
 import { type RunLink, type RunOutput, type RunSpec, type RunWork, runPaths } from '../run-spec.js';
-import { asConverted, conversionsFor, insteadOf, isFetch, toolOf } from '../submit/conversions.js';
+import { asConverted, conversionsFor, insteadOf, toolOf } from '../submit/conversions.js';
 import { runDigests } from '../submit/job-cache.js';
 import type { FetchFile } from '../submit/spool.js';
-import { type ToolContextDeps, toolContext } from '../submit/tool-context.js';
+import { type ToolContextDeps, toolContext, withoutContents } from '../submit/tool-context.js';
 import { fetchWork } from '../upload/fetch-work.js';
 import { inputDatasets } from './readiness.js';
 import { type Programs, programsUsed, runPlace } from './run-place.js';
@@ -127,13 +127,13 @@ export async function prepareRun(
   const submitted = currentJob(loaded(tool), { state: job.params, inputs: job.inputs });
   const known = toolContext(view, job.history, { blobs, tables });
   const { job: expanded, context } = asConverted(view, submitted, known, conversions);
-  if (toolbox.expand && conversions.some(isFetch)) {
-    // Validators and choices could not look at deferred data when the job was submitted.
-    const before = toolbox.expand(tool, submitted.state, known).errors;
-    const { errors } = toolbox.expand(tool, expanded.state, context);
-    const path = Object.keys(errors).find((one) => before[one] === undefined);
-    if (path !== undefined) throw new Error(`The fetched data does not fit the parameter ${path}. ${errors[path]}`);
-  }
+  // Validators, columns and choices could not look at unfinished or deferred data when the job was submitted.
+  const errors = Object.entries(
+    (Object.keys(job.inputs).length > 0 && toolbox.expand?.(tool, expanded.state, context).errors) || {},
+  );
+  const unrelated = errors.length > 0 ? toolbox.expand?.(tool, expanded.state, withoutContents(context)).errors : {};
+  const misfit = errors.find(([path]) => unrelated?.[path] === undefined);
+  if (misfit) throw new Error(`The data does not fit the parameter ${misfit[0]}. ${misfit[1]}`);
   const plan = toolbox.outputPlan(tool, expanded, context);
   const planned = new Map(plan.outputs.map((output) => [output.name, output]));
   const recordedNames = new Map(Object.keys(job.outputs).map((name) => [currentOutput(tool, name), name]));

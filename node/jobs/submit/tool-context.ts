@@ -163,6 +163,28 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
   };
 }
 
+/** The same context, as if no dataset were finished. Errors that vanish in it are about the content of the data. */
+export function withoutContents(context: ToolContext): ToolContext {
+  const unfinished = (dataset: ToolDataset) => ({ ...dataset, content: undefined });
+  return {
+    ...context,
+    lines: () => undefined,
+    dataset(id) {
+      const dataset = context.dataset(id);
+      return dataset && unfinished(dataset);
+    },
+    collection(id) {
+      const collection = context.collection(id);
+      return (
+        collection && {
+          ...collection,
+          elements: collection.elements.map((one) => ({ ...one, dataset: unfinished(one.dataset) })),
+        }
+      );
+    },
+  };
+}
+
 /** Each table's files are looked at when it is asked for: that is once for all jobs of a run, not once for each. */
 function askedOnce(tables: ToolContextDeps['tables']): ToolContextDeps['tables'] {
   const held = new Map<string, DataTable | undefined>();

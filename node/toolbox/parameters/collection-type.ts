@@ -13,3 +13,8 @@ export function asList(type: string): string {
 export function asSheet(type: string): string | undefined {
   return /^list(?::paired(?:_or_unpaired)?)?$/.test(type) ? type.replace('list', 'sample_sheet') : undefined;
 }
+
+/** The types that fit a parameter or a workflow input: a pair also serves as `paired_or_unpaired`. */
+export function fittingTypes(declared: readonly string[] = []): string[] {
+  return [...new Set(declared.flatMap((type) => [type, type.replace(/paired_or_unpaired$/, 'paired')]))];
+}

@@ -1,10 +1,12 @@
 /** What the client offers for a parameter of datasets: those of the history that fit, and collections of them. */
+
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { FindConverter } from '../conversions.js';
 import { extensionOf } from '../dataset-facts.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolCollection, ToolDataset } from '../tool.js';
+import { fittingTypes } from './collection-type.js';
 import { choicesOf, datasetTexts, type OptionSource } from './dynamic-options.js';
 import { CHOICES_MAX } from './option-model.js';
 
@@ -72,7 +74,7 @@ export function fittingCollections(
         const inner = parameter.multiple && type.includes(':') ? type.slice(type.lastIndexOf(':') + 1) : null;
         return [{ collection, mapOver: inner }];
       }
-      const taken = parameter.collectionTypes ?? [];
+      const taken = fittingTypes(parameter.collectionTypes);
       const isWhole = [type, collection.sheetType].some((one) => one !== undefined && taken.includes(one));
       if (taken.length === 0 || isWhole) return [{ collection, mapOver: null }];
       const part = taken.find((one) => type.endsWith(`:${one}`));

@@ -98,9 +98,9 @@ function sourceRows(
   { context, scope }: OptionSource,
 ): { rows: readonly Row[]; tableColumns?: ReadonlyMap<string, number>; known: boolean; missing?: string } {
   if (source.kind === 'filters') {
-    // Deferred data has no metadata yet. The choice is checked when it has been fetched.
+    // Unfinished or deferred data has no metadata yet. The choice is checked when the job starts.
     const read = [...depends].flatMap((reference) => datasetsIn(scope.find(reference), context));
-    return { rows: [], known: !read.some(({ content }) => content?.deferred) };
+    return { rows: [], known: !read.some(({ content }) => content === undefined || content.deferred) };
   }
   if (source.kind === 'url') return { rows: [], ...source.loaded, known: source.loaded !== undefined };
   if (source.kind === 'table') {

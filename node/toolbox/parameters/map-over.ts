@@ -3,9 +3,11 @@
  * an axis; linked axes advance together, the others multiply. A collection's shape is kept, so that what the jobs make
  * can be put together as their inputs were.
  */
+
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { EmptyList, MapOver, ToolCollection, ToolContext, ToolElement, ToolParameter } from '../tool.js';
+import { fittingTypes } from './collection-type.js';
 import { batchOf, type Reference, readReferences, referenceState } from './data-reference.js';
 import { collectionOf } from './scope.js';
 
@@ -99,7 +101,7 @@ function partTaken(
   if (wanted === SINGLE && parameter.type !== 'data_collection') return '';
   if (wanted !== undefined && (type === wanted || type.endsWith(`:${wanted}`))) return wanted;
   if (parameter.type === 'data_collection') {
-    const taken = parameter.collectionTypes ?? [];
+    const taken = fittingTypes(parameter.collectionTypes);
     if (taken.length === 0 || taken.includes(type)) return undefined;
     return [...taken].sort((a, b) => ranks(b) - ranks(a)).find((one) => type.endsWith(`:${one}`));
   }

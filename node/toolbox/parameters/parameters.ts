@@ -3,11 +3,13 @@
  * nested, mixed as clients mix them. Batches (and collections given to a parameter that takes one dataset) are axes:
  * linked ones advance together, the others multiply.
  */
+
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { Effort } from '../cheetah/pattern.js';
 import { type FindConverter, NO_CONVERTERS } from '../conversions.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ExpandedJob, ExpandOptions, Expansion, ToolContext } from '../tool.js';
+import { fittingTypes } from './collection-type.js';
 import { isObject, parseJson, type Reference, readReferences, referenceState } from './data-reference.js';
 import { type FoundDataset, wrongWith } from './dataset-check.js';
 import { optionSource } from './dynamic-options.js';
@@ -335,7 +337,7 @@ class Resolver {
     if (!only || references.length > 1) return this.fail(path, 'This takes one dataset collection.');
     const collection = collectionOf(only, this.context);
     if (!collection) return this.fail(path, `There is no dataset collection ${shown(only.id)} here.`);
-    const taken = parameter.collectionTypes ?? [];
+    const taken = fittingTypes(parameter.collectionTypes);
     const type = collection.collectionType;
     if (taken.length > 0 && !taken.includes(type)) {
       return this.fail(

@@ -119,6 +119,10 @@ export class CollectionValue extends TemplateObject {
       // Each identifier with its row, as the user wrote them. They are safe in a config file, but not in a command.
       case 'unsanitized_sample_sheet':
         return facts.sheet ? elements.map(({ identifier }) => [identifier, ...this.row(identifier)]) : null;
+      case 'has_single_item':
+        return elements.length === 1;
+      case 'single_item':
+        return elements.length === 1 ? elements[0]?.value : undefined;
       case 'all_paths':
         return this.paths();
       case 'get_datasets_for_group':

@@ -3,7 +3,7 @@
  * datasets are taken list by list, so that of a list of lists each inner one is taken together. And a subworkflow that gets
  * more than its input takes is run for each part of it: no step within puts together what belongs to different runs. Pure.
  */
-import { asList } from '../../toolbox/parameters/collection-type.js';
+import { asList, fittingTypes } from '../../toolbox/parameters/collection-type.js';
 import { SINGLE } from '../../toolbox/parameters/map-over.js';
 import type { ToolParameter } from '../../toolbox/tool.js';
 import type { WorkflowStep } from '../definition.js';
@@ -21,7 +21,7 @@ export function partTaken(
   const inner = type.split(':').slice(around).join(':');
   if (parameter.type === 'data_collection') {
     if (around === 0 || inner === '') return undefined;
-    const taken = parameter.collectionTypes ?? [];
+    const taken = fittingTypes(parameter.collectionTypes);
     return taken.length === 0 || taken.includes(inner) ? inner : undefined;
   }
   if (!parameter.multiple) return undefined;
@@ -48,6 +48,8 @@ export function beyond({ type: kind, state }: WorkflowStep, type: string): numbe
   if (kind !== 'data_collection_input') return levels;
   const listed = asList(type);
   const taken = String(state.collection_type || 'list').split(',');
-  const fitting = taken.map((one) => asList(one.trim())).filter((one) => listed === one || listed.endsWith(`:${one}`));
+  const fitting = fittingTypes(taken.map((one) => asList(one.trim()))).filter(
+    (one) => listed === one || listed.endsWith(`:${one}`),
+  );
   return fitting.length === 0 ? 0 : levels - Math.max(...fitting.map((one) => one.split(':').length));
 }

@@ -4,6 +4,7 @@ import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { jsonBytes } from '../../data/datasets/outcome-size.js';
 import type { ImplicitCollection, Submission } from '../../jobs/job.js';
+import { withoutContents } from '../../jobs/submit/tool-context.js';
 import { planInTurns } from '../../jobs/submit/tool-run.js';
 import { isObject, readReferences } from '../../toolbox/parameters/data-reference.js';
 import { mappedLevels } from '../../toolbox/parameters/map-over.js';
@@ -117,6 +118,11 @@ export class StepPlanner {
     const state = stepState(step.state, requested, inputs, tool.inputs);
     await toolbox.loadChoices?.(tool, { inputs: state, context });
     let { jobs, errors } = toolbox.expand(tool, state, context, this.options);
+    if (Object.keys(errors).length > 0 && tool.action === 'command') {
+      // As in Galaxy, data that does not fit fails its own job when that starts, and the other elements go on.
+      const early = toolbox.expand(tool, state, withoutContents(context), this.options);
+      if (Object.keys(early.errors).length === 0) ({ jobs, errors } = early);
+    }
     const stored = Object.keys(errors).filter((path) => !Object.hasOwn(requested, path) && !inputs.has(path));
     const reset = [
       ...(this.invocation.record.corrected ? stored : []),
