@@ -290,6 +290,8 @@ export interface ExpandOptions {
   effort?: Effort;
   /** Returns the job beside its errors, with null for each invalid value. */
   keepsInvalid?: boolean;
+  /** Galaxy does not call a wrapper's `validate_input` for the steps of a workflow. */
+  isWorkflowStep?: boolean;
 }
 
 /** An inner list without elements. It makes no job, but keeps its place in the outputs: before the job `before`. */

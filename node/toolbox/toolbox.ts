@@ -179,11 +179,12 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       }
     },
     tests: (tool) => loaded(tool).tests,
-    expand(tool, inputs, context, { effort = requestEffort(), keepsInvalid = false } = {}) {
+    expand(tool, inputs, context, { effort = requestEffort(), keepsInvalid = false, isWorkflowStep } = {}) {
       const expansion = expand(loaded(tool).inputs, currentState(tool, inputs), context, converterFor, {
         effort,
         keepsInvalid,
       });
+      if (isWorkflowStep) return expansion;
       for (const job of Object.keys(expansion.errors).length === 0 ? expansion.jobs : []) {
         const errors = hookErrors(loaded(tool), job, { context, accepts }, effort);
         if (Object.keys(errors).length > 0) return { jobs: keepsInvalid ? [job] : [], errors };

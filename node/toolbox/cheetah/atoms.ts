@@ -324,9 +324,12 @@ function tooLong(at: number): Error {
   return fault;
 }
 
+/** The last two are keys that Galaxy adds to repeats and conditionals. */
+const HARMLESS = new Set(['__name__', '__index__', '__current_case__']);
+
 /** Python's doors into the interpreter itself. A few are harmless. */
 function allowed(name: string, at: number): string {
-  if (/^__.*__$/.test(name) && name !== '__name__' && !OPERATOR_METHODS.has(name))
+  if (/^__.*__$/.test(name) && !HARMLESS.has(name) && !OPERATOR_METHODS.has(name))
     throw unsupported(`the attribute '${name}'`, at);
   return name;
 }

@@ -4,7 +4,7 @@ import { PythonError, typeError, valueError } from './errors.js';
 import { keyError } from './exceptions.js';
 import { bounded, floatSpec } from './percent.js';
 import { characterOf, repr, str } from './text.js';
-import { Float, type Meter, numeric, plain, typeName, type Value, WEIGHT } from './values.js';
+import { Float, type Meter, numeric, PyObject, plain, typeName, type Value, WEIGHT } from './values.js';
 
 /** How a field's `.name` and `[key]` are looked up. */
 export interface Lookup {
@@ -106,6 +106,7 @@ const SPEC = /^(?:([\s\S])?([<>=^]))?([-+ ])?(z)?(#)?(0)?(\d+)?([,_])?(?:\.(\d+)
 
 export function formatValue(given: Value, text: string, meter: Meter): string {
   if (text === '') return str(given, meter.python);
+  if (given instanceof PyObject && given.format) return given.format(text, meter);
   const found = SPEC.exec(text);
   const value = plain(given);
   const number = numeric(value);

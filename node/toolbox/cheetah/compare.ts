@@ -11,6 +11,7 @@ import {
   itemsOf,
   type Meter,
   numeric,
+  PyObject,
   PySet,
   plain,
   Range,
@@ -33,6 +34,7 @@ export function equal(givenLeft: Value, givenRight: Value, meter: Meter, depth =
     return left === right;
   }
   if (typeof left === 'string' || left === null) return left === right;
+  if (difference(left, right) === 0) return true;
   const a = numeric(left);
   const b = numeric(right);
   if (a !== undefined || b !== undefined) return a !== undefined && b !== undefined && sameNumber(a, b);
@@ -100,8 +102,15 @@ export function compare(givenLeft: Value, givenRight: Value, meter: Meter, opera
     }
     return x.length - y.length;
   }
+  const order = difference(left, right);
+  if (order !== undefined) return order;
   if (meter.python === 2) return compareForeign(left, right);
   throw typeError(`'${operator}' not supported between instances of '${typeName(left)}' and '${typeName(right)}'`);
+}
+
+function difference(left: Value, right: Value): number | undefined {
+  if (!(left instanceof PyObject && right instanceof PyObject) || left.typeName !== right.typeName) return undefined;
+  return left.magnitude && right.magnitude ? left.magnitude() - right.magnitude() : undefined;
 }
 
 /** By code points, where JavaScript goes by UTF-16 units. */

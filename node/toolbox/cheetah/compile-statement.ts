@@ -4,7 +4,7 @@ import { Fault, PythonError, syntaxFault, unsupported } from './errors.js';
 import { catches, exceptionOf, keyError, raised } from './exceptions.js';
 import { bind, wholeOf } from './functions.js';
 import { iterate, iterator } from './iterate.js';
-import type { Frame } from './machine.js';
+import type { Frame, Machine } from './machine.js';
 import { plainName } from './names.js';
 import { augmented } from './operators.js';
 import { deleteItem, itemOf } from './subscript.js';
@@ -17,7 +17,10 @@ export type Flow = 'next' | 'break' | 'continue' | 'return' | 'stop';
 export type Exec = (frame: Frame) => Flow;
 
 export class StatementCompiler {
-  constructor(private readonly expressions: ExpressionCompiler) {}
+  constructor(
+    private readonly expressions: ExpressionCompiler,
+    private readonly include?: (source: string, machine: Machine) => string,
+  ) {}
 
   body(nodes: readonly TemplateNode[], inLoop = false): Exec {
     const steps = nodes.filter(({ kind }) => kind !== 'pass').map((node) => this.one(node, inLoop));
@@ -54,6 +57,17 @@ export class StatementCompiler {
           extra?.(frame);
           machine.at = at;
           if (held !== null) frame.out.write(printed(held, machine.python));
+          return 'next';
+        };
+      }
+      case 'include': {
+        const { include } = this;
+        if (!include) throw unsupported('the directive #include', at);
+        const value = expressions.compile(node.value);
+        return (frame) => {
+          const source = str(value(frame));
+          frame.machine.at = at;
+          frame.out.write(include(source, frame.machine));
           return 'next';
         };
       }

@@ -10,12 +10,27 @@ import type { Definition, Expression, Handler, Import, TemplateNode } from './sy
 
 const REFUSED: ReadonlySet<string> = new Set([
   ...['@', 'arg', 'attr', 'block', 'breakpoint', 'cache', 'call', 'capture', 'closure', 'compiler'],
-  ...['compiler-settings', 'defmacro', 'errorCatcher', 'extends', 'filter', 'i18n', 'implements', 'include'],
+  ...['compiler-settings', 'defmacro', 'errorCatcher', 'extends', 'filter', 'i18n', 'implements'],
   ...['shBang', 'super', 'transform', 'yield'],
 ]);
 const KNOWN: ReadonlySet<string> = new Set([
   ...['assert', 'break', 'continue', 'def', 'del', 'echo', 'elif', 'else', 'encoding', 'end', 'except', 'finally'],
-  ...['for', 'from', 'if', 'import', 'pass', 'raise', 'raw', 'repeat', 'return', 'set', 'silent', 'slurp', 'stop'],
+  ...[
+    'for',
+    'from',
+    'if',
+    'import',
+    'include',
+    'pass',
+    'raise',
+    'raw',
+    'repeat',
+    'return',
+    'set',
+    'silent',
+    'slurp',
+    'stop',
+  ],
   ...['try', 'unless', 'while'],
 ]);
 export const DIRECTIVES: ReadonlySet<string> = new Set([...KNOWN, ...REFUSED]);
@@ -362,6 +377,13 @@ export class Directives {
       case 'stop':
         this.template.skipBlanks();
         return { kind: word, at };
+      case 'include':
+        return this.expression((parser, lexer): TemplateNode => {
+          const raw = lexer.acceptWord('raw');
+          if (!lexer.acceptWord('source')) throw unsupported('the directive #include', at);
+          lexer.expect('=', "after 'source'");
+          return { kind: raw ? 'print' : 'include', value: parser.parse(), at };
+        });
       case 'echo':
         return { kind: 'print', value: this.expression((parser) => parser.parse()), at };
       case 'return':

@@ -57,6 +57,7 @@ export interface MachineOptions {
   scratch?: Scratch | undefined;
   /** An output filter's plain names are parameters; a template's are Python's. */
   bareNames: boolean;
+  includes?: readonly string[] | undefined;
   /** Steps that several renderings share. */
   effort?: SharedSteps | undefined;
 }
@@ -71,14 +72,15 @@ export class Machine implements Meter {
   readonly files: FileFacts;
   readonly scratch: Scratch;
   readonly bareNames: boolean;
+  readonly includes: readonly string[];
   /** Offset in the source of what ran last: where an error is. */
   at = 0;
   /** `#set global`. */
   readonly globals = new Map<string, Value>();
   /** The template's functions. */
-  readonly functions = new Map<string, Callable>();
+  functions = new Map<string, Callable>();
   /** What the template imports. */
-  readonly modules = new Map<string, Value>();
+  modules = new Map<string, Value>();
   /** The exceptions that are being handled, innermost last: what a bare `#raise` raises. */
   readonly handling: Error[] = [];
   private readonly limits: Limits;
@@ -96,6 +98,7 @@ export class Machine implements Meter {
     this.files = options.files ?? NO_FILES;
     this.scratch = options.scratch ?? new Scratch();
     this.bareNames = options.bareNames;
+    this.includes = options.includes ?? [];
     this.effort = options.effort;
   }
 

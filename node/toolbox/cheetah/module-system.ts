@@ -73,7 +73,7 @@ function newFolder({ scratch }: Meter, prefix: Value | undefined, suffix: Value 
   return path;
 }
 
-function opened(path: string, { scratch }: Meter): Stream {
+export function opened(path: string, { scratch }: Meter): Stream {
   return new Stream(path, {
     read: () => scratch.files.get(path) ?? '',
     write: (text, meter) => {

@@ -2,9 +2,9 @@
  * `datetime` and `time`, which wrappers use to put a date into names. The time is that of the job's submission, in UTC,
  * so that every node renders the same command.
  */
-import { unsupported, valueError } from './errors.js';
+import { overflowError, typeError, unsupported, valueError } from './errors.js';
 import { define, textOf, wholeOf } from './functions.js';
-import { Callable, Float, type Meter, PyObject, type Value } from './values.js';
+import { Callable, Float, type Meter, numeric, PyObject, plain, type Value } from './values.js';
 
 const DAY_MS = 86_400_000;
 const UTC = 'UTC';
@@ -71,7 +71,22 @@ export class Moment extends PyObject {
     }
   }
 
-  format(pattern: string, meter?: Meter): string {
+  override magnitude(): number {
+    return this.ms;
+  }
+
+  override operate(operator: string, other: Value): Value | undefined {
+    if (operator === '-' && other instanceof Moment && other.typeName === this.typeName)
+      return new Duration(this.ms - other.ms);
+    if (!(other instanceof Duration) || (operator !== '+' && operator !== '-')) return undefined;
+    const shift = this.typeName === 'date' ? other.days * DAY_MS : other.ms;
+    const ms = operator === '+' ? this.ms + shift : this.ms - shift;
+    const year = new Date(ms).getUTCFullYear();
+    if (!(year >= 1 && year <= 9999)) throw overflowError('date value out of range');
+    return new Moment(this.typeName, ms, this.hasZone);
+  }
+
+  override format(pattern: string, meter?: Meter): string {
     // No directive gives more than 24 characters for its two.
     meter?.size(pattern.length * 12);
     const date = new Date(this.ms);
@@ -115,6 +130,64 @@ export class Moment extends PyObject {
   }
 }
 
+/** `timedelta`, to the millisecond. */
+class Duration extends PyObject {
+  readonly typeName = 'timedelta';
+  readonly days: number;
+
+  constructor(readonly ms: number) {
+    super();
+    if (!Number.isSafeInteger(ms)) throw unsupported('a timedelta that is not a whole number of milliseconds');
+    this.days = Math.floor(ms / DAY_MS);
+  }
+
+  override text(): string {
+    const time = new Moment('datetime', this.ms - this.days * DAY_MS).format(
+      this.ms % 1000 ? '%-H:%M:%S.%f' : '%-H:%M:%S',
+    );
+    return this.days === 0 ? time : `${this.days} ${Math.abs(this.days) === 1 ? 'day' : 'days'}, ${time}`;
+  }
+
+  override truth(): boolean {
+    return this.ms !== 0;
+  }
+
+  override magnitude(): number {
+    return this.ms;
+  }
+
+  override operate(operator: string, other: Value): Value | undefined {
+    if (operator === '*' && typeof other === 'number') return new Duration(this.ms * other);
+    if (operator === '+' && other instanceof Moment) return other.operate(operator, this);
+    if (!(other instanceof Duration)) return undefined;
+    if (operator === '+') return new Duration(this.ms + other.ms);
+    return operator === '-' ? new Duration(this.ms - other.ms) : undefined;
+  }
+
+  attribute(name: string): Value | undefined {
+    if (name === 'days') return this.days;
+    if (name === 'seconds') return Math.floor((this.ms - this.days * DAY_MS) / 1000);
+    return name === 'total_seconds' ? define(name, '', () => new Float(this.ms / 1000)) : undefined;
+  }
+}
+
+function secondsOf(given: Value, unitSeconds = 1): number {
+  const amount = numeric(plain(given, new Float(0)));
+  if (amount === undefined) throw typeError('an amount of time must be a number');
+  return Number(amount) * unitSeconds;
+}
+
+const timedelta = define(
+  'timedelta',
+  'days? seconds? microseconds? milliseconds? minutes? hours? weeks?',
+  (given) => {
+    const units = [86_400, 1, 1e-6, 1e-3, 60, 3600, 604_800];
+    const seconds = units.reduce((sum, unit, index) => sum + secondsOf(given[index] ?? 0, unit), 0);
+    return new Duration(Math.round(seconds * 1e6) / 1000);
+  },
+  true,
+);
+
 function now({ scratch }: Meter): number {
   if (scratch.now === undefined) throw unsupported('the current time outside a command or a configuration file');
   return Math.floor(scratch.now);
@@ -150,17 +223,19 @@ export const DATETIME: readonly [string, Value][] = [
     dateType('datetime', 'year month day hour? minute? second?', { now: current, utcnow: current, today: current }),
   ],
   ['date', dateType('date', 'year month day', { today: define('today', '', (_, meter) => dayOf(now(meter))) })],
+  ['timedelta', timedelta],
   ['timezone', timezone],
   ['UTC', UTC],
 ];
 
-const structTime = (meter: Meter) => new Moment('struct_time', now(meter), true);
+const structTime = (meter: Meter, seconds: Value = null) =>
+  new Moment('struct_time', seconds === null ? now(meter) : secondsOf(seconds) * 1000, true);
 
 export const TIME: readonly [string, Value][] = [
   ['time', define('time', '', (_, meter) => new Float(now(meter) / 1000))],
-  ['gmtime', define('gmtime', '', (_, meter) => structTime(meter))],
-  ['localtime', define('localtime', '', (_, meter) => structTime(meter))],
-  ['ctime', define('ctime', '', (_, meter) => structTime(meter).format('%c'))],
+  ['gmtime', define('gmtime', 'seconds?', ([seconds], meter) => structTime(meter, seconds))],
+  ['localtime', define('localtime', 'seconds?', ([seconds], meter) => structTime(meter, seconds))],
+  ['ctime', define('ctime', 'seconds?', ([seconds], meter) => structTime(meter, seconds).format('%c'))],
   [
     'strftime',
     define('strftime', 'format t?', ([format, time], meter) =>

@@ -1,6 +1,8 @@
-/** `open()` for templates: it reads the job's own inputs as text, a piece at a time, and nothing else. */
+/** `open()` for templates: it reads the job's own inputs as text, a piece at a time, and writes only the template's temporary files. */
+
 import { PythonError, unsupported } from './errors.js';
 import { define, textOf, wholeOf } from './functions.js';
+import { opened } from './module-system.js';
 import { type Meter, PyIterator, type Value, WEIGHT } from './values.js';
 
 const CHUNK_BYTES = 16 * 1024;
@@ -10,6 +12,10 @@ export const OPEN = define(
   'file mode? buffering? encoding? errors?',
   ([file, mode = 'r', , encoding], meter) => {
     const path = textOf(file, 'the path');
+    if (meter.scratch.files.has(path) && (mode === 'w' || mode === 'a')) {
+      if (mode === 'w') meter.scratch.files.set(path, '');
+      return opened(path, meter);
+    }
     if (!/^[rtU]+b?$/.test(textOf(mode, 'the mode'))) throw unsupported('open() for writing');
     if (meter.files.read?.(path, 0, 0) === undefined)
       throw unsupported("open() of a file that is not one of the job's inputs");

@@ -4,7 +4,19 @@ import { typeError } from './errors.js';
 import { calculate, signed } from './numbers.js';
 import { formatPercent } from './percent.js';
 import type { BinaryOperator } from './syntax.js';
-import { Dict, isSequence, itemsOf, type Meter, PySet, plain, Tuple, typeName, type Value, WEIGHT } from './values.js';
+import {
+  Dict,
+  isSequence,
+  itemsOf,
+  type Meter,
+  PyObject,
+  PySet,
+  plain,
+  Tuple,
+  typeName,
+  type Value,
+  WEIGHT,
+} from './values.js';
 
 export function arithmetic(operator: BinaryOperator, givenLeft: Value, givenRight: Value, meter: Meter): Value {
   if (typeof givenLeft === 'number' && typeof givenRight === 'number') {
@@ -16,6 +28,8 @@ export function arithmetic(operator: BinaryOperator, givenLeft: Value, givenRigh
   const right = plain(givenRight, givenLeft);
   const number = calculate(operator, left, right, meter.python);
   if (number !== undefined) return number;
+  const own = left instanceof PyObject ? left.operate?.(operator, right) : undefined;
+  if (own !== undefined) return own;
   const found =
     operator === '+'
       ? joined(left, right, meter)

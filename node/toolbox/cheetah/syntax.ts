@@ -88,6 +88,7 @@ export type TemplateNode = { at: number } & (
   | { kind: 'text'; text: string }
   /** `extra`: arguments for a filter, evaluated and dropped, as Cheetah's own filter drops them. */
   | { kind: 'print'; value: Expression; extra?: Argument[] }
+  | { kind: 'include'; value: Expression }
   | { kind: 'silent'; value: Expression }
   | { kind: 'if'; branches: { test: Expression; body: TemplateNode[] }[]; otherwise: TemplateNode[] }
   | { kind: 'for'; target: Target; source: Expression; body: TemplateNode[]; otherwise: TemplateNode[] }

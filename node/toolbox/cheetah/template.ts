@@ -9,7 +9,7 @@ import { isBuiltin } from './builtins.js';
 import { ExpressionCompiler } from './compile-expression.js';
 import { StatementCompiler } from './compile-statement.js';
 import { ParseContext } from './context.js';
-import { located, type Place, syntaxFault, typeError } from './errors.js';
+import { Fault, located, type Place, syntaxFault, typeError, unsupported } from './errors.js';
 import { ExpressionParser } from './expression.js';
 import { Lexer } from './lexer.js';
 import { type Limits, Machine, type Names, type SharedSteps } from './machine.js';
@@ -46,6 +46,8 @@ export interface RenderOptions extends Partial<Limits> {
   files?: FileFacts;
   /** Chance, and what temporary files are: one for all templates of a job. */
   scratch?: Scratch;
+  /** The only texts that `#include source=` accepts. */
+  includes?: readonly string[];
   /** Steps that several renderings share; these stop where either is used up. */
   effort?: SharedSteps | undefined;
 }
@@ -63,47 +65,69 @@ export interface CompiledExpression {
 /** Throws TemplateError. */
 export function compileTemplate(source: string, place: Place, options: CompileOptions = {}): Template {
   const python = options.python ?? 3;
-  const { main, functions, modules } = located(
+  const run = located(
     source,
     place,
     () => 0,
-    () => {
-      const context = new ParseContext(python);
-      const program = new TemplateParser(source, context).parse();
-      // What is imported and never read does nothing here, whatever module it is.
-      const read = program.imports.filter(({ name }) => context.uses(name));
-      const found = new Map(read.map((one): [string, Value] => [one.name, imported(one)]));
-      const statements = new StatementCompiler(new ExpressionCompiler(python, found));
-      return {
-        main: statements.body(program.body),
-        functions: program.definitions.map((one) => ({ name: one.name, make: statements.method(one) })),
-        modules: found,
-      };
-    },
+    () => compileProgram(source, python),
   );
   return {
     render: (names, given = {}) => {
-      const { files, scratch, effort } = given;
-      const machine = new Machine(names, { limits: limitsOf(given), python, files, scratch, effort, bareNames: false });
+      const machine = new Machine(names, { ...given, limits: limitsOf(given), python, bareNames: false });
       return located(
         source,
         place,
         () => machine.at,
-        () => {
-          for (const [name, module] of modules) machine.modules.set(name, module);
-          const outside = machine.frame();
-          for (const { name, make } of functions) machine.functions.set(name, make(outside));
-          const frame = machine.frame();
-          if (main(frame) !== 'return') return frame.out.text();
-          // As in Cheetah, what a template returns takes the place of what it wrote.
-          if (typeof frame.returned !== 'string') {
-            throw typeError(`__str__ returned non-string (type ${typeName(frame.returned)})`);
-          }
-          return frame.returned;
-        },
+        () => run(machine),
       );
     },
   };
+}
+
+function compileProgram(source: string, python: 2 | 3): (machine: Machine) => string {
+  const context = new ParseContext(python);
+  const program = new TemplateParser(source, context).parse();
+  // What is imported and never read does nothing here, whatever module it is.
+  const read = program.imports.filter(({ name }) => context.uses(name));
+  const modules = new Map(read.map((one): [string, Value] => [one.name, imported(one)]));
+  const statements = new StatementCompiler(new ExpressionCompiler(python, modules), include);
+  const main = statements.body(program.body);
+  const functions = program.definitions.map((one) => ({ name: one.name, make: statements.method(one) }));
+  return (machine) => {
+    for (const [name, module] of modules) machine.modules.set(name, module);
+    const outside = machine.frame();
+    // Cheetah finds the functions of an including template first.
+    const own = functions.filter(({ name }) => !machine.functions.has(name));
+    for (const { name, make } of own) machine.functions.set(name, make(outside));
+    const frame = machine.frame();
+    if (main(frame) !== 'return') return frame.out.text();
+    // As in Cheetah, what a template returns takes the place of what it wrote.
+    if (typeof frame.returned !== 'string') {
+      throw typeError(`__str__ returned non-string (type ${typeName(frame.returned)})`);
+    }
+    return frame.returned;
+  };
+}
+
+/** An included template shares the limits and the `#set global` variables. Its errors point to the `#include`. */
+function include(source: string, machine: Machine): string {
+  // A user's text must never run as a template, which could ask for unsanitized values.
+  if (!machine.includes.includes(source)) throw unsupported('#include of a text that is not a <template> macro');
+  const { at, functions, modules } = machine;
+  machine.step(1 + source.length);
+  machine.enter();
+  machine.functions = new Map(functions);
+  machine.modules = new Map(modules);
+  try {
+    return compileProgram(source, machine.python)(machine);
+  } catch (error) {
+    if (error instanceof Fault) error.offset = at;
+    throw error;
+  } finally {
+    machine.functions = functions;
+    machine.modules = modules;
+    machine.leave();
+  }
 }
 
 /** One Python expression over bare names: an output filter. Throws TemplateError. */

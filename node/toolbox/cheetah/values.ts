@@ -217,6 +217,12 @@ export abstract class TemplateObject {
 
 /** An object of the interpreter's own (an exception, a module, a match): it is its own plain value. */
 export abstract class PyObject extends TemplateObject {
+  /** Objects of one type that have a magnitude are compared by it. */
+  magnitude?(): number;
+  /** The result of `this <operator> other`; undefined if there is no such operation. */
+  operate?(operator: string, other: Value): Value | undefined;
+  /** The result of `format(this, spec)`. */
+  format?(spec: string, meter: Meter): string;
   override plain(): Value {
     return this;
   }
@@ -322,6 +328,7 @@ export function keyOf(given: Value, depth = 0): Key {
   const value = plain(given);
   if (typeof value === 'string') return value.startsWith('\u0000') ? `\u0000s${value}` : value;
   if (value === null) return null;
+  if (value instanceof PyObject && value.magnitude) return `\u0000m${value.typeName}${value.magnitude()}`;
   const number = numeric(value);
   if (number !== undefined) {
     if (typeof number === 'bigint' || Number.isSafeInteger(number) || !Number.isInteger(number)) return number;

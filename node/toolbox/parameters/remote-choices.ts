@@ -82,13 +82,15 @@ export class RemoteChoices {
   }
 
   private async postprocessed(text: string, plain: string) {
-    const expression = { kind: text.startsWith('$(') ? 'expression' : 'body', code: text.replace(/^\$/, '') } as const;
+    // The sandbox freezes `inputs`, and expressions sort or extend it, so they get a copy.
+    const body = text.startsWith('$(') ? text.slice(1) : `{${text.replace(/^\$/, '')}\n}`;
+    const code = `((inputs) => ${body})(JSON.parse(inputs))`;
     const result = await this.deps.isolate.evaluate({
       libraries: [],
-      plain,
+      plain: JSON.stringify(plain),
       marked: [],
       runtime: '{}',
-      expressions: [expression],
+      expressions: [{ kind: 'expression', code }],
     });
     if ('fault' in result) throw new Error(result.fault.reason);
     return parseJson(result.values[0]?.plain ?? '');

@@ -65,8 +65,10 @@ export function hookErrors(
         module.call(name, { positional, named: new Map() }, { stepsMax: STEPS_MAX, effort }),
       );
     } catch (error) {
-      // The result of a job does not depend on a check that needs more of Galaxy than this.
       if (!(error instanceof TemplateError)) throw error;
+      // The result of a job does not depend on a check that needs more of Galaxy than this.
+      if (error.fault === 'unsupported' || error.pythonType === 'AttributeError') continue;
+      throw toolErrors('template', { file: error.file, line: error.line, reason: error.reason });
     }
   }
   return Object.fromEntries(errors.keys().map((key) => [str(key), str(errors.get(key) ?? '').slice(0, 1000)]));

@@ -40,10 +40,12 @@ export function prepareCommand(
 ): PreparedCommand {
   const { command } = tool;
   if (!command) throw toolErrors('foreign', { tool: tool.id });
+  const metadataFiles = new Set<string>();
   const paths = {
     inputPath: (dataset: string) => safePath(files.inputPath(dataset)),
     metadataPath: (dataset: string, name: string) => {
       const path = files.metadataPath?.(dataset, name);
+      if (path !== undefined) metadataFiles.add(path);
       return path === undefined ? undefined : safePath(path);
     },
   };
@@ -61,7 +63,8 @@ export function prepareCommand(
   // The place is the run's own, and so are the numbers that follow from it.
   const newScratch = () => new Scratch(files.workFolder, temporary, files.workFolder, files.now);
   const scratch = newScratch();
-  const around: RenderOptions = { scratch, files: inputFacts(job, deps.context, files) };
+  const inputFiles = inputFacts(job, deps.context, files, metadataFiles);
+  const around: RenderOptions = { scratch, includes: Object.values(tool.templates), files: inputFiles };
   const configs = tool.configFiles.map((file) => {
     const { name, filename } = file;
     const path = safePath(filename ? join(files.workFolder, filename) : join(files.workFolder, CONFIG_FOLDER, name));
@@ -87,12 +90,12 @@ export function prepareCommand(
       render(templateAt(text, point.spot, { check: false, python: tool.rules.python }), names, around).trim();
     return { ...point, name: filled(point.name), url: filled(point.url) };
   });
-  const { facts, quoteFree } = watchQuotes(inputFacts(job, deps.context, files));
-  const line = oneLine(render(command.template, names, { scratch, files: facts }));
+  const { facts, quoteFree } = watchQuotes(inputFiles);
+  const line = oneLine(render(command.template, names, { ...around, files: facts }));
   const harmless = quoteFree();
   if (
     harmless &&
-    quotesIn(line) !== quotesIn(render(command.template, names, { scratch: newScratch(), files: harmless }))
+    quotesIn(line) !== quotesIn(render(command.template, names, { ...around, scratch: newScratch(), files: harmless }))
   ) {
     const reason = "it would copy one of the characters ' ` $ from an input file into the command";
     throw toolErrors('template', { file: command.spot.file, line: command.spot.line, reason });

@@ -16,7 +16,13 @@ export interface InputPaths {
 const QUOTES = new Set(Buffer.from("'`$"));
 const UNDERSCORE = 0x5f;
 
-export function inputFacts(job: ExpandedJob, context: ToolContext, paths: InputPaths): FileFacts {
+/** `metadataFiles` holds the paths of the inputs' metadata files that templates have asked for. */
+export function inputFacts(
+  job: ExpandedJob,
+  context: ToolContext,
+  paths: InputPaths,
+  metadataFiles: ReadonlySet<string>,
+): FileFacts {
   let sizes: Map<string, number> | undefined;
   const size = (path: string) => {
     sizes ??= new Map(
@@ -26,7 +32,8 @@ export function inputFacts(job: ExpandedJob, context: ToolContext, paths: InputP
     );
     return sizes.get(path);
   };
-  const stored = (path: string) => paths.linkTarget?.(path) ?? (size(path) === undefined ? undefined : path);
+  const stored = (path: string) =>
+    paths.linkTarget?.(path) ?? (size(path) !== undefined || metadataFiles.has(path) ? path : undefined);
   const exists = (path: string) => stored(path) !== undefined;
   const read = (path: string, position: number, bytes: number) => {
     const target = stored(path);

@@ -62,7 +62,7 @@ export function checkParameters(
   parameters: Parameters,
   { inputs, isCorrected = false }: { inputs?: { [step: string]: JsonValue }; isCorrected?: boolean } = {},
 ): void {
-  const options = { effort: requestEffort(), keepsInvalid: true };
+  const options = { effort: requestEffort(), isWorkflowStep: true, keepsInvalid: true };
   const find = ({ tool }: WorkflowStep) => tool && toolOf(toolbox, view, tool);
   const check: Check = {
     toolOf: find,

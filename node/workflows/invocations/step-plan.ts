@@ -52,7 +52,7 @@ const STEP_BYTES_MAX = 64 * 1024 * 1024;
 
 export class StepPlanner {
   private readonly step: WorkflowStep;
-  private readonly options = { effort: requestEffort(), keepsInvalid: true };
+  private readonly options = { effort: requestEffort(), isWorkflowStep: true, keepsInvalid: true };
 
   constructor(
     private readonly deps: StepPlanDeps,
