@@ -47,6 +47,8 @@ export interface LoadedOutput extends ToolOutput {
   /** The elements of a collection that the wrapper writes out. */
   elements: LoadedOutput[];
   discover: DiscoverRule[];
+  /** Why this output cannot be made. It stops only the jobs whose filters keep the output. */
+  refusal?: Error;
   actions: OutputAction[];
   labelTemplate: Template | undefined;
   filterExpressions: CompiledExpression[];

@@ -244,6 +244,8 @@ export interface ToolContext {
   ownLengths?(build: string): string | undefined;
   /** In a workflow, a failed or deleted input pauses its own job, and the jobs of the other elements run. */
   pausesOnFailedInputs?: boolean;
+  /** Where a dataset comes from, as far as the user's own records say. */
+  origin?(dataset: DatasetRecord): Record<'historyName' | 'tool' | 'toolVersion', string | undefined>;
   /** Whose job it is. */
   user?: { id: string; email: string; name: string };
   historyId: string;

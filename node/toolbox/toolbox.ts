@@ -144,7 +144,8 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
   const hopeless = hopelessFor(deps.datatypes);
   const conversions = (tool: Tool, job: ExpandedJob, context: ToolContext) =>
     conversionsOf(loaded(tool).inputs, job, context, converterFor, hopeless);
-  const planDeps = (context: ToolContext) => ({ context, accepts, log });
+  const edamFormat = (extension: string) => deps.datatypes.get(extension)?.edamFormat;
+  const planDeps = (context: ToolContext) => ({ context, accepts, edamFormat, log });
   const outputPlan = (tool: Tool, job: ExpandedJob, context: ToolContext): OutputPlan => {
     if (tool.dataSource) return planOutputs(withWords(loaded(tool), job.state), job, planDeps(context));
     const given = withConversions(job, context, conversions(tool, job, context), foreseen);

@@ -129,6 +129,14 @@ export function toolContext(view: AccountView, historyId: string, deps: ToolCont
       const record = view.get('dataset', id);
       return record === undefined || record.purged ? undefined : describe(record);
     },
+    origin(dataset) {
+      const job = dataset.job === undefined ? undefined : view.get('job', dataset.job);
+      return {
+        historyName: view.get('history', dataset.history)?.name,
+        tool: job?.tool,
+        toolVersion: job?.toolVersion,
+      };
+    },
     collection(id) {
       const record = view.get('collection', id);
       return record && collectionOf(record);

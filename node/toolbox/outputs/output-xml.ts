@@ -1,4 +1,5 @@
 /** `<outputs>` → what a tool makes: datasets, collections, and what is found after the run. */
+
 import { isAbsolute } from 'node:path';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
@@ -130,9 +131,10 @@ function common(
   const filters = elements(child, 'filter').filter((filter) => textOf(filter).trim() !== '');
   const changes = elements(child, 'change_format').flatMap((change) => elements(change, 'when'));
   const labelText = label ?? (element(child, 'label') ? textOf(element(child, 'label')) : undefined);
-  const discover = elements(child, 'discover_datasets').map((one) => parseDiscover(one, { format }));
+  const { discover, refusal } = discoveryOf(child, format, filters.length > 0);
   return {
     format,
+    ...(refusal && { refusal }),
     ...(formatSource === undefined ? {} : { formatSource }),
     ...(metadataSource ? { metadataSource } : {}),
     ...(labelText === undefined ? {} : { label: labelText }),
@@ -191,4 +193,18 @@ function required(when: XmlElement, name: string): string {
   const value = when.attributes[name];
   if (value === undefined) throw malformed(`<when> in <change_format> without ${name}`, when);
   return value;
+}
+
+/** Galaxy compiles a pattern when it is used, so published wrappers have invalid ones on outputs that few users choose. */
+function discoveryOf(
+  output: XmlElement,
+  format: string,
+  isFiltered: boolean,
+): Pick<LoadedOutput, 'discover' | 'refusal'> {
+  try {
+    return { discover: elements(output, 'discover_datasets').map((one) => parseDiscover(one, { format })) };
+  } catch (error) {
+    if (!isFiltered || !isDomainError(error, 'toolbox/unsupported')) throw error;
+    return { discover: [], refusal: error };
+  }
 }

@@ -19,6 +19,7 @@ export interface PlanDeps {
   context: ToolContext;
   accepts: Accepts;
   log: Logger;
+  edamFormat?: (extension: string) => string | undefined;
 }
 
 const LABEL_CHARS_MAX = 1024;
@@ -75,7 +76,7 @@ class Planner {
 
   /** A filter that cannot be evaluated keeps its output, as in Galaxy: a missing output is worse than an empty one. */
   keeps(output: LoadedOutput): boolean {
-    return output.filterExpressions.every((filter) => {
+    const isKept = output.filterExpressions.every((filter) => {
       try {
         return truth(filter.evaluate(this.filterNames(), this.bounds));
       } catch (error) {
@@ -87,6 +88,8 @@ class Planner {
         return true;
       }
     });
+    if (isKept && output.refusal) throw output.refusal;
+    return isKept;
   }
 
   data(output: LoadedOutput): PlannedOutput {

@@ -14,6 +14,7 @@ import { inputFacts, quotesIn, watchQuotes } from './input-files.js';
 import { inputsJson } from './inputs-json.js';
 import { namesOf } from './names.js';
 import { OutputCollectionValue, type OutputNode } from './output-values.js';
+import { applicationValue, originValues } from './server-values.js';
 import { NoDataset, OutputValue } from './template-values.js';
 
 export interface CommandFiles {
@@ -49,7 +50,13 @@ export function prepareCommand(
       return path === undefined ? undefined : safePath(path);
     },
   };
-  const names: Map<string, Value> = namesOf(tool, job, deps, { purpose: 'command', ...paths });
+  const names: Map<string, Value> = namesOf(tool, job, deps, {
+    purpose: 'command',
+    ...paths,
+    origin: originValues(deps.context),
+    edamFormat: deps.edamFormat,
+  });
+  names.set('__app__', applicationValue(deps.context));
   // An output that a filter left out is there for templates to ask for: it is nothing.
   for (const { name, filterExpressions } of tool.outputs) {
     if (filterExpressions.length > 0) names.set(name, new NoDataset());

@@ -6,9 +6,11 @@
 
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import { metadataOf } from '../../../protocol/account/records.js';
+import { niceSize } from '../../../protocol/runtime/text/amounts.js';
 import { attributeError } from '../cheetah/errors.js';
+import { define } from '../cheetah/functions.js';
 import { str } from '../cheetah/template.js';
-import { Callable, Dict, Float, TemplateObject, type Value } from '../cheetah/values.js';
+import { Callable, Dict, Float, TemplateObject, Tuple, truth, type Value } from '../cheetah/values.js';
 import { extensionOf, genomeBuildOf } from '../dataset-facts.js';
 import { nameSanitize, noSanitize, type Sanitize } from '../parameters/sanitizer.js';
 import type { ToolDataset } from '../tool.js';
@@ -16,10 +18,13 @@ import type { ToolDataset } from '../tool.js';
 /** Whether a dataset of `extension` is one of `formats`. */
 export type Accepts = (formats: readonly string[], extension: string) => boolean;
 
-/** Files of a dataset besides its own: a BAM's index. */
+/** What a dataset's record does not say, such as the path of a BAM's index. */
 export interface DatasetFiles {
   /** Undefined: that metadatum is no file, or is not there. */
   metadataPath?(dataset: string, name: string): string | undefined;
+  /** The attributes `history` and `creating_job`. */
+  origin?(dataset: ToolDataset, name: 'history' | 'creating_job'): Value;
+  edamFormat?: ((extension: string) => string | undefined) | undefined;
 }
 
 export function jsonValue(value: JsonValue): Value {
@@ -59,6 +64,11 @@ class Metadata extends TemplateObject {
         const key = one === undefined ? '' : str(one);
         return Object.hasOwn(this.values, key) || this.file(key) !== undefined;
       });
+    }
+    if (name === 'items') {
+      return define(name, '', () =>
+        Object.keys(this.values).map((key) => new Tuple([this.clean(key), this.attribute(key)])),
+      );
     }
     // A file that is not there is None, whatever was noted of it.
     if (FILES.has(name) || !Object.hasOwn(this.values, name)) return null;
@@ -161,6 +171,13 @@ export class DatasetValue extends TemplateObject {
           this.clean,
           (file) => this.files.metadataPath?.(record.id, file),
         );
+      case 'get_metadata':
+        return define(name, '', () => this.attribute('metadata') ?? null);
+      case 'history_id':
+        return record.history;
+      case 'history':
+      case 'creating_job':
+        return this.files.origin?.(this.dataset, name);
       case 'state':
         return content?.state ?? 'new';
       case 'is_collection':
@@ -168,7 +185,7 @@ export class DatasetValue extends TemplateObject {
       case 'dataset':
         return this;
       case 'datatype':
-        return new DatatypeValue(this.extension, this.clean);
+        return new DatatypeValue(this.extension, this.clean, this.files.edamFormat?.(this.extension));
       case 'is_of_type':
         return isOfType(this.extension, this.accepts);
       case 'get_file_name':
@@ -178,7 +195,9 @@ export class DatasetValue extends TemplateObject {
       case 'has_data':
         return new Callable('has_data', () => (content?.size ?? 0) > 0);
       case 'get_size':
-        return new Callable('get_size', () => content?.size ?? 0);
+        return define(name, 'nice_size? calculate_size?', ([nice = false]) =>
+          truth(nice) ? niceSize(content?.size ?? 0) : (content?.size ?? 0),
+        );
       default:
         return undefined;
     }
@@ -244,6 +263,7 @@ class DatatypeValue extends TemplateObject {
   constructor(
     private readonly extension: string,
     private readonly clean: Sanitize,
+    private readonly edamFormat: string | undefined,
   ) {
     super();
   }
@@ -251,6 +271,7 @@ class DatatypeValue extends TemplateObject {
     return this.clean(this.extension);
   }
   attribute(name: string): Value | undefined {
+    if (name === 'edam_format') return this.edamFormat;
     return name === 'file_ext' ? this.text() : undefined;
   }
 }

@@ -7,6 +7,7 @@ import {
   hda,
   line,
   out,
+  tables,
   withTool,
 } from '../../../../fixtures/node/toolbox/constructs/construct.js';
 
@@ -62,4 +63,24 @@ it("lets open() read an input's metadata file, and not the file beside it", () =
     expect(rendered('')).toEqual(['chr1']);
     expect(() => rendered('2')).toThrow("not one of the job's inputs");
   });
+});
+
+it("answers what wrappers ask of Galaxy's server objects, sanitized, and nothing else", async () => {
+  const origin = () => ({ historyName: "Ann's", tool: 'cat1', toolVersion: '1' });
+  const context = { origin, ...tables({ genomes: { columns: ['value'], rows: [['hg38']] } }).context };
+  const world = { data: [{ extension: 'bed', metadata: { columns: 3 } }], context };
+  const ask = (command: string) => line({ command, inputs: '<param name="i" type="data"/>' }, { i: hda(1) }, world);
+  expect(await ask('$__app__.security.encode_id($i.id)')).toBe(hda(1).id);
+  expect(await ask('$__app__.tool_data_tables["genomes"].get_fields()[0][0]')).toBe('hg38');
+  expect(await ask('$i.history.get_display_name() $i.creating_job.tool_id')).toBe('Ann__sq__s cat1');
+  expect(await ask('$i.datatype.edam_format $i.get_size(nice_size=True)')).toMatch(/^format_3003 10 b/);
+  expect(await ask('#echo dict($i.get_metadata().items())["columns"]')).toBe('3');
+  await expect(ask('$__app__.config.id_secret')).rejects.toThrow("cannot find 'id_secret'");
+});
+
+it('refuses an invalid discovery pattern only for the jobs that keep its output', async () => {
+  const outputs =
+    '<collection name="c" type="list"><filter>t == "c"</filter><discover_datasets pattern="(*)"/></collection>';
+  expect(await line({ command: 'true', inputs, outputs })).toBe('true');
+  await expect(line({ command: 'true', inputs, outputs }, { t: 'c' })).rejects.toThrow('nothing to repeat');
 });

@@ -1,0 +1,68 @@
+/** The few facts that templates commonly ask of Galaxy's server objects. Nothing of the node is reachable through them. */
+import { keyError } from '../cheetah/exceptions.js';
+import { define } from '../cheetah/functions.js';
+import { str } from '../cheetah/template.js';
+import { PyObject, type Value } from '../cheetah/values.js';
+import { nameSanitize } from '../parameters/sanitizer.js';
+import type { ToolContext } from '../tool.js';
+import { type DatasetFiles, UserValue } from './template-values.js';
+
+class FixedObject extends PyObject {
+  constructor(
+    readonly typeName: string,
+    private readonly members: Record<string, Value>,
+  ) {
+    super();
+  }
+
+  attribute(name: string): Value | undefined {
+    return Object.hasOwn(this.members, name) ? this.members[name] : undefined;
+  }
+}
+
+class DataTablesValue extends PyObject {
+  readonly typeName = 'ToolDataTableManager';
+
+  constructor(private readonly tables: ToolContext['tables']) {
+    super();
+  }
+
+  attribute(): undefined {}
+
+  override item(name: Value): Value {
+    const table = this.tables?.table(str(name));
+    if (!table) throw keyError(name);
+    const fields = define('get_fields', '', (_, meter) => {
+      meter.size(table.rows.length, table.columns.size);
+      return table.rows.map((row) => [...row]);
+    });
+    return new FixedObject('TabularToolDataTable', { get_fields: fields });
+  }
+}
+
+/** `$__app__`. Ids need no encoding here, and the address is empty like `$__galaxy_url__`. */
+export function applicationValue({ tables }: ToolContext): Value {
+  return new FixedObject('app', {
+    security: new FixedObject('security', { encode_id: define('encode_id', 'obj_id', ([id = null]) => str(id)) }),
+    config: new FixedObject('config', { galaxy_infrastructure_url: '', output_size_limit: 0 }),
+    tool_data_tables: new DataTablesValue(tables),
+  });
+}
+
+/** JBrowse notes the history and the tool of each track. What the job's owner cannot see is empty. */
+export function originValues(context: ToolContext): NonNullable<DatasetFiles['origin']> {
+  return ({ record }, name) => {
+    const { historyName = '', tool = '', toolVersion = '' } = context.origin?.(record) ?? {};
+    if (name === 'creating_job') {
+      return new FixedObject('Job', { tool_id: nameSanitize(tool), tool_version: nameSanitize(toolVersion) });
+    }
+    const user = new UserValue(context.user);
+    return new FixedObject('History', {
+      id: record.history,
+      name: nameSanitize(historyName),
+      get_display_name: define('get_display_name', '', () => nameSanitize(historyName)),
+      user,
+      user_id: user.attribute('id'),
+    });
+  };
+}
