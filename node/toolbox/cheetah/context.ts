@@ -26,6 +26,7 @@ const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
   'intern',
   'locals',
   'memoryview',
+  'open',
   'print',
   'property',
   'quit',
@@ -66,9 +67,9 @@ export class ParseContext {
     if (REFUSED_FUNCTIONS.has(name)) this.called.push({ name, at });
   }
 
-  /** Throws for the first call of a function that this interpreter will not have. */
-  finish(): void {
-    const found = this.called.find(({ name }) => !this.made.has(name));
+  /** Throws for the first call of a function that this interpreter will not have. `mayOpen` permits a call of `open`. */
+  finish(mayOpen?: (at: number) => boolean): void {
+    const found = this.called.find(({ name, at }) => !this.made.has(name) && !(name === 'open' && mayOpen?.(at)));
     if (found) throw unsupported(`${found.name}()`, found.at);
   }
 }

@@ -5,7 +5,7 @@ import { ExpressionParser } from './expression.js';
 import { readImports } from './imports.js';
 import { Lexer } from './lexer.js';
 import type { TemplateParser } from './parser.js';
-import { readAssignment, readStatement } from './statement.js';
+import { readAssignment, readStatement } from './simple-statement.js';
 import type { Definition, Expression, Handler, Import, TemplateNode } from './syntax.js';
 
 const REFUSED: ReadonlySet<string> = new Set([

@@ -10,7 +10,7 @@ import { DIRECTIVES, Directives } from './directives.js';
 import { limitFault, syntaxFault, unsupported } from './errors.js';
 import { ExpressionParser } from './expression.js';
 import { Lexer } from './lexer.js';
-import { readPython } from './python-block.js';
+import { readPython } from './statement.js';
 import type { Program } from './syntax.js';
 
 const NESTED_LINES_MAX = 50;
@@ -20,6 +20,8 @@ const WORD = /[A-Za-z0-9_@-]+/y;
 const MARKED = /\$(!?)((?:\*[0-9.]+[smhdw]?\*|\*)?)(?:[{([][ \t\f]*)?(?=[A-Za-z_])/y;
 const BRACKETED = /\$((?:\*[0-9.]+[smhdw]?\*|\*)?)[{([][ \t\f]*(?=[^)}\]])/y;
 const LINE_SWALLOW = /#[ \t\f]*(?:\r\n|\n|\r)/y;
+/** A path that the wrapper spells out is never an input, so it is refused before any job needs it. */
+const OPENS_FIXED_PATH = /^\$?open\(\s*(?:'[^']*'|"[^"]*")\s*[,)]/;
 const LINE_END = /\r\n|\n|\r/g;
 /** Bars, and comments that Cheetah keeps elsewhere. */
 const OTHER_COMMENT = /^(?:#+\n?$|[A-z_]+@|doc:|doc-method:|doc-module:|doc-class:|header:)/;
@@ -45,7 +47,7 @@ export class TemplateParser {
     if (indent >= 0) throw unsupported('the directive #indent', indent);
     this.run();
     const body = this.blocks.finish();
-    this.context.finish();
+    this.context.finish((at) => !OPENS_FIXED_PATH.test(this.source.slice(at)));
     return { body, definitions: this.blocks.definitions, imports: this.directives.imports };
   }
 

@@ -1,62 +1,172 @@
-/** Python's simple statements: after `#silent`, and within the blocks of python-block.ts. */
+/** Python with its indented blocks, between `<%` and `%>` or in a `<code>` file. It gives the same tree as the directives. */
+import type { ParseContext } from './context.js';
 import { syntaxFault, unsupported } from './errors.js';
-import type { ExpressionParser } from './expression.js';
-import { readImports } from './imports.js';
-import type { Lexer } from './lexer.js';
-import type { BinaryOperator, Import, Target, TemplateNode } from './syntax.js';
+import { ExpressionParser } from './expression.js';
+import { Lexer } from './lexer.js';
+import { readStatement } from './simple-statement.js';
+import type { Expression, Handler, Import, TemplateNode } from './syntax.js';
 
-/** Neither of both: `pass`. */
-export interface Statement {
-  imports?: Import[];
-  node?: TemplateNode;
-}
+const DEPTH_MAX = 100;
+const TAB = ' '.repeat(8);
+const REFUSED = ['class', 'global', 'nonlocal', 'async', 'yield'];
 
-const ASSIGNMENT = /^(\*\*|\/\/|<<|>>|[-+*/%&|^])?=$/;
-
-/** `target = value`, `target += value`. */
-export function readAssignment(
-  parser: ExpressionParser,
-  lexer: Lexer,
-  { at, global }: { at: number; global: boolean },
-): TemplateNode {
-  const target = parser.parseTarget();
-  const token = lexer.peek();
-  const assignment = token.kind === 'operator' ? ASSIGNMENT.exec(token.text) : null;
-  if (!assignment) throw syntaxFault(`expected '=', found ${lexer.found()}`, token.start);
-  lexer.take();
-  const operator = assignment[1] as BinaryOperator | undefined;
-  if (operator && target.kind === 'unpack') throw syntaxFault('an augmented assignment to several names', at);
-  if (global && !startsWithName(target)) throw unsupported('#set global with anything but one name', at);
+export function readPython(
+  source: string,
+  { from, to }: { from: number; to: number },
+  context: ParseContext,
+): { imports: Import[]; nodes: TemplateNode[] } {
+  const lexer = new Lexer(source, from, to, context.python);
+  lexer.hasComments = true;
+  const parser = new ExpressionParser(lexer, context);
+  if (source[from] !== '=') return new BlockReader(lexer, parser, context).read();
+  lexer.moveTo(from + 1);
+  lexer.enter();
   const value = parser.parse();
-  if (lexer.isOperator('=')) throw unsupported('several assignments in one #set', lexer.peek().start);
-  return { kind: 'set', target, operator, value, global, at };
+  if (lexer.peek().kind !== 'end') throw syntaxFault(`unexpected ${lexer.found()}`, lexer.peek().start);
+  return { imports: [], nodes: [{ kind: 'print', value, at: from }] };
 }
 
-function startsWithName(target: Target): boolean {
-  if (target.kind === 'name') return true;
-  return target.kind === 'item' && target.object.kind === 'name';
-}
+class BlockReader {
+  private readonly imports: Import[] = [];
+  /** The indentation of the next statement; -1 at the end. */
+  private indent = 0;
+  private depth = 0;
 
-export function readStatement(parser: ExpressionParser, lexer: Lexer, at: number): Statement {
-  const token = lexer.peek();
-  const word = token.kind === 'name' && !token.dollar ? token.name : undefined;
-  if (word === 'import' || word === 'from') {
-    lexer.take();
-    return { imports: readImports(word, lexer, at) };
+  constructor(
+    private readonly lexer: Lexer,
+    private readonly parser: ExpressionParser,
+    private readonly context: ParseContext,
+  ) {}
+
+  read(): { imports: Import[]; nodes: TemplateNode[] } {
+    const nodes: TemplateNode[] = [];
+    this.skipEmptyLines();
+    while (this.indent >= 0) nodes.push(...this.statement());
+    return { imports: this.imports, nodes };
   }
-  if (word === 'pass') {
-    lexer.take();
-    return {};
+
+  private skipEmptyLines(): void {
+    const { lexer } = this;
+    while (lexer.peek().kind === 'end') {
+      const end = lexer.source.indexOf('\n', lexer.peek().start);
+      if (end < 0 || end >= lexer.limit) {
+        this.indent = -1;
+        return;
+      }
+      lexer.moveTo(end + 1);
+      this.indent = lexer.source.slice(end + 1, lexer.peek().start).replaceAll('\t', TAB).length;
+    }
   }
-  if (word === 'del') {
-    lexer.take();
-    const target = parser.parseTarget();
-    return { node: { kind: 'delete', targets: target.kind === 'unpack' ? target.targets : [target], at } };
+
+  private statement(): TemplateNode[] {
+    const { lexer, parser, indent } = this;
+    const at = lexer.peek().start;
+    const follows = (word: string) => this.indent === indent && lexer.acceptWord(word);
+    const clause = (word: string) => (follows(word) ? this.body() : []);
+    if (lexer.acceptWord('if')) {
+      const branches = [];
+      do branches.push({ test: parser.expression(), body: this.body() });
+      while (follows('elif'));
+      return [{ kind: 'if', branches, otherwise: clause('else'), at }];
+    }
+    if (lexer.acceptWord('for')) {
+      const target = parser.parseTarget();
+      lexer.expectWord('in');
+      return [{ kind: 'for', target, source: parser.parse(), body: this.body(), otherwise: clause('else'), at }];
+    }
+    if (lexer.acceptWord('while')) {
+      return [{ kind: 'while', test: parser.expression(), body: this.body(), otherwise: clause('else'), at }];
+    }
+    if (lexer.acceptWord('try')) {
+      const body = this.body();
+      const handlers: Handler[] = [];
+      while (follows('except')) {
+        const type = lexer.isOperator(':') ? undefined : parser.expression();
+        handlers.push({ type, name: lexer.acceptWord('as') ? this.newName() : undefined, body: this.body() });
+      }
+      return [{ kind: 'try', body, handlers, otherwise: clause('else'), last: clause('finally'), at }];
+    }
+    if (lexer.acceptWord('with')) return this.withBlock(at);
+    if (!lexer.acceptWord('def')) return this.line();
+    const name = this.newName();
+    lexer.expect('(', 'after the name of the function');
+    lexer.enter();
+    const parameters = parser.parameters(')', true);
+    lexer.expect(')', 'after the names of the parameters');
+    lexer.leave();
+    return [{ kind: 'def', definition: { name, parameters, body: this.body(), at }, at }];
   }
-  const value = parser.parse();
-  const next = lexer.peek();
-  if (next.kind !== 'operator' || !ASSIGNMENT.test(next.text)) return { node: { kind: 'silent', value, at } };
-  // What was read as a value is what is assigned to: its names mean something else there.
-  lexer.moveTo(token.start);
-  return { node: readAssignment(parser, lexer, { at, global: false }) };
+
+  /** The only context managers are files, which hold nothing open, so `with` is an assignment. */
+  private withBlock(at: number): TemplateNode[] {
+    const nodes: TemplateNode[] = [];
+    do {
+      const value = this.parser.expression();
+      const target = this.lexer.acceptWord('as') && ({ kind: 'name', name: this.newName(), at } as const);
+      nodes.push(
+        target ? { kind: 'set', target, operator: undefined, value, global: false, at } : { kind: 'silent', value, at },
+      );
+    } while (this.lexer.accept(','));
+    return [...nodes, ...this.body()];
+  }
+
+  private newName(): string {
+    const name = this.lexer.takeName('a name');
+    this.context.make(name);
+    return name;
+  }
+
+  /** The statements after a colon: on the same line, or indented below it. */
+  private body(): TemplateNode[] {
+    const { lexer, indent: outer } = this;
+    const { start } = lexer.expect(':', 'before the block');
+    if (lexer.peek().kind !== 'end') return this.line();
+    this.skipEmptyLines();
+    const inner = this.indent;
+    if (inner < 0) throw unsupported('a Python block that continues after %>', start);
+    if (inner <= outer) throw syntaxFault('expected an indented block', start);
+    if (++this.depth > DEPTH_MAX) throw syntaxFault(`more than ${DEPTH_MAX} nested blocks`, start);
+    const nodes: TemplateNode[] = [];
+    while (this.indent === inner) nodes.push(...this.statement());
+    if (this.indent > outer) throw syntaxFault('unexpected indentation', lexer.peek().start);
+    this.depth -= 1;
+    return nodes;
+  }
+
+  private line(): TemplateNode[] {
+    const { lexer } = this;
+    const nodes: TemplateNode[] = [];
+    do nodes.push(this.simple());
+    while (lexer.accept(';') && lexer.peek().kind !== 'end');
+    if (lexer.peek().kind !== 'end') throw syntaxFault(`unexpected ${lexer.found()}`, lexer.peek().start);
+    this.skipEmptyLines();
+    return nodes;
+  }
+
+  private simple(): TemplateNode {
+    const { lexer, parser } = this;
+    const at = lexer.peek().start;
+    const optional = (): Expression | undefined =>
+      lexer.peek().kind === 'end' || lexer.isOperator(';') ? undefined : parser.parse();
+    const refused = REFUSED.find((word) => lexer.isWord(word));
+    if (refused) throw unsupported(`the Python statement '${refused}'`, at);
+    for (const kind of ['break', 'continue'] as const) if (lexer.acceptWord(kind)) return { kind, at };
+    if (lexer.acceptWord('return')) return { kind: 'return', value: optional(), at };
+    if (lexer.acceptWord('raise')) {
+      const value = optional();
+      if (lexer.acceptWord('from')) parser.expression();
+      return { kind: 'raise', value, message: undefined, at };
+    }
+    if (lexer.acceptWord('assert')) {
+      return {
+        kind: 'assert',
+        test: parser.expression(),
+        message: lexer.accept(',') ? parser.expression() : undefined,
+        at,
+      };
+    }
+    const { imports = [], node = { kind: 'pass', at } } = readStatement(parser, lexer, at);
+    this.imports.push(...imports);
+    return node;
+  }
 }

@@ -15,8 +15,8 @@ import { Lexer } from './lexer.js';
 import { type Limits, Machine, type Names, type SharedSteps } from './machine.js';
 import { imported } from './modules.js';
 import { TemplateParser } from './parser.js';
-import { readPython } from './python-block.js';
 import type { Scratch } from './scratch.js';
+import { readPython } from './statement.js';
 import { type Arguments, Callable, type FileFacts, typeName, type Value } from './values.js';
 
 export type { Place, TemplateFault } from './errors.js';

@@ -82,15 +82,14 @@ export class RemoteChoices {
   }
 
   private async postprocessed(text: string, plain: string) {
-    // The sandbox freezes `inputs`, and expressions sort or extend it, so they get a copy.
-    const body = text.startsWith('$(') ? text.slice(1) : `{${text.replace(/^\$/, '')}\n}`;
-    const code = `((inputs) => ${body})(JSON.parse(inputs))`;
+    const expression = { kind: text.startsWith('$(') ? 'expression' : 'body', code: text.replace(/^\$/, '') } as const;
     const result = await this.deps.isolate.evaluate({
       libraries: [],
-      plain: JSON.stringify(plain),
+      plain,
+      isMutable: true,
       marked: [],
       runtime: '{}',
-      expressions: [{ kind: 'expression', code }],
+      expressions: [expression],
     });
     if ('fault' in result) throw new Error(result.fault.reason);
     return parseJson(result.values[0]?.plain ?? '');

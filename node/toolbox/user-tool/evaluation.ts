@@ -11,6 +11,8 @@ export interface EvaluationRequest {
   expressions: { kind: 'expression' | 'body'; code: string }[];
   /** Nothing is run: is it JavaScript at all? */
   checkOnly?: boolean;
+  /** The expression may change `inputs`, as the JavaScript of Galaxy's wrappers does. */
+  isMutable?: boolean;
 }
 
 export interface Evaluated {

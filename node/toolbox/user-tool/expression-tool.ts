@@ -12,9 +12,7 @@ import { typedValue } from '../rendering/inputs-json.js';
 import type { ExpandedJob, ReadStart, ToolContext, ToolDataset } from '../tool.js';
 import { type Isolate, LIMITS } from './evaluation.js';
 
-/** `$job` is a copy, because the sandbox freezes `inputs` and some wrappers assign to their parameters. */
-const GLOBALS =
-  'var $job = JSON.parse(JSON.stringify(inputs)), $self = null, $outdir = null, $tmpdir = null, $runtime;';
+const GLOBALS = 'var $job = inputs, $self = null, $outdir = null, $tmpdir = null, $runtime;';
 
 /** The value of each output, by name. Errors: `toolbox/expression`, `toolbox/expression-failed`. */
 export async function computeOutputs(
@@ -48,6 +46,7 @@ export async function computeOutputs(
   const evaluated = await isolate.evaluate({
     libraries: [GLOBALS],
     plain: JSON.stringify(mapState(tool.inputs, job.state, () => values.pop())),
+    isMutable: true,
     marked: [],
     runtime: '{}',
     expressions: [

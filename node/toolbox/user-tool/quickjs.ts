@@ -129,7 +129,7 @@ class QuickjsEngine implements Engine {
       result.value.dispose();
       return { value };
     };
-    const prelude = evaluate(preludeText(inputs, request.runtime), PRELUDE) as Outcome;
+    const prelude = evaluate(preludeText(inputs, request), PRELUDE) as Outcome;
     if ('thrown' in prelude) return fault('expression', index, prelude.thrown);
     for (const [at, library] of request.libraries.entries()) {
       const code = request.checkOnly ? `(function () {\n${library}\n})` : `\n${library}`;
@@ -152,8 +152,8 @@ class QuickjsEngine implements Engine {
 
 type Outcome = { thrown: unknown } | { value: unknown };
 
-/** `inputs` and `runtime` cannot be changed, so that no expression depends on another one having been evaluated. */
-function preludeText(inputs: string, runtime: string): string {
+/** By default `inputs` and `runtime` cannot be changed, so that no expression depends on another one having been evaluated. */
+function preludeText(inputs: string, { runtime, isMutable }: EvaluationRequest): string {
   return `'use strict';
 (() => {
   const { stringify, parse } = JSON;
@@ -163,7 +163,7 @@ function preludeText(inputs: string, runtime: string): string {
     return value;
   };
   const fixed = (name, value) => defineProperty(globalThis, name, { value, enumerable: true });
-  fixed('inputs', frozen(parse(${JSON.stringify(inputs)})));
+  fixed('inputs', ${isMutable ? '' : 'frozen'}(parse(${JSON.stringify(inputs)})));
   fixed('runtime', frozen(parse(${JSON.stringify(runtime)})));
   fixed('self', null);
   fixed('__written', (run) => {

@@ -142,8 +142,10 @@ describe('sources of options', () => {
       from_data_table: 'rows of a data table of the node',
       from_dataset: 'lines of a dataset of the user',
       from_file: 'lines of a file in `tool-data`',
+      from_url:
+        'JSON from a server, with `<postprocess_expression>`; under the address rules of uploads, cached for ten minutes',
     },
-    ['from_parameter', 'from_url', 'meta_file_key', 'transform_lines'],
+    ['from_parameter', 'meta_file_key', 'transform_lines'],
     (name) => dynamicOptionsOf(xml(`<options ${name}="a"/>`)),
   );
 });
@@ -231,15 +233,14 @@ describe('actions of outputs', () => {
 
 describe('elements and attributes that are refused', () => {
   const REFUSED: Record<string, string> = {
-    '<code>':
-      'Python of the wrapper inside the server; where it only fills lists of choices it is passed over, and the choice is typed',
-    '<action>': 'the same',
+    '<code>': 'a hook that does more than [the node supports](#code-files)',
+    '<action>': 'Python of the wrapper inside the server',
     '<type>': 'the same',
-    '<expression>': 'JavaScript of a wrapper (an expression tool)',
+    '<expression>': 'outside an [expression tool](#expression-tools): JavaScript of a wrapper',
     '<entry_points>': 'outside an [interactive tool](#interactive-tools): a way in to a job',
     '<request_param_translation>': 'outside a data source: what another site says in its own words',
     '<credentials>': 'secrets for tools; optional ones are left out with a note',
-    'tool_type="expression"': 'and every other type than the default, `data_source`, `interactive` and `manage_data`',
+    'tool_type="other"': 'any type but the default, `expression`, `data_source`, `interactive` and `manage_data`',
     'detect_errors="other"': 'anything but `default`, `exit_code`, `aggressive`',
     'inject=': 'a secret of the user in the environment of a job; only an interactive tool is told its own path',
   };
@@ -250,7 +251,7 @@ describe('elements and attributes that are refused', () => {
     );
   const tries: Record<string, () => unknown> = {
     '<credentials>': () => parseRequirements(xml('<requirements><credentials name="a"/></requirements>'), []),
-    'tool_type="expression"': () => whole('tool_type="expression"', ''),
+    'tool_type="other"': () => whole('tool_type="other"', ''),
     'detect_errors="other"': () => whole('', '', '<command detect_errors="other">x</command>'),
     'inject=': () =>
       whole('', '<environment_variables><environment_variable name="A" inject="api_key"/></environment_variables>'),

@@ -120,7 +120,7 @@ describe('what is refused, by name, file and line', () => {
     expect(said.message).toContain('run the tool on a Galaxy server');
   });
 
-  it.each(['interactive', 'manage_data', 'data_source_async', 'expression', 'set_metadata', 'whatever'])(
+  it.each(['interactive', 'manage_data', 'data_source_async', 'set_metadata', 'whatever'])(
     'tool_type="%s"',
     async (type) => {
       expect((await problem(command, `tool_type="${type}"`)).message).toContain(`tool_type="${type}"`);

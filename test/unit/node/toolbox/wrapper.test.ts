@@ -90,7 +90,7 @@ describe('what is not supported is refused by name and line, and the other tools
     ['<param name="a" type="directory_uri"/>', 'the parameter type "directory_uri"'],
     ['<param name="a" type="drill_down"><options><option name="x"/></options></param>', 'drill_down needs a value'],
     ['<param name="a" type="select"><options from_parameter="b"/></param>', '<options from_parameter="b">'],
-    ['<param name="a" type="select"><options from_url="b"/></param>', '<options from_url="b">'],
+    ['<param name="a" type="select"><options from_parameter="b"/></param>', '<options from_parameter="b">'],
     [
       '<param name="a" type="select"><options from_dataset="b"><filter type="any"/></options></param>',
       '<filter type="any">',

@@ -28,7 +28,7 @@ describe('what is not supported is refused by name when the template is compiled
     ['#encoding latin-1\n', 10, 1, '#encoding latin-1'],
     ['#set module $x = 1\n', 10, 1, '#set module'],
     ['#set $a = $b = 1\n', 10, 14, 'several assignments'],
-    ['<% for x in y: %>', 10, 4, "'for' between <% and %>"],
+    ['<% for x in y: %>', 10, 14, 'a Python block that continues after %>'],
     ['a $!x', 10, 3, '$!name'],
     ['$*x', 10, 1, '$*name'],
     ['\n${open("/etc/passwd")}', 11, 3, 'open()'],

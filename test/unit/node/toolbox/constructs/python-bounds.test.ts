@@ -71,7 +71,7 @@ it("answers what wrappers ask of Galaxy's server objects, sanitized, and nothing
   const world = { data: [{ extension: 'bed', metadata: { columns: 3 } }], context };
   const ask = (command: string) => line({ command, inputs: '<param name="i" type="data"/>' }, { i: hda(1) }, world);
   expect(await ask('$__app__.security.encode_id($i.id)')).toBe(hda(1).id);
-  expect(await ask('$__app__.tool_data_tables["genomes"].get_fields()[0][0]')).toBe('hg38');
+  expect(await ask('#echo $__app__.tool_data_tables["genomes"].get_fields()[0][0]')).toBe('hg38');
   expect(await ask('$i.history.get_display_name() $i.creating_job.tool_id')).toBe('Ann__sq__s cat1');
   expect(await ask('$i.datatype.edam_format $i.get_size(nice_size=True)')).toMatch(/^format_3003 10 b/);
   expect(await ask('#echo dict($i.get_metadata().items())["columns"]')).toBe('3');

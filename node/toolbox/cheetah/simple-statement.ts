@@ -1,0 +1,62 @@
+/** Python's simple statements: after `#silent`, and within the blocks of python-block.ts. */
+import { syntaxFault, unsupported } from './errors.js';
+import type { ExpressionParser } from './expression.js';
+import { readImports } from './imports.js';
+import type { Lexer } from './lexer.js';
+import type { BinaryOperator, Import, Target, TemplateNode } from './syntax.js';
+
+/** Neither of both: `pass`. */
+export interface Statement {
+  imports?: Import[];
+  node?: TemplateNode;
+}
+
+const ASSIGNMENT = /^(\*\*|\/\/|<<|>>|[-+*/%&|^])?=$/;
+
+/** `target = value`, `target += value`. */
+export function readAssignment(
+  parser: ExpressionParser,
+  lexer: Lexer,
+  { at, global }: { at: number; global: boolean },
+): TemplateNode {
+  const target = parser.parseTarget();
+  const token = lexer.peek();
+  const assignment = token.kind === 'operator' ? ASSIGNMENT.exec(token.text) : null;
+  if (!assignment) throw syntaxFault(`expected '=', found ${lexer.found()}`, token.start);
+  lexer.take();
+  const operator = assignment[1] as BinaryOperator | undefined;
+  if (operator && target.kind === 'unpack') throw syntaxFault('an augmented assignment to several names', at);
+  if (global && !startsWithName(target)) throw unsupported('#set global with anything but one name', at);
+  const value = parser.parse();
+  if (lexer.isOperator('=')) throw unsupported('several assignments in one #set', lexer.peek().start);
+  return { kind: 'set', target, operator, value, global, at };
+}
+
+function startsWithName(target: Target): boolean {
+  if (target.kind === 'name') return true;
+  return target.kind === 'item' && target.object.kind === 'name';
+}
+
+export function readStatement(parser: ExpressionParser, lexer: Lexer, at: number): Statement {
+  const token = lexer.peek();
+  const word = token.kind === 'name' && !token.dollar ? token.name : undefined;
+  if (word === 'import' || word === 'from') {
+    lexer.take();
+    return { imports: readImports(word, lexer, at) };
+  }
+  if (word === 'pass') {
+    lexer.take();
+    return {};
+  }
+  if (word === 'del') {
+    lexer.take();
+    const target = parser.parseTarget();
+    return { node: { kind: 'delete', targets: target.kind === 'unpack' ? target.targets : [target], at } };
+  }
+  const value = parser.parse();
+  const next = lexer.peek();
+  if (next.kind !== 'operator' || !ASSIGNMENT.test(next.text)) return { node: { kind: 'silent', value, at } };
+  // What was read as a value is what is assigned to: its names mean something else there.
+  lexer.moveTo(token.start);
+  return { node: readAssignment(parser, lexer, { at, global: false }) };
+}
