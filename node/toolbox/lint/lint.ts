@@ -119,9 +119,14 @@ function refusals(root: XmlElement, findings: Findings, file: string): void {
     attempt(findings, file, () => parseInputs({ ...(inputs as XmlElement), children: [child] }, { sanitize }));
   }
   const outputs = element(root, 'outputs');
+  const takesValues = root.attributes.tool_type === 'expression';
   for (const child of elements(outputs)) {
     const one = { ...(outputs as XmlElement), children: [child] };
-    attempt(findings, file, () => parseOutputs(one, { ...rendering, trimFromWorkDir: true }));
+    attempt(findings, file, () => {
+      for (const { refusal } of parseOutputs(one, { ...rendering, trimFromWorkDir: true, takesValues })) {
+        if (refusal) throw refusal;
+      }
+    });
   }
   const command = element(root, 'command');
   if (command) attempt(findings, file, () => templateIn(command, rendering));

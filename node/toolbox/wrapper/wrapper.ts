@@ -83,11 +83,12 @@ export function readTool(expanded: Expanded, options: WrapperOptions): { head: T
   const isExpression = root.attributes.tool_type === EXPRESSION;
   const action = isSource ? 'source' : internal ? ownAction : isExpression ? 'expression' : 'command';
   checkElements(expanded, notes);
+  const hooks = parseHooks(expanded, notes);
   checkKind(root, internal, rules);
   checkRequiredFiles(element(root, 'required_files'));
   if (!command && action === 'command') throw malformed('the tool has no <command>', root);
   const body = bodyOf(expanded, command, rules, notes, options.check);
-  body.hooks = parseHooks(expanded, notes);
+  body.hooks = hooks;
   if (isExpression) body.expression = expressionOf(root, body);
   const head = headOf(root, action, rules, notes, options.file);
   if (root.attributes.tool_type === INTERACTIVE) {
