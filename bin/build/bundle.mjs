@@ -13,6 +13,7 @@ const PROGRAMS = ['galaxy-node', 'galaxy-coordinator'];
 const STARTED = [
   'node/jobs/handler/handler-main',
   'node/toolbox/user-tool/isolate-main',
+  'node/toolbox/table-program/table-main',
   'node/formats/datatypes/look-main',
   'protocol/ops/usage/engine-main',
   'bin/build/read-tools',

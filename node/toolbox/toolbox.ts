@@ -18,7 +18,7 @@ import { toolIcon } from './icon.js';
 import type { LoadedTool } from './loaded.js';
 import { planOutputs } from './outputs/outputs.js';
 import { toolForm } from './parameters/form.js';
-import { currentState, isFormerVersion } from './parameters/former.js';
+import { currentState, isFormerVersion, parametersFor } from './parameters/former.js';
 import { parameterDefinitions } from './parameters/parameter-definitions.js';
 import { expand } from './parameters/parameters.js';
 import { RemoteChoices } from './parameters/remote-choices.js';
@@ -181,7 +181,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
     },
     tests: (tool) => loaded(tool).tests,
     expand(tool, inputs, context, { effort = requestEffort(), keepsInvalid = false, isWorkflowStep } = {}) {
-      const expansion = expand(loaded(tool).inputs, currentState(tool, inputs), context, converterFor, {
+      const expansion = expand(parametersFor(loaded(tool), inputs), currentState(tool, inputs), context, converterFor, {
         effort,
         keepsInvalid,
       });

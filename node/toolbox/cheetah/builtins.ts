@@ -73,8 +73,7 @@ function extreme(name: string, sign: number) {
     for (const item of rest) {
       const itemKey = keyOf(item);
       meter.step();
-      if (compare(itemKey, bestKey, meter, sign < 0 ? '<' : '>') * sign <= 0) continue;
-      [best, bestKey] = [item, itemKey];
+      if (compare(itemKey, bestKey, meter, sign < 0 ? '<' : '>') * sign > 0) [best, bestKey] = [item, itemKey];
     }
     return best;
   };

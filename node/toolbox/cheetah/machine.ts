@@ -102,6 +102,12 @@ export class Machine implements Meter {
     this.effort = options.effort;
   }
 
+  /** Gives the next evaluation the whole of the limits again. */
+  resetCounts(): void {
+    this.steps = 0;
+    this.built = 0;
+  }
+
   step(count = 1): void {
     this.steps += count;
     if (this.steps > this.limits.stepsMax) throw limitFault(`more than ${this.limits.stepsMax} steps`);

@@ -4,6 +4,7 @@ import { define, wholeOf } from './functions.js';
 import { iterate } from './iterate.js';
 import { integer } from './numbers.js';
 import { arithmetic } from './operators.js';
+import { exp, log, log10, pow } from './rounded-math.js';
 import { Float, type Meter, numeric, plain, typeName, type Value } from './values.js';
 
 function real(given: Value | undefined): number {
@@ -47,7 +48,7 @@ function positive(x: number): number {
   return x;
 }
 
-const logarithm = (x: number) => Math.log(positive(x));
+const logarithm = (x: number) => log(positive(x));
 
 function big(given: Value | undefined, name: string): bigint {
   const value = plain(given ?? null, 0);
@@ -106,10 +107,10 @@ export const MATH: readonly [string, Value][] = [
   whole('floor', Math.floor),
   whole('trunc', Math.trunc),
   simple('sqrt', Math.sqrt),
-  simple('exp', Math.exp),
+  simple('exp', exp),
   simple('fabs', Math.abs),
   simple('log2', (x) => Math.log2(positive(x))),
-  simple('log10', (x) => Math.log10(positive(x))),
+  simple('log10', (x) => log10(positive(x))),
   simple('log1p', Math.log1p),
   simple('sin', Math.sin),
   simple('cos', Math.cos),
@@ -128,7 +129,7 @@ export const MATH: readonly [string, Value][] = [
     'pow',
     define('pow', 'x y', ([a, b]) => {
       const [x, y] = [real(a), real(b)];
-      return checked(x === 1 ? 1 : x ** y, x, y);
+      return checked(x === 1 ? 1 : pow(x, y), x, y);
     }),
   ],
   ['fmod', define('fmod', 'x y', ([a, b]) => checked(real(a) % real(b), real(a), real(b)))],

@@ -1,5 +1,6 @@
 /** Arithmetic on numbers: integers without an end (up to a bound of ours), floats, and Python's rounding of `//` and `%`. */
 import { limitFault, PythonError, typeError, unsupported, valueError } from './errors.js';
+import { pow } from './rounded-math.js';
 import type { BinaryOperator } from './syntax.js';
 import { Float, numeric, type Value } from './values.js';
 
@@ -52,7 +53,10 @@ function ofIntegers(
 ): Value | undefined {
   if (operator === '/' && python === 3) {
     if (Number(b) === 0) throw zeroDivision('division by zero');
-    return new Float(Number(a) / Number(b));
+    if (typeof a === 'number' && typeof b === 'number') return new Float(a / b);
+    // Converting a large integer first would round twice.
+    const decimals = String(b).length + 40;
+    return new Float(Number(`${(BigInt(a) * 10n ** BigInt(decimals)) / BigInt(b)}e-${decimals}`));
   }
   if (typeof a === 'number' && typeof b === 'number') {
     const result = small(operator, a, b);
@@ -80,7 +84,7 @@ function small(operator: BinaryOperator, a: number, b: number): number | undefin
       return modulo(a, b);
     }
     case '**':
-      return b >= 0 ? a ** b : undefined;
+      return b >= 0 ? pow(a, b) : undefined;
     default:
       return undefined;
   }
@@ -166,7 +170,7 @@ function floatPower(a: number, b: number): number {
   if (a === 0 && b < 0) throw zeroDivision('0.0 cannot be raised to a negative power');
   if (a === 1) return 1;
   if (a < 0 && Number.isFinite(a) && Number.isFinite(b) && !Number.isInteger(b)) throw unsupported('complex numbers');
-  const power = a ** b;
+  const power = pow(a, b);
   if (!Number.isFinite(power) && Number.isFinite(a) && Number.isFinite(b)) {
     throw new PythonError('OverflowError', "(34, 'Numerical result out of range')");
   }

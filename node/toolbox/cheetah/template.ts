@@ -17,6 +17,7 @@ import { imported } from './modules.js';
 import { TemplateParser } from './parser.js';
 import type { Scratch } from './scratch.js';
 import { readPython } from './statement.js';
+import type { Expression } from './syntax.js';
 import { type Arguments, Callable, type FileFacts, typeName, type Value } from './values.js';
 
 export type { Place, TemplateFault } from './errors.js';
@@ -137,16 +138,7 @@ export function compileExpression(source: string, place: Place, options: Compile
     source,
     place,
     () => 0,
-    () => {
-      const lexer = new Lexer(source, 0, source.length, python);
-      const context = new ParseContext(python);
-      lexer.enter();
-      const parsed = new ExpressionParser(lexer, context).parse();
-      const rest = lexer.peek();
-      if (rest.kind !== 'end') throw syntaxFault(`unexpected ${lexer.found()}`, rest.start);
-      context.finish();
-      return new ExpressionCompiler(python, new Map()).compile(parsed);
-    },
+    () => new ExpressionCompiler(python, new Map()).compile(parseExpression(source, python)),
   );
   return {
     evaluate: (names, given = {}) => {
@@ -200,6 +192,18 @@ export function compileModule(source: string, place: Place, provided: Names): Co
       );
     },
   };
+}
+
+/** Throws a Fault, which has no file and line yet. */
+export function parseExpression(source: string, python: 2 | 3): Expression {
+  const lexer = new Lexer(source, 0, source.length, python);
+  const context = new ParseContext(python);
+  lexer.enter();
+  const parsed = new ExpressionParser(lexer, context).parse();
+  const rest = lexer.peek();
+  if (rest.kind !== 'end') throw syntaxFault(`unexpected ${lexer.found()}`, rest.start);
+  context.finish();
+  return parsed;
 }
 
 function limitsOf({ stepsMax, outputCharsMax, valueUnitsMax, builtUnitsMax, callDepthMax }: RenderOptions): Limits {

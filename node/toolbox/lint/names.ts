@@ -8,7 +8,7 @@ import type { Findings } from './finding.js';
 const GIVEN = new Set(
   (
     'tool input_values input output on_string dbkey chromInfo userId userEmail GALAXY_DATA_INDEX_DIR GALAXY_ROOT_DIR ' +
-    'GALAXY_URL GALAXY_SLOTS __tool_directory__ __galaxy_url__ __user__ __user_id__ __user_email__ __user_name__ ' +
+    'GALAXY_URL GALAXY_SLOTS __tool_directory__ __table_program__ __galaxy_url__ __user__ __user_id__ __user_email__ __user_name__ ' +
     '__history_id__ __root_dir__ __app__ __datatypes_config__ __admin_users__ __new_file_path__ ' +
     '__tool_data_path__ __get_data_table_entry__ __local_working_directory__ __job_id__ __request_id__ ' +
     '__admin_mail__ __compute_cache_path__ dataset_collector_descriptions self os sys exists'

@@ -1,5 +1,7 @@
 /** What a job will make, decided before it runs: which outputs, under which labels, in which formats. */
 
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import { metadataOf } from '../../../protocol/account/records.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Effort } from '../cheetah/pattern.js';
 import { type RenderOptions, type Template, TemplateError } from '../cheetah/template.js';
@@ -104,13 +106,14 @@ class Planner {
     const extension = changed ?? this.baseFormat(output);
     const set = this.actions(output, extension);
     const format = set.format ?? changed;
+    const metadata = { ...this.intervalColumns(output, format ?? extension), ...set.metadata };
     const own = {
       name: output.name,
       extension: format ?? extension,
       hidden: output.hidden,
       fromWorkDir: output.fromWorkDir,
       genomeBuild: set.genomeBuild ?? this.build(output, undefined),
-      metadata: Object.keys(set.metadata).length > 0 ? set.metadata : undefined,
+      metadata: Object.keys(metadata).length > 0 ? metadata : undefined,
       precreateFolder: output.precreateFolder || undefined,
     };
     return {
@@ -235,6 +238,14 @@ class Planner {
   private firstFormat(): string {
     const [first] = datasetsOf(this.job, this.deps.context);
     return first ? extensionOf(first) : 'data';
+  }
+
+  /** The bytes of an interval file do not say which column is which, so it takes that from its metadata source. */
+  private intervalColumns({ metadataSource }: LoadedOutput, extension: string): JsonObject {
+    const source = extension === 'interval' && metadataSource && datasetAt(metadataSource, this.job, this.deps.context);
+    if (!source || !this.deps.accepts(['interval'], extensionOf(source))) return {};
+    const known = Object.entries(metadataOf(source.content, source.record));
+    return Object.fromEntries(known.filter(([name, column]) => name.endsWith('Col') && column));
   }
 
   private build(output: LoadedOutput, inherited: ToolDataset | undefined): string | undefined {

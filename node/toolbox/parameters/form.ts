@@ -4,7 +4,7 @@ import { describeTool } from '../describe.js';
 import { helpHtml } from '../help/help.js';
 import type { LoadedTool } from '../loaded.js';
 import type { ToolContext } from '../tool.js';
-import { currentState } from './former.js';
+import { currentState, parametersFor } from './former.js';
 import { type ModelDeps, ParameterModels, stateInputs } from './parameter-model.js';
 import { givenOf } from './parameters.js';
 
@@ -14,7 +14,7 @@ export function toolForm(
   inputs: JsonObject,
 ): JsonObject {
   const models = new ParameterModels(deps);
-  const parameters = models.group(tool.inputs, givenOf(currentState(tool, inputs)));
+  const parameters = models.group(parametersFor(tool, inputs), givenOf(currentState(tool, inputs)));
   return {
     ...describeTool(tool, deps, { ioDetails: false, linkDetails: true }),
     inputs: parameters,

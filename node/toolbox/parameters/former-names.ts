@@ -9,13 +9,43 @@ export interface FormerNames {
   paths?: Readonly<Record<string, string>>;
   /** Current path → former value, as text in lower case → current value. */
   values?: Readonly<Record<string, Readonly<Record<string, JsonValue>>>>;
+  /** Top-level select → a former choice without a current equivalent. It is offered only where it is already chosen. */
+  choices?: Readonly<Record<string, { value: string; label: string }>>;
   /** Former output name → current name. */
   outputs?: Readonly<Record<string, string>>;
 }
 
 export const FORMER_NAMES: Readonly<Record<string, FormerNames>> = {
   // Text and table tools
+  Add_a_column1: { versions: ['2.0', '2.1+galaxy0'] },
+  addValue: { versions: ['1.0.1'] },
+  cat_list: { versions: ['0.1.0'] },
+  ChangeCase: { versions: ['1.0.1'], values: { delimiter: { whitespace: 'SPACE' } } },
+  'Convert characters1': { versions: ['1.0.0'], choices: { convert_from: { value: 'Sp', label: 'Spaces' } } },
+  Count1: { values: { sorting: { alph: 'value', dsc: 'largest', asc: 'smallest' } } },
+  create_2: { versions: ['0.1.0'] },
   Filter1: { versions: ['1.1.0'] },
+  Grep1: { versions: ['1.0.1', '1.0.2', '1.0.3'], values: { invert: { false: '', true: '-v' } } },
+  // An empty entry gives a queued job the defaults of the parameters that were added.
+  Grouping1: {},
+  head: { paths: { lines: 'lineNum' }, outputs: { output: 'out_file1' } },
+  job_properties: {},
+  join1: {
+    paths: { 'fill_empty_columns|fill_value': 'fill_empty_columns|do_fill_empty_columns|fill_value' },
+    values: { header: { '-h': '-H' } },
+  },
+  mergeCols1: { versions: ['1.0.3'], paths: { 'columns_set_#|datacol': 'columns_#|datacol' } },
+  'Remove beginning1': { versions: ['1.0.1'] },
+  'Show beginning1': { versions: ['1.0.0', '1.0.1'] },
+  'Show tail1': { versions: ['1.0.0'] },
+  sort1: { versions: ['1.1.0'] },
+  Summary_Statistics1: { versions: ['1.1.1'] },
+  trimmer: {
+    versions: ['0.1.0'],
+    values: {
+      fastq: { true: '-q', yes: '-q', on: '-q', 1: '-q', false: '', no: '', off: '', 0: '', none: '', null: '' },
+    },
+  },
 
   // Converters
 

@@ -76,6 +76,17 @@ export function currentState(tool: Named, state: JsonObject): JsonObject {
   return moved.reduce((result, { names, value }) => withValue(result, names, value), kept);
 }
 
+/** The tool's parameters, with the former choices that `state` uses. */
+export function parametersFor(tool: Named & Pick<LoadedTool, 'inputs'>, state: JsonObject): LoadedParameter[] {
+  const choices = formerNames(tool)?.choices;
+  if (choices === undefined) return tool.inputs;
+  return tool.inputs.map((parameter) => {
+    const choice = own(choices, parameter.name);
+    if (choice === undefined || ![state[parameter.name]].flat().includes(choice.value)) return parameter;
+    return { ...parameter, options: [...(parameter.options ?? []), { ...choice, selected: false }] };
+  });
+}
+
 /** Old workflow files store a group as JSON text. */
 function decoded(value: JsonValue | undefined): JsonValue | undefined {
   return typeof value === 'string' ? parseJson(value) : value;

@@ -7,6 +7,7 @@ import type { Value } from '../cheetah/values.js';
 import { toolErrors, translated } from '../errors.js';
 import type { LoadedTool } from '../loaded.js';
 import { type PlanDeps, planOutputs } from '../outputs/outputs.js';
+import { tableProgramCommand } from '../table-program/launch.js';
 import type { ExpandedJob, OutputPlan, PreparedCommand } from '../tool.js';
 import { templateAt } from '../wrapper/source-template.js';
 import { dataManagerJson } from './data-manager-json.js';
@@ -64,6 +65,7 @@ export function prepareCommand(
   const { plan = planOutputs(tool, job, deps) } = files;
   for (const [name, value] of outputNames(plan, files, deps)) names.set(name, value);
   for (const [name, value] of serverNames(safePath(files.workFolder))) names.set(name, value);
+  names.set('__table_program__', tableProgramCommand());
   // `<template>` macros: a template includes them by these names.
   for (const [name, text] of Object.entries(tool.templates)) names.set(name, text);
   const temporary = join(files.workFolder, CONFIG_FOLDER, 'temporary');

@@ -43,6 +43,7 @@
       Paste1,
       mergeCols1,
       addValue,
+      Add_a_column1,
       Convert characters1,
       ChangeCase,
       trimmer,

@@ -6,13 +6,14 @@
   <edam_operations>
     <edam_operation>operation_2424</edam_operation>
   </edam_operations>
+  <required_files>
+    <include path="compare.awk"/>
+  </required_files>
   <command detect_errors="exit_code"><![CDATA[
-LC_ALL=C awk -F '\t' -v field1='$field1' -v field2='$field2' -v distinct='${1 if str($mode) == "V" else 0}' '
-{ sub(/\r\$/, "") }
-reading == 2 { if (field2 <= NF) seen[\$field2] = 1; next }
-field1 > NF { if (distinct) print; next }
-((\$field1 in seen) != distinct) { print }
-' reading=2 '$input2' reading=1 '$input1' > '$out_file1'
+LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k '$field1,$field1' -o first.tabular '$input1' &&
+LC_ALL=C sort -S 200M -t "\$(printf '\t')" -k '$field2,$field2' -u -o second.tabular '$input2' &&
+LC_ALL=C awk -v field1='$field1' -v field2='$field2' -v mode='$mode' -v first=first.tabular -v second=second.tabular
+  -f '$__tool_directory__/compare.awk' first.tabular > '$out_file1'
   ]]></command>
   <inputs>
     <param name="input1" type="data" format="tabular" label="Compare"/>
@@ -60,7 +61,7 @@ field1 > NF { if (distinct) print; next }
 **What it does**
 
 Finds the rows of the first dataset whose value in a column is, or is not, found in a column of the second. Only rows of
-the first dataset are written, each once and in their order. A row that has no such column matches nothing.
+the first dataset are written, each once and sorted by that column. A missing cell counts as an empty one.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -7,46 +7,20 @@
     <edam_operation>operation_3436</edam_operation>
     <edam_operation>operation_2238</edam_operation>
   </edam_operations>
-  <requirements>
-    <requirement type="package" version="1.7">datamash</requirement>
-  </requirements>
-  <required_files>
-    <include path="group.awk"/>
-    <include path="group_lines.awk"/>
-  </required_files>
-  <version_command>datamash --version | head -n 1</version_command>
   <command detect_errors="exit_code"><![CDATA[
-#set $verbs = {'mean': 'mean', 'median': 'median', 'mode': 'mode', 'max': 'max', 'min': 'min', 'sum': 'sum', 'length': 'count', 'unique': 'countunique', 'cat': 'collapse', 'cat_uniq': 'unique', 'random': 'rand', 'std': 'sstdev'}
-#set $signs = {'35': '\\043', '64': '@', '43': '+', '60': '<', '62': '>', '42': '*', '45': '-', '61': '=', '124': '|', '63': '?', '36': '\\044', '46': '.', '58': ':', '38': '&', '37': '%', '94': '^'}
-#set $texts = ['length', 'unique', 'cat', 'cat_uniq', 'random']
-#set $numbers = []
-#set $rounded = []
-#for $number, $one in enumerate($operations)
-  #if str($one.optype) not in $texts
-    #silent $numbers.append(str($one.opcol))
-  #end if
-  #if str($one.opround) == 'yes'
-    #silent $rounded.append(str($number + 2))
-  #end if
-#end for
-#set $skipped = ''
-#for $code in str($ignorelines).split(',')
-  #if $code in $signs
-    #set $skipped = $skipped + $signs[$code]
-  #end if
-#end for
-LC_ALL=C awk -v skipped='$skipped' -v numbers='${",".join($numbers)}' -v report=header.txt -f '$__tool_directory__/group_lines.awk' '$input1' > lines.tabular &&
-if [ -e header.txt ]; then cat header.txt; fi &&
-LC_ALL=C datamash --sort
-#if str($ignorecase) == '1'
---ignore-case
+## The order within a group matters to the other operations, and there the whole line decides it.
+#set $unordered = ['length', 'unique', 'cat_uniq', 'random', 'min', 'max', 'median']
+LC_ALL=C sort -S 64M -t "\$(printf '\t')" -k '$groupcol,$groupcol'
+#if $ignorecase
+  -f
+#elif all([str($one.optype) in $unordered for $one in $operations])
+  -s
 #end if
---group '$groupcol'
+-o sorted.tabular '$input1' &&
+$__table_program__ group sorted.tabular '$out_file1' '$input1' '$groupcol' '$ignorecase' '$ignorelines'
 #for $one in $operations
-${verbs[str($one.optype)]} '$one.opcol'
+  '$one.optype,$one.opcol,$one.opround,$one.opdefault'
 #end for
-< lines.tabular > groups.tabular &&
-LC_ALL=C awk -v columns='${",".join($rounded)}' -f '$__tool_directory__/group.awk' groups.tabular > '$out_file1'
   ]]></command>
   <inputs>
     <param name="input1" type="data" format="tabular" label="Select data" help="A dataset with columns separated by tabs."/>
@@ -70,7 +44,7 @@ LC_ALL=C awk -v columns='${",".join($rounded)}' -f '$__tool_directory__/group.aw
       <option value="94">^</option>
       <option value="35">#</option>
     </param>
-    <repeat name="operations" title="Operation" min="1" default="1">
+    <repeat name="operations" title="Operation">
       <param name="optype" type="select" label="Type">
         <option value="mean">Mean</option>
         <option value="median">Median</option>
@@ -90,6 +64,7 @@ LC_ALL=C awk -v columns='${",".join($rounded)}' -f '$__tool_directory__/group.aw
         <option value="no">NO</option>
         <option value="yes">YES</option>
       </param>
+      <param name="opdefault" type="float" optional="true" label="Replace non numeric data" help="This number is used for cells such as NA. Without it, such a cell stops the tool."/>
     </repeat>
   </inputs>
   <outputs>
@@ -171,7 +146,7 @@ LC_ALL=C awk -v columns='${",".join($rounded)}' -f '$__tool_directory__/group.aw
         <param name="opcol" value="3"/>
       </repeat>
       <assert_stderr>
-        <has_text text="invalid numeric value in line 3 column 3"/>
+        <has_text text="non float value 'alpha'"/>
       </assert_stderr>
     </test>
   </tests>
@@ -180,12 +155,14 @@ LC_ALL=C awk -v columns='${",".join($rounded)}' -f '$__tool_directory__/group.aw
 
 Gathers the lines that have the same value in one column, and computes for every group what the operations ask:
 
-- **Mean, Median, Mode, Maximum, Minimum, Sum, Standard deviation** need a column of numbers; a value that is none stops
-  the tool with the line in which it stands. In the first line it is taken for a header, which is left out; the tool says so. The standard deviation is that of a sample.
+- **Mean, Median, Maximum, Minimum, Sum, Standard deviation** need numbers. Any other cell stops the tool, unless you give
+  a replacement. A first line of column titles is left out, and the tool says so.
+- The mean and the standard deviation, which divides by *n*, have six digits. Rounding takes a half to the even neighbour.
+- **Mode** lists the most frequent values.
 - **Count** counts the lines, **Count Distinct** the different values.
 - **Concatenate** lists the values with commas, **Concatenate Distinct** each of them once, **Randomly pick** takes one.
 
 The answer has one line for each group: its value, then one column for each operation. Groups are sorted by their value.
   ]]></help>
-  <expand macro="cite_datamash"/>
+  <expand macro="cite_galaxy"/>
 </tool>

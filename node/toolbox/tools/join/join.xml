@@ -2,37 +2,33 @@
   <description>side by side on a specified field</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <xml name="fill_value" tokens="name">
+      <param name="@NAME@" type="text" value="." label="Fill value">
+        <sanitizer sanitize="false"/>
+      </param>
+    </xml>
   </macros>
   <edam_operations>
     <edam_operation>operation_3436</edam_operation>
   </edam_operations>
-  <required_files>
-    <include path="join.awk"/>
-  </required_files>
   <command detect_errors="exit_code"><![CDATA[
-#set $filling = 1 if str($fill_empty_columns.fill_empty_columns_switch) == 'fill_empty' else 0
-LC_ALL=C awk -v field1='$field1' -v field2='$field2'
--v unmatched='${1 if str($unmatched) == "-u" else 0}'
--v partial='${1 if str($partial) == "-p" else 0}'
--v header='${1 if str($header) == "-h" else 0}'
--v filling='$filling'
--f '$__tool_directory__/join.awk' reading=2 '$input2' reading=1 '$input1' > '$out_file1'
+$__table_program__ join '$input1' '$out_file1' '$parameters' '$input2' '$input1.metadata.columns' '$input2.metadata.columns'
   ]]></command>
-  <environment_variables>
-    <environment_variable name="JOIN_FILL">#if str($fill_empty_columns.fill_empty_columns_switch) == 'fill_empty' then str($fill_empty_columns.fill_value) else ''#</environment_variable>
-  </environment_variables>
+  <configfiles>
+    <inputs name="parameters"/>
+  </configfiles>
   <inputs>
     <param name="input1" type="data" format="tabular" label="Join"/>
     <param name="field1" type="data_column" data_ref="input1" accept_default="true" label="using column"/>
     <param name="input2" type="data" format="tabular" label="with"/>
     <param name="field2" type="data_column" data_ref="input2" accept_default="true" label="and column"/>
     <param name="unmatched" type="select" label="Keep lines of first input that do not join with second input">
-      <option value="">No</option>
       <option value="-u">Yes</option>
+      <option value="" selected="true">No</option>
     </param>
     <param name="partial" type="select" label="Keep lines of first input that are incomplete" help="Lines that have no such column.">
-      <option value="">No</option>
       <option value="-p">Yes</option>
+      <option value="" selected="true">No</option>
     </param>
     <conditional name="fill_empty_columns">
       <param name="fill_empty_columns_switch" type="select" label="Fill empty columns">
@@ -41,22 +37,38 @@ LC_ALL=C awk -v field1='$field1' -v field2='$field2'
       </param>
       <when value="no_fill"/>
       <when value="fill_empty">
-        <param name="fill_value" type="text" value="." label="Fill value" help="Stands in every column that a line lacks.">
-          <validator type="length" max="100" message="At most 100 characters."/>
+        <param name="fill_columns_by" type="select" label="Only fill unjoined rows">
+          <option value="fill_unjoined_only" selected="true">Yes</option>
+          <option value="fill_all">No</option>
         </param>
+        <conditional name="do_fill_empty_columns">
+          <param name="column_fill_type" type="select" label="Fill Columns by">
+            <option value="single_fill_value" selected="true">Single fill value</option>
+            <option value="fill_value_by_column">Values by column</option>
+          </param>
+          <when value="single_fill_value">
+            <expand macro="fill_value" name="fill_value"/>
+          </when>
+          <when value="fill_value_by_column">
+            <repeat name="column_fill1" title="Fill Column for Input 1">
+              <param name="column_number1" type="data_column" data_ref="input1" label="Column"/>
+              <expand macro="fill_value" name="fill_value1"/>
+            </repeat>
+            <repeat name="column_fill2" title="Fill Column for Input 2">
+              <param name="column_number2" type="data_column" data_ref="input2" label="Column"/>
+              <expand macro="fill_value" name="fill_value2"/>
+            </repeat>
+          </when>
+        </conditional>
       </when>
     </conditional>
     <param name="header" type="select" label="Keep the header lines" help="The first lines of both datasets are headers: they are joined and not compared.">
-      <option value="">No</option>
-      <option value="-h">Yes</option>
+      <option value="-H">Yes</option>
+      <option value="" selected="true">No</option>
     </param>
   </inputs>
   <outputs>
-    <data name="out_file1" format_source="input1" label="${tool.name} on ${on_string}">
-      <change_format>
-        <when input_dataset="input1" attribute="ext" value="bed" format="interval"/>
-      </change_format>
-    </data>
+    <data name="out_file1" format="tabular"/>
   </outputs>
   <tests>
     <test expect_num_outputs="1">
@@ -83,7 +95,9 @@ LC_ALL=C awk -v field1='$field1' -v field2='$field2'
       <param name="partial" value="-p"/>
       <conditional name="fill_empty_columns">
         <param name="fill_empty_columns_switch" value="fill_empty"/>
-        <param name="fill_value" value="NA"/>
+        <conditional name="do_fill_empty_columns">
+          <param name="fill_value" value="NA"/>
+        </conditional>
       </conditional>
       <output name="out_file1" ftype="tabular">
         <assert_contents>
@@ -98,7 +112,7 @@ LC_ALL=C awk -v field1='$field1' -v field2='$field2'
       <param name="field1" value="1"/>
       <param name="input2" value="lambda.genome" ftype="tabular"/>
       <param name="field2" value="1"/>
-      <output name="out_file1" ftype="interval">
+      <output name="out_file1" ftype="tabular">
         <assert_contents>
           <has_n_lines n="6"/>
           <has_n_columns n="8"/>
@@ -113,11 +127,11 @@ Joins lines of two datasets that have the same value in the chosen columns. Ever
 line: all columns of the first dataset, then all columns of the second. The order is that of the first dataset.
 
 - Values are compared character by character; upper and lower case differ.
-- *Fill empty columns* gives every line the same number of columns: what is missing becomes the fill value.
-- The second dataset is held in memory while the tool runs; give the larger one first.
+- *Fill empty columns* writes a value into empty and missing cells, in unjoined rows or in all.
+- A line whose chosen column is empty or missing is incomplete, and joins with nothing.
 
 **Example**: joining `chr1 10 20 geneA` on column 4 with `geneA kinase` on column 1 gives
 `chr1 10 20 geneA geneA kinase`.
   ]]></help>
-  <expand macro="cite_awk"/>
+  <expand macro="cite_galaxy"/>
 </tool>

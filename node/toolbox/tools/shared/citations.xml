@@ -20,4 +20,9 @@
       <citation type="bibtex">@misc{datamash, title = {GNU Datamash}, author = {Gordon, Assaf}, url = {https://www.gnu.org/software/datamash/}}</citation>
     </citations>
   </xml>
+  <xml name="cite_galaxy">
+    <citations>
+      <citation type="bibtex">@misc{galaxy, title = {Galaxy}, author = {{The Galaxy Community}}, url = {https://galaxyproject.org/}}</citation>
+    </citations>
+  </xml>
 </macros>

@@ -7,27 +7,15 @@
     <edam_operation>operation_3438</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-#set $separators = {'T': '\\t', 'Sp': '[ \\t]+', 'Dt': '[.]', 'C': ',', 'D': '-', 'U': '_', 'P': '[|]'}
-LC_ALL=C awk -v columns='$column' -v separator='${separators[str($delim)]}' '
-BEGIN { FS = separator; many = split(columns, wanted, ",") }
-{ sub(/\r\$/, "") }
-/^[ \t]*\$/ || /^\#/ { next }
-{
-  line = "";
-  for (i = 1; i <= many; i++) line = line (i > 1 ? "\t" : "") \$wanted[i];
-  count[line]++
-}
-END { for (line in count) print count[line] "\t" line }
-' '$input' > counts.tabular &&
-LC_ALL=C sort
-#if str($sorting) == 'dsc'
--t "\$(printf '\t')" -k 1,1nr -k 2
-#elif str($sorting) == 'asc'
--t "\$(printf '\t')" -k 1,1n -k 2
-#else
--t "\$(printf '\t')" -k 2
-#end if
-counts.tabular > '$out_file1'
+#set $delimiters = {'T': '\t', 'Sp': ' ', 'Dt': '.', 'C': ',', 'D': '-', 'U': '_', 'P': '|'}
+#set $orders = {'value': '-k 2', 'largest': '-k 1,1nr -k 2r', 'smallest': '-k 1,1n -k 2'}
+cut -d '${delimiters[str($delim)]}' -f '$column' -- '$input' > values.txt &&
+LC_ALL=C awk '
+  / / { sub(/ *\t/, "\t"); sub(/ +\$/, "") }
+  { count[\$0]++ }
+  END { for (value in count) print count[value] "\t" value }
+' values.txt > counts.tabular &&
+LC_ALL=C sort -S 200M -t "\$(printf '\t')" ${orders[str($sorting)]} counts.tabular > '$out_file1'
   ]]></command>
   <inputs>
     <param name="input" type="data" format="tabular" label="from dataset"/>
@@ -42,9 +30,9 @@ counts.tabular > '$out_file1'
       <option value="P">Pipe</option>
     </param>
     <param name="sorting" type="select" label="How should the results be sorted?">
-      <option value="alph">By the values</option>
-      <option value="dsc">With the most common values first</option>
-      <option value="asc">With the rarest values first</option>
+      <option value="value">By the values</option>
+      <option value="largest">With the most common values first</option>
+      <option value="smallest">With the rarest values first</option>
     </param>
   </inputs>
   <outputs>
@@ -54,11 +42,11 @@ counts.tabular > '$out_file1'
     <test expect_num_outputs="1">
       <param name="input" value="table.tabular" ftype="tabular"/>
       <param name="column" value="1"/>
-      <param name="sorting" value="dsc"/>
+      <param name="sorting" value="largest"/>
       <output name="out_file1" ftype="tabular">
         <assert_contents>
-          <has_n_lines n="3"/>
-          <has_text_matching expression="^2\tchr1\n2\tchr2\n1\tchr10\n$"/>
+          <has_n_lines n="5"/>
+          <has_text_matching expression="^2\tchr2\n2\tchr1\n1\tchr10\n1\t#chrom\n1\t# a remark\n$"/>
         </assert_contents>
       </output>
     </test>
@@ -77,7 +65,7 @@ counts.tabular > '$out_file1'
 **What it does**
 
 Counts how often each value of a column occurs, or each combination of values of several columns. Every line of the
-answer is a count, a tab and the values. Blank lines and lines that begin with `#` are not counted.
+answer is a count, a tab and the values. Every line counts, including headers and blank lines.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -6,27 +6,17 @@
   <edam_operations>
     <edam_operation>operation_3695</edam_operation>
   </edam_operations>
-  <required_files>
-    <include path="expression.awk"/>
-  </required_files>
   <command detect_errors="exit_code"><![CDATA[
-LC_ALL=C awk -v want=condition -f '$__tool_directory__/expression.awk' '$condition' > filter.awk &&
-LC_ALL=C awk -v header='$header_lines' -v header_out=1 -v report=counts.txt -f filter.awk '$input' > '$out_file1' &&
-awk -F '\t' '{
-  printf "Kept %d of %d lines", \$3, \$2;
-  if (\$4 > 0) printf "; left out %d that are comments or blank, or lack a value that the condition needs", \$4;
-  print "."
-}' counts.txt
+$__table_program__ filter '$input' '$out_file1' '$parameters' '$input.metadata.column_types'
   ]]></command>
   <configfiles>
-    <configfile name="condition"><![CDATA[$cond]]></configfile>
+    <inputs name="parameters"/>
   </configfiles>
   <inputs>
     <param name="input" type="data" format="tabular" label="Filter" help="A dataset with columns separated by tabs."/>
     <param name="cond" type="text" value="c1=='chr22'" label="With following condition" help="Columns are c1, c2, …; texts stand in quotes; a double equal sign compares. See below.">
       <sanitizer sanitize="false"/>
       <validator type="empty_field" message="A condition is needed."/>
-      <validator type="length" max="4000" message="The condition is longer than 4000 characters."/>
     </param>
     <param name="header_lines" type="integer" value="0" min="0" label="Number of header lines to skip" help="They are kept at the top and not compared."/>
   </inputs>
@@ -80,7 +70,8 @@ awk -F '\t' '{
         </assert_contents>
       </output>
       <assert_stdout>
-        <has_text text="Kept 2 of 5 lines; left out 1 that"/>
+        <has_text text="Kept 2 of 6 lines"/>
+        <has_text text="Skipped 1 invalid line(s)"/>
       </assert_stdout>
     </test>
     <test expect_failure="true" expect_exit_code="1">
@@ -100,12 +91,13 @@ Keeps the lines of a table for which a condition is true.
 - `==` is equal, `!=` is not equal; `<`, `<=`, `>` and `>=` compare sizes. `1 < c2 < 40` is understood.
 - `and`, `or`, `not` and brackets join conditions.
 - `c1 in ('chr1', 'chr2')` asks for one of several values, `'x' in c3` whether a text is part of another.
-- `+ - * / // %` calculate. Known functions: `abs int float str len sqrt exp log log10 round min max`.
-- Known methods of texts: `startswith endswith upper lower strip count`, and `len(c5.split(','))`.
+- The condition is a Python expression. It may use `+ - * / // % **`, the methods of text and lists, and these functions:
+  `abs all any bin bool ceil chr divmod exp float floor format hex int len list log log2 log10 map max min oct ord pow range
+  reversed round set sorted sqrt str sum type`.
 
-Compared with a number, a column is a number, and lines in which it is none are left out; compared with a text it is a
-text. `inf`, `-inf` and `nan` are numbers; `nan` is neither smaller nor larger than any. Two columns are compared as numbers when both hold numbers. Blank lines and lines that begin with `#` are left
-out, except for header lines.
+A column has the type that the dataset's attributes show, so `==` needs quotes for a text column and none for a numeric
+one. Lines on which the condition cannot be computed are left out, and the tool counts them. Blank lines and lines that
+begin with `#` are left out too, except for header lines.
 
 **Examples**
 
@@ -114,5 +106,5 @@ out, except for header lines.
 - `abs(c4) >= 2` keeps lines whose fourth column is at least 2, whatever its sign
 - `len(c2.split(',')) == 3` keeps lines whose second column lists three values
   ]]></help>
-  <expand macro="cite_awk"/>
+  <expand macro="cite_galaxy"/>
 </tool>

@@ -6,36 +6,28 @@
   <edam_operations>
     <edam_operation>operation_3695</edam_operation>
   </edam_operations>
-  <command><![CDATA[
+  <command detect_errors="exit_code"><![CDATA[
 {
 #if $keep_header
-head -n 1 -- '$input' ; tail -n +2 -- '$input' |
+  head -n 1 -- '$input' && tail -n +2 -- '$input' |
 #else
-cat -- '$input' |
+  < '$input'
 #end if
-grep -a -E
-#if $invert == "true"
--v
-#end if
--e '${str($pattern).replace("\\d", "[0-9]").replace("\\D", "[^0-9]")}' || [ \$? -eq 1 ] ; } > '$out_file1'
+## Exit code 1 only says that no line was selected.
+LC_ALL=C.UTF-8 grep -a -P $invert -f '$pattern_file' || [ \$? -eq 1 ] ; } > '$out_file1'
   ]]></command>
+  <configfiles>
+    <!-- A leading + has nothing to repeat, and users mean the strand by it. -->
+    <configfile name="pattern_file">${str(chr(92) if str($pattern).startswith('+') else '')}$pattern</configfile>
+  </configfiles>
   <inputs>
     <param name="input" type="data" format="txt" label="Select lines from"/>
     <param name="invert" type="select" label="that">
-      <option value="false">Matching</option>
-      <option value="true">NOT Matching</option>
+      <option value="">Matching</option>
+      <option value="-v">NOT Matching</option>
     </param>
-    <param name="pattern" type="text" value="^chr([0-9A-Za-z])+" label="the pattern" help="Text or an extended regular expression.">
-      <sanitizer>
-        <valid initial="string.printable">
-          <remove value="'"/>
-          <remove value="&#10;"/>
-          <remove value="&#13;"/>
-        </valid>
-        <mapping initial="none">
-          <add source="'" target="'&quot;'&quot;'"/>
-        </mapping>
-      </sanitizer>
+    <param name="pattern" type="text" value="^chr([0-9A-Za-z])+" label="the pattern" help="Text or a Perl regular expression.">
+      <sanitizer sanitize="false"/>
     </param>
     <param name="keep_header" type="boolean" checked="false" label="Keep header line"/>
   </inputs>
@@ -46,7 +38,7 @@ grep -a -E
     <test expect_num_outputs="1">
       <param name="input" value="table.tabular" ftype="tabular"/>
       <param name="pattern" value="^chr\d+\s"/>
-      <param name="invert" value="false"/>
+      <param name="invert" value=""/>
       <output name="out_file1" file="expected/matching.tabular" ftype="tabular">
         <assert_contents>
           <has_size size="91"/>
@@ -56,7 +48,7 @@ grep -a -E
     <test expect_num_outputs="1">
       <param name="input" value="table.tabular" ftype="tabular"/>
       <param name="pattern" value="^chr1\b|^#"/>
-      <param name="invert" value="true"/>
+      <param name="invert" value="-v"/>
       <param name="keep_header" value="true"/>
       <output name="out_file1" file="expected/not_matching.tabular" ftype="tabular">
         <assert_contents>
@@ -67,7 +59,7 @@ grep -a -E
     <test expect_num_outputs="1">
       <param name="input" value="odd.txt" ftype="txt"/>
       <param name="pattern" value="it's|&quot;q&quot;|\$HOME"/>
-      <param name="invert" value="false"/>
+      <param name="invert" value=""/>
       <output name="out_file1" file="expected/quotes.txt" ftype="txt">
         <assert_contents>
           <has_size size="20"/>
@@ -77,7 +69,7 @@ grep -a -E
     <test expect_num_outputs="1">
       <param name="input" value="odd.txt" ftype="txt"/>
       <param name="pattern" value="--version"/>
-      <param name="invert" value="false"/>
+      <param name="invert" value=""/>
       <output name="out_file1" ftype="txt">
         <assert_contents>
           <has_line line="--version&#9;end"/>
@@ -88,7 +80,7 @@ grep -a -E
     <test expect_num_outputs="1">
       <param name="input" value="odd.txt" ftype="txt"/>
       <param name="pattern" value="'; touch escaped; echo '"/>
-      <param name="invert" value="false"/>
+      <param name="invert" value=""/>
       <output name="out_file1" ftype="txt">
         <assert_contents>
           <has_size size="0"/>
@@ -98,7 +90,7 @@ grep -a -E
     <test expect_num_outputs="1">
       <param name="input" value="odd.txt" ftype="txt"/>
       <param name="pattern" value="nowhere"/>
-      <param name="invert" value="true"/>
+      <param name="invert" value="-v"/>
       <output name="out_file1" file="odd.txt" ftype="txt">
         <assert_contents>
           <has_size size="50"/>
@@ -108,9 +100,9 @@ grep -a -E
     <test expect_failure="true">
       <param name="input" value="odd.txt" ftype="txt"/>
       <param name="pattern" value="("/>
-      <param name="invert" value="false"/>
+      <param name="invert" value=""/>
       <assert_stderr>
-        <has_text text="Unmatched ("/>
+        <has_text text="missing"/>
       </assert_stderr>
     </test>
   </tests>
@@ -123,6 +115,7 @@ Keeps the lines in which the pattern is found, or those in which it is not.
 - **.** matches any character, **[a-z]** one of a range
 - **\*** none or more, **+** one or more, **?** one or none, **{2,5}** two to five of what stands before
 - **\|** separates alternatives, **\d** is a digit, **\w** a letter, digit or underscore, **\s** white space
+- The rest of Perl's syntax works too: ``\t`` is a tab, and ``(?i)`` ignores case
   ]]></help>
   <expand macro="cite_grep"/>
 </tool>

@@ -15,19 +15,19 @@
   <edam_operations>
     <edam_operation>operation_3802</edam_operation>
   </edam_operations>
-  <command><![CDATA[
+  <command detect_errors="exit_code"><![CDATA[
 #set $flags = {'num': 'n', 'gennum': 'g', 'alpha': '', 'DESC': 'r', 'ASC': ''}
-#set $header = int($header_lines)
+## A plain sh does not report a failure within a pipeline, so the file "complete" does.
 {
-#if $header > 0
-head -n $header -- '$input' ;
-#end if
-tail -n +${header + 1} -- '$input' | LC_ALL=C sort -s -t "\$(printf '\t')"
--k '${column},${column}${flags[str($style)]}${flags[str($order)]}'
+  LC_ALL=C awk -v header='$header_lines' 'NR <= header || /^\#/ { print >> top; next } \$0 != ""' top='$out_file1' '$input' &&
+  : > complete ;
+} |
+LC_ALL=C sort -t "\$(printf '\t')" -f
+  -k '${column},${column}${flags[str($style)]}${flags[str($order)]}'
 #for $next in $column_set
--k '${next.other_column},${next.other_column}${flags[str($next.other_style)]}${flags[str($next.other_order)]}'
+  -k '${next.other_column},${next.other_column}${flags[str($next.other_style)]}${flags[str($next.other_order)]}'
 #end for
-; } > '$out_file1'
+>> '$out_file1' && [ -e complete ]
   ]]></command>
   <inputs>
     <param name="input" type="data" format="tabular" label="Sort Dataset"/>
@@ -61,7 +61,7 @@ tail -n +${header + 1} -- '$input' | LC_ALL=C sort -s -t "\$(printf '\t')"
       <param name="header_lines" value="1"/>
       <output name="out_file1" file="expected/sorted_by_number.tabular" ftype="tabular">
         <assert_contents>
-          <has_size size="50"/>
+          <has_size size="49"/>
         </assert_contents>
       </output>
     </test>
@@ -73,7 +73,7 @@ tail -n +${header + 1} -- '$input' | LC_ALL=C sort -s -t "\$(printf '\t')"
       <param name="header_lines" value="1"/>
       <output name="out_file1" file="expected/sorted_by_scientific.tabular" ftype="tabular">
         <assert_contents>
-          <has_size size="50"/>
+          <has_size size="49"/>
         </assert_contents>
       </output>
     </test>
@@ -96,7 +96,7 @@ tail -n +${header + 1} -- '$input' | LC_ALL=C sort -s -t "\$(printf '\t')"
       <param name="column" value="3"/>
       <param name="style" value="alpha"/>
       <param name="order" value="ASC"/>
-      <output name="out_file1" file="expected/sorted_stable.tabular" ftype="tabular">
+      <output name="out_file1" file="expected/sorted_ties.tabular" ftype="tabular">
         <assert_contents>
           <has_size size="45"/>
         </assert_contents>
@@ -112,11 +112,12 @@ tail -n +${header + 1} -- '$input' | LC_ALL=C sort -s -t "\$(printf '\t')"
   <help><![CDATA[
 **What it does**
 
-Sorts the lines of a tab-separated dataset by one column or more. Lines that are equal in all of them stay in their order.
+Sorts the lines of a tab-separated dataset by one column or more. The whole line decides between lines that are equal in all of them.
+Lines that begin with # go to the top, and blank lines are left out.
 
 - *Numerical sort* compares whole and decimal numbers
 - *General numeric sort* reads scientific notation too (1e-5)
-- *Alphabetical sort* compares character by character
+- *Alphabetical sort* compares character by character, and ignores case in ascending order
   ]]></help>
   <expand macro="cite_coreutils"/>
 </tool>

@@ -1,4 +1,4 @@
-<tool id="Summary_Statistics1" name="Summary Statistics" version="1.1.1" profile="24.2">
+<tool id="Summary_Statistics1" name="Summary Statistics" version="1.1.2" profile="24.2">
   <description>for any numerical column</description>
   <macros>
     <import>../shared/citations.xml</import>
@@ -6,23 +6,11 @@
   <edam_operations>
     <edam_operation>operation_2238</edam_operation>
   </edam_operations>
-  <required_files>
-    <include path="expression.awk"/>
-    <include path="summary.awk"/>
-  </required_files>
   <command detect_errors="exit_code"><![CDATA[
-LC_ALL=C awk -v want=number -f '$__tool_directory__/expression.awk' '$expression' > values.awk &&
-LC_ALL=C awk -v report=counts.txt -f values.awk '$input' > values.txt &&
-LC_ALL=C sort -g values.txt > sorted.txt &&
-LC_ALL=C awk -f '$__tool_directory__/summary.awk' sorted.txt > '$out_file1' &&
-awk -F '\t' '{
-  printf "Summary of %d values", \$2;
-  if (\$4 > 0) printf "; left out %d lines that are comments or blank, or lack a number", \$4;
-  print "."
-}' counts.txt
+$__table_program__ summary '$input' '$out_file1' '$parameters'
   ]]></command>
   <configfiles>
-    <configfile name="expression"><![CDATA[$cond]]></configfile>
+    <inputs name="parameters"/>
   </configfiles>
   <inputs>
     <param name="input" type="data" format="tabular" label="Summary statistics on" help="A dataset with columns separated by tabs."/>
@@ -43,7 +31,7 @@ awk -F '\t' '{
         <assert_contents>
           <has_n_lines n="2"/>
           <has_line line="#sum&#9;mean&#9;stdev&#9;0%&#9;25%&#9;50%&#9;75%&#9;100%"/>
-          <has_line_matching expression="^6207\t1034\.5\t679\.0198.*\t207\t561\t963\t1531\.5\t1926$"/>
+          <has_line_matching expression="^6207\t1034\.5\t679\.02\t207\t561\t963\t1531\.5\t1926$"/>
         </assert_contents>
       </output>
     </test>
@@ -57,7 +45,8 @@ awk -F '\t' '{
         </assert_contents>
       </output>
       <assert_stdout>
-        <has_text text="Summary of 4 values; left out 3 lines"/>
+        <has_text text="Summary of 4 values"/>
+        <has_text text="Skipped 1 invalid"/>
       </assert_stdout>
     </test>
     <test expect_num_outputs="1">
@@ -69,7 +58,8 @@ awk -F '\t' '{
         </assert_contents>
       </output>
       <assert_stdout>
-        <has_text text="Summary of 4 values; left out 2 lines"/>
+        <has_text text="Summary of 4 values"/>
+        <has_text text="Skipped 2 invalid"/>
       </assert_stdout>
     </test>
     <test expect_failure="true">
@@ -87,7 +77,8 @@ column, or of a calculation over several columns. Lines in which there is no num
 
 - `c5` summarizes the fifth column
 - `c3-c2` summarizes the lengths of intervals
-- `log(c5)`, `log10(c5)`, `sqrt(c5)`, `abs(c5)` and `exp(c5)` are known, as are `+ - * / // %` and brackets
+- `log(c5^2)` uses a function. These are known: `abs sign sqrt floor ceiling trunc round signif exp log log2 log10`, and the
+  trigonometric and hyperbolic functions
   ]]></help>
-  <expand macro="cite_awk"/>
+  <expand macro="cite_galaxy"/>
 </tool>

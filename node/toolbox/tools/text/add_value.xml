@@ -1,4 +1,4 @@
-<tool id="addValue" name="Add column" version="1.0.1" profile="21.05">
+<tool id="addValue" name="Add column" version="1.0.0" profile="21.05">
   <description>to an existing dataset</description>
   <macros>
     <import>../shared/citations.xml</import>
@@ -6,14 +6,16 @@
   <edam_operations>
     <edam_operation>operation_3096</edam_operation>
   </edam_operations>
-  <command><![CDATA[
+  <command detect_errors="exit_code"><![CDATA[
+## The counter is text, so that it keeps leading zeros and any number of digits.
 awk -v value='$exp' -v iterate='$iterate' '
-BEGIN { number = value ~ /^[0-9]+\$/ }
-{
-  if (iterate == "no") print \$0 "\t" value;
-  else if (number) print \$0 "\t" (value + NR - 1);
-  else print \$0 "\t" value "-" (NR - 1);
-}
+  function successor(digits,   head, last) {
+    head = substr(digits, 1, length(digits) - 1); last = substr(digits, length(digits));
+    return last == "9" ? successor(head) "0" : head (last + 1);
+  }
+  iterate == "no" { print \$0 "\t" value; next }
+  value ~ /^[0-9]+\$/ { print \$0 "\t" value; value = successor(value); next }
+  { print \$0 "\t" value "-" (NR - 1) }
 ' '$input' > '$out_file1'
   ]]></command>
   <inputs>

@@ -1,4 +1,4 @@
-<tool id="ChangeCase" name="Change Case" version="1.0.1" profile="24.2">
+<tool id="ChangeCase" name="Change Case" version="1.0.0" profile="24.2">
   <description>of selected columns</description>
   <macros>
     <import>../shared/citations.xml</import>
@@ -7,25 +7,18 @@
     <edam_operation>operation_3695</edam_operation>
   </edam_operations>
   <required_files>
-    <include path="change_case.awk"/>
+    <include path="columns.awk"/>
   </required_files>
   <command detect_errors="exit_code"><![CDATA[
-LC_ALL=C awk -v columns='$cols' -v kind='$delimiter' -v upper='${1 if str($casing) == "up" else 0}' -f '$__tool_directory__/change_case.awk' '$input' > '$out_file1'
+#set $separators = {'TAB': '\\t', 'SPACE': '[ \\t\\r\\f\\v]+', 'DOT': '[.]', 'COMMA': ',', 'DASH': '-', 'UNDERSCORE': '_', 'PIPE': '[|]'}
+LC_ALL=C awk -v columns='$cols' -v separator='${separators[str($delimiter)]}' -v casing='$casing' -f '$__tool_directory__/columns.awk' '$input' > '$out_file1'
   ]]></command>
   <inputs>
     <param name="input" type="data" format="txt" label="From"/>
-    <param name="cols" type="text" value="c1" label="Change case of columns" help="Written as c1,c3 or c2-c5.">
-      <sanitizer invalid_char="">
-        <valid initial="string.digits">
-          <add value="cC,- "/>
-        </valid>
-        <mapping initial="none"/>
-      </sanitizer>
-      <validator type="regex" message="Columns are written as c1,c3 or c2-c5.">^ *[cC][0-9]{1,6}( *- *[cC][0-9]{1,6})?( *, *[cC][0-9]{1,6}( *- *[cC][0-9]{1,6})?)* *$</validator>
-    </param>
+    <param name="cols" type="text" value="c1,c2" label="Change case of columns" help="Written as c1,c3 or c2-c5."/>
     <param name="delimiter" type="select" label="Delimited by">
       <option value="TAB">Tab</option>
-      <option value="WHITESPACE">Whitespace</option>
+      <option value="SPACE">Whitespace</option>
       <option value="DOT">Dot</option>
       <option value="COMMA">Comma</option>
       <option value="DASH">Dash</option>
@@ -38,7 +31,7 @@ LC_ALL=C awk -v columns='$cols' -v kind='$delimiter' -v upper='${1 if str($casin
     </param>
   </inputs>
   <outputs>
-    <data name="out_file1" format_source="input" metadata_source="input" label="${tool.name} on ${on_string}"/>
+    <data name="out_file1" format="tabular"/>
   </outputs>
   <tests>
     <test expect_num_outputs="1">
@@ -56,7 +49,7 @@ LC_ALL=C awk -v columns='$cols' -v kind='$delimiter' -v upper='${1 if str($casin
       <param name="input" value="names.txt" ftype="txt"/>
       <param name="delimiter" value="COMMA"/>
       <param name="casing" value="lo"/>
-      <output name="out_file1" ftype="txt">
+      <output name="out_file1" ftype="tabular">
         <assert_contents>
           <has_line line="r38"/>
         </assert_contents>
@@ -70,7 +63,7 @@ LC_ALL=C awk -v columns='$cols' -v kind='$delimiter' -v upper='${1 if str($casin
   <help format="markdown"><![CDATA[
 **What it does**
 
-Writes the letters of the chosen columns in upper or lower case and leaves everything else as it is. Only the letters
+Writes the letters of the chosen columns in upper or lower case and separates all columns by tabs. Only the letters
 A to Z are changed.
   ]]></help>
   <expand macro="cite_awk"/>

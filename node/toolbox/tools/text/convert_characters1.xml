@@ -3,22 +3,16 @@
   <macros>
     <import>../shared/citations.xml</import>
   </macros>
-  <command><![CDATA[
-#set $patterns = {'s': '[ \\t\\r\\f\\v]', 'T': '\\t', 'Sp': ' ', 'Dt': '[.]', 'C': ',', 'D': '-', 'U': '_', 'P': '[|]', 'Co': ':', 'Sc': ';'}
-LC_ALL=C awk -v pattern='${patterns[str($convert_from)]}#if $condense then "+" else ""#' '
-{
-#if $strip
-  gsub(/^[ \t\r\f\v]+|[ \t\r\f\v]+\$/, "");
-#end if
-  gsub(pattern, "\t"); print;
-}
-' '$input' > '$out_file1'
+  <command detect_errors="exit_code"><![CDATA[
+$__table_program__ convert '$input' '$out_file1' '$parameters'
   ]]></command>
+  <configfiles>
+    <inputs name="parameters"/>
+  </configfiles>
   <inputs>
     <param name="convert_from" type="select" label="Convert all">
       <option value="s">Whitespaces</option>
       <option value="T">Tabs</option>
-      <option value="Sp">Spaces</option>
       <option value="Dt">Dots</option>
       <option value="C">Commas</option>
       <option value="D">Dashes</option>
@@ -47,7 +41,7 @@ LC_ALL=C awk -v pattern='${patterns[str($convert_from)]}#if $condense then "+" e
       </output>
     </test>
     <test expect_num_outputs="1">
-      <param name="convert_from" value="Sp"/>
+      <param name="convert_from" value="s"/>
       <param name="input" value="odd.txt" ftype="txt"/>
       <param name="strip" value="false"/>
       <param name="condense" value="false"/>
@@ -98,5 +92,5 @@ LC_ALL=C awk -v pattern='${patterns[str($convert_from)]}#if $condense then "+" e
 
 Turns every delimiter of the chosen kind into a tab.
   ]]></help>
-  <expand macro="cite_awk"/>
+  <expand macro="cite_galaxy"/>
 </tool>

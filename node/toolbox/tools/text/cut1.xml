@@ -2,34 +2,34 @@
   <description>columns from a table</description>
   <macros>
     <import>../shared/citations.xml</import>
+    <!-- The result is still an interval file if its chromosome, start and end are among the columns named one by one. -->
+    <token name="@COLUMNS@"><![CDATA[#import re
+#set $named = [$part for $part in str($columnList).lower().replace(' ', '').split(',') if re.match(r'c\d+(-c\d+)?\Z', $part)]
+#set $position = {}
+#set $next = 1
+#for $part in $named
+#set $ends = [int($one[1:]) for $one in $part.split('-')]
+#if len($ends) == 1 and $ends[0] > 0
+#silent $position.setdefault(str($ends[0]), $next)
+#end if
+#set $next += max(0, $ends[-1] - $ends[0] + 1)
+#end for
+#set $required = [$input.metadata.chromCol, $input.metadata.startCol, $input.metadata.endCol]
+#set $is_interval = all([str($one) in $position for $one in $required])
+]]></token>
+    <xml name="moved_column" tokens="name">
+      <action type="metadata" name="@NAME@" default="@COLUMNS@${position.get(str($input.metadata.@NAME@), 0) if $is_interval else ''}"/>
+    </xml>
   </macros>
   <edam_operations>
     <edam_operation>operation_3695</edam_operation>
   </edam_operations>
-  <command><![CDATA[
-#set $separators = {'T': '\\t', 'Sp': '[ \\t]+', 'Dt': '[.]', 'C': ',', 'D': '-', 'U': '_', 'P': '[|]'}
-awk -v columns='$columnList' -v separator='${separators[str($delimiter)]}' '
-BEGIN {
-  gsub(/[ \t]/, "", columns); many = split(tolower(columns), parts, ",");
-  for (i = 1; i <= many; i++) {
-    if (parts[i] ~ /^c[0-9]+\$/) wanted[++count] = substr(parts[i], 2) + 0;
-    else if (parts[i] ~ /^c[0-9]+-c[0-9]+\$/) {
-      split(parts[i], ends, "-"); from = substr(ends[1], 2) + 0; to = substr(ends[2], 2) + 0;
-      for (c = from; c <= to; c++) wanted[++count] = c;
-    }
-  }
-  if (count == 0) { print "No column is named: write them as c1,c3 or c2-c4." > "/dev/stderr"; failed = 1; exit 1 }
-}
-/^\#/ { next }
-{
-  have = split(\$0, fields, separator); line = "";
-  for (i = 1; i <= count; i++) {
-    c = wanted[i]; line = line (i > 1 ? "\t" : "") (c >= 1 && c <= have ? fields[c] : ".");
-  }
-  print line;
-}
-END { if (failed) exit 1 }
-' '$input' > '$out_file1'
+  <required_files>
+    <include path="columns.awk"/>
+  </required_files>
+  <command detect_errors="exit_code"><![CDATA[
+#set $separators = {'T': '\\t', 'Sp': '[ \\t\\r\\f\\v]+', 'Dt': '[.]', 'C': ',', 'D': '-', 'U': '_', 'P': '[|]'}
+LC_ALL=C awk -v columns='$columnList' -v separator='${separators[str($delimiter)]}' -f '$__tool_directory__/columns.awk' '$input' > '$out_file1'
   ]]></command>
   <inputs>
     <param name="columnList" type="text" value="c1,c2" label="Cut columns"/>
@@ -45,7 +45,24 @@ END { if (failed) exit 1 }
     <param name="input" type="data" format="txt" label="From"/>
   </inputs>
   <outputs>
-    <data name="out_file1" format="tabular"/>
+    <data name="out_file1" format="tabular">
+      <actions>
+        <conditional name="delimiter">
+          <when value="T">
+            <conditional name="input">
+              <when datatype_isinstance="interval">
+                <action type="format" default="@COLUMNS@${str('interval' if $is_interval else 'tabular')}"/>
+                <expand macro="moved_column" name="chromCol"/>
+                <expand macro="moved_column" name="startCol"/>
+                <expand macro="moved_column" name="endCol"/>
+                <expand macro="moved_column" name="nameCol"/>
+                <expand macro="moved_column" name="strandCol"/>
+              </when>
+            </conditional>
+          </when>
+        </conditional>
+      </actions>
+    </data>
   </outputs>
   <tests>
     <test expect_num_outputs="1">
@@ -98,6 +115,17 @@ END { if (failed) exit 1 }
         <has_text text="No column is named"/>
       </assert_stderr>
     </test>
+    <test expect_num_outputs="1">
+      <param name="columnList" value="c6,c2,c3,c1"/>
+      <param name="input" value="genes.bed" ftype="bed"/>
+      <output name="out_file1" ftype="interval">
+        <metadata name="chromCol" value="4"/>
+        <metadata name="strandCol" value="1"/>
+        <assert_contents>
+          <has_line line="+&#9;190&#9;736&#9;lambda"/>
+        </assert_contents>
+      </output>
+    </test>
   </tests>
   <help><![CDATA[
 **What it does**
@@ -105,7 +133,7 @@ END { if (failed) exit 1 }
 Writes the chosen columns, in the order given, separated by tabs. Lines that begin with # are left out.
 
 - Columns are named **c1**, **c2** and so on, ranges **c2-c5**
-- A column that a line does not have becomes a dot
+- A column that a line does not have becomes a dot, and so does an empty cell at the end of a line
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -1,4 +1,4 @@
-<tool id="mergeCols1" name="Merge Columns" version="1.0.3" profile="24.2">
+<tool id="mergeCols1" name="Merge Columns" version="1.0.1" profile="24.2">
   <description>together</description>
   <macros>
     <import>../shared/citations.xml</import>
@@ -7,9 +7,11 @@
     <edam_operation>operation_3436</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-#set $columns = [str($col1), str($col2)] + [str($one.datacol) for $one in $columns_set]
-LC_ALL=C awk -F '\t' -v columns='${",".join($columns)}' '
+#set $merged = [str($col1), str($col2)] + [str($one.datacol) for $one in $columns]
+LC_ALL=C awk -F '\t' -v columns='${",".join($merged)}' '
 BEGIN { many = split(columns, wanted, ",") }
+  { sub(/\r\$/, "") }
+  \$0 == "" || /^\#/ { next }
 {
   merged = "";
   for (i = 1; i <= many; i++) merged = merged \$wanted[i];
@@ -21,24 +23,19 @@ BEGIN { many = split(columns, wanted, ",") }
     <param name="input1" type="data" format="tabular" label="Select data"/>
     <param name="col1" type="data_column" data_ref="input1" accept_default="true" label="Merge column"/>
     <param name="col2" type="data_column" data_ref="input1" accept_default="true" label="with column" help="Need to add more columns? Use the controls below."/>
-    <repeat name="columns_set" title="Columns">
+    <repeat name="columns" title="Columns">
       <param name="datacol" type="data_column" data_ref="input1" accept_default="true" label="Add column"/>
     </repeat>
   </inputs>
   <outputs>
-    <data name="out_file1" format_source="input1" label="${tool.name} on ${on_string}">
-      <change_format>
-        <when input_dataset="input1" attribute="ext" value="bed" format="tabular"/>
-        <when input_dataset="input1" attribute="ext" value="interval" format="tabular"/>
-      </change_format>
-    </data>
+    <data name="out_file1" format="tabular"/>
   </outputs>
   <tests>
     <test expect_num_outputs="1">
       <param name="input1" value="genes.bed" ftype="bed"/>
       <param name="col1" value="4"/>
       <param name="col2" value="6"/>
-      <repeat name="columns_set">
+      <repeat name="columns">
         <param name="datacol" value="1"/>
       </repeat>
       <output name="out_file1" ftype="tabular">
@@ -54,6 +51,7 @@ BEGIN { many = split(columns, wanted, ",") }
 **What it does**
 
 Writes the values of the chosen columns, one behind the other with nothing between them, into a new last column.
+Blank lines and lines that begin with `#` are left out.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

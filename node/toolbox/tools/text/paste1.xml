@@ -21,11 +21,7 @@ paste -d '${delimiters[str($delimiter)]}' -- '$input1' '$input2' > '$out_file1'
     </param>
   </inputs>
   <outputs>
-    <data name="out_file1" format_source="input1" metadata_source="input1">
-      <change_format>
-        <when input_dataset="input1" attribute="ext" value="bed" format="interval"/>
-      </change_format>
-    </data>
+    <data name="out_file1" format_source="input1" metadata_source="input1"/>
   </outputs>
   <tests>
     <test expect_num_outputs="1">
@@ -62,7 +58,7 @@ paste -d '${delimiters[str($delimiter)]}' -- '$input1' '$input2' > '$out_file1'
       <param name="input1" value="marks.bed" ftype="bed"/>
       <param name="input2" value="marks.bed" ftype="bed"/>
       <param name="delimiter" value="C"/>
-      <output name="out_file1" ftype="interval">
+      <output name="out_file1" ftype="bed">
         <assert_contents>
           <has_n_lines n="4"/>
         </assert_contents>

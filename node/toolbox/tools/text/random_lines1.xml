@@ -3,24 +3,13 @@
   <macros>
     <import>../shared/citations.xml</import>
   </macros>
-  <command><![CDATA[
+  <command detect_errors="exit_code"><![CDATA[
+$__table_program__ random '$input' '$out_file1' '$num_lines'
 #if $seed_source.seed_source_selector == "set_seed"
-seed='${seed_source.seed}' &&
+  '${seed_source.seed}'
 #else
-seed=\$(od -An -N8 -tu4 /dev/urandom | tr -d ' \n') &&
+  "\$(od -An -N16 -tx4 /dev/urandom)"
 #end if
-LC_ALL=C awk -v wanted='$num_lines' -v seed="\$seed" '
-BEGIN {
-  known = "0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ -=_.()/+*^,:?!";
-  state = 1;
-  for (i = 1; i <= length(seed); i++) state = (state * 127 + index(known, substr(seed, i, 1)) + 1) % 2147483647;
-  if (state == 0) state = 1;
-  for (i = 0; i < 16; i++) draw();
-}
-function draw() { state = (state * 16807) % 2147483647; return state / 2147483647 }
-NR == FNR { total++; next }
-{ left = total - FNR + 1; if (draw() * left < wanted) { print; wanted-- } }
-' '$input' '$input' > '$out_file1'
   ]]></command>
   <inputs>
     <param name="num_lines" type="integer" value="1" min="0" label="Randomly select" help="lines"/>
@@ -65,7 +54,7 @@ NR == FNR { total++; next }
       </output>
     </test>
     <test expect_num_outputs="1">
-      <param name="num_lines" value="500"/>
+      <param name="num_lines" value="6"/>
       <param name="input" value="left.tabular" ftype="tabular"/>
       <output name="out_file1" file="left.tabular" ftype="tabular">
         <assert_contents>
@@ -90,7 +79,8 @@ NR == FNR { total++; next }
   <help><![CDATA[
 **What it does**
 
-Chooses lines at random, each at most once, and keeps their order. One seed always gives the same lines, on every machine.
+Chooses lines at random, each at most once, and keeps their order. One seed always gives the same lines, here and on other Galaxy servers.
+Asking for more lines than the dataset has is an error.
   ]]></help>
-  <expand macro="cite_awk"/>
+  <expand macro="cite_galaxy"/>
 </tool>

@@ -1,4 +1,4 @@
-<tool id="Remove beginning1" name="Remove beginning" version="1.0.1" profile="24.2">
+<tool id="Remove beginning1" name="Remove beginning" version="1.0.0" profile="24.2">
   <description>of a file</description>
   <macros>
     <import>../shared/citations.xml</import>

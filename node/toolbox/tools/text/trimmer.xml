@@ -1,4 +1,4 @@
-<tool id="trimmer" name="Trim" version="0.1.0" profile="24.2">
+<tool id="trimmer" name="Trim" version="0.0.2" profile="24.2">
   <description>leading or trailing characters</description>
   <macros>
     <import>../shared/citations.xml</import>
@@ -7,29 +7,20 @@
     <edam_operation>operation_3695</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-#set $skipped = str($ignore) if $ignore else ''
-LC_ALL=C.UTF-8 awk -v column='$col' -v from='$start' -v to='$end' -v ignored='$skipped' -v fastq='$fastq' '
-BEGIN {
-  FS = OFS = "\t"; many = split(ignored, codes, ",");
-  for (i = 1; i <= many; i++) if (codes[i] != "None" && codes[i] != "") skip[sprintf("%c", codes[i] + 0)] = 1
-}
-function trimmed(text,   size, last) {
-  size = length(text); last = to == 0 ? size : (to < 0 ? size + to : to);
-  return last < from ? "" : substr(text, from, last - from + 1)
-}
-fastq == 1 && NR % 2 == 1 { print; next }
-fastq == 0 && (substr(\$0, 1, 1) in skip) { print; next }
-column == 0 { print trimmed(\$0); next }
-column <= NF { \$column = trimmed(\$column) }
-{ print }
-' '$input1' > '$out_file1'
+$__table_program__ trim '$input1' '$out_file1' '$parameters'
   ]]></command>
+  <configfiles>
+    <inputs name="parameters"/>
+  </configfiles>
   <inputs>
     <param name="input1" type="data" format="tabular,txt" label="this dataset"/>
     <param name="col" type="integer" value="0" min="0" label="Trim this column only" help="0 = process entire line"/>
     <param name="start" type="integer" value="1" min="1" label="Trim from the beginning up to this position" help="The first character that is kept; 1 = do not trim the beginning"/>
     <param name="end" type="integer" value="0" label="Remove everything from this position to the end" help="The last character that is kept; 0 = do not trim the end; a negative number counts from the end: -2 removes two characters"/>
-    <param name="fastq" type="boolean" truevalue="1" falsevalue="0" checked="false" label="Is input dataset in fastq format?" help="If yes, only the lines of bases and of qualities are trimmed."/>
+    <param name="fastq" type="select" label="Is input dataset in fastq format?" help="If yes, only the lines of bases and of qualities are trimmed.">
+      <option value="" selected="true">No</option>
+      <option value="-q">Yes</option>
+    </param>
     <param name="ignore" type="select" display="checkboxes" multiple="true" optional="true" label="Ignore lines beginning with these characters" help="They are kept as they are.">
       <option value="62">&gt;</option>
       <option value="64">@</option>
@@ -71,7 +62,7 @@ column <= NF { \$column = trimmed(\$column) }
       <param name="input1" value="few_1.fastq" ftype="fastqsanger"/>
       <param name="start" value="1"/>
       <param name="end" value="20"/>
-      <param name="fastq" value="1"/>
+      <param name="fastq" value="-q"/>
       <output name="out_file1" ftype="fastqsanger">
         <assert_contents>
           <has_n_lines n="80"/>
@@ -95,6 +86,7 @@ column <= NF { \$column = trimmed(\$column) }
 **What it does**
 
 Cuts characters off the beginning or the end of every line, or of one column of it. Positions are counted from 1.
+Blank lines are left out.
 
 | beginning | end | abcdefg becomes |
 |---|---|---|
@@ -102,5 +94,5 @@ Cuts characters off the beginning or the end of every line, or of one column of 
 | 1 | 4 | abcd |
 | 2 | -2 | bcde |
   ]]></help>
-  <expand macro="cite_awk"/>
+  <expand macro="cite_galaxy"/>
 </tool>

@@ -1,4 +1,4 @@
-<tool id="cat_list" name="Concatenate multiple datasets" version="0.1.0" profile="21.05">
+<tool id="cat_list" name="Concatenate multiple datasets" version="1.0.0" profile="21.05">
   <description>tail-to-head</description>
   <macros>
     <import>../shared/citations.xml</import>

@@ -1,4 +1,4 @@
-<tool id="create_2" name="Create two datasets" version="0.1.0" profile="21.05">
+<tool id="create_2" name="Create two datasets" version="1.0.0" profile="21.05">
   <description>for trying out a tool with two outputs</description>
   <macros>
     <import>../shared/citations.xml</import>

@@ -6,7 +6,9 @@
   <stdio>
     <exit_code range="127" level="fatal" description="Failing exit code."/>
   </stdio>
+  <version_command>echo v1.1</version_command>
   <command><![CDATA[
+sleep '$sleepsecs' &&
 #if $thebool
 echo 'The bool is true' && echo 'The bool is really true' 1>&2 && echo 'This is a line of text.' > '$out_file1'
 #else
@@ -17,6 +19,7 @@ echo 'The bool is not true' && echo 'The bool is very not true' 1>&2 && echo 'Th
 #end if
   ]]></command>
   <inputs>
+    <param name="sleepsecs" type="integer" value="0" label="Seconds to wait"/>
     <param name="thebool" type="boolean" label="The boolean property"/>
     <param name="failbool" type="boolean" checked="false" label="The failure property"/>
   </inputs>

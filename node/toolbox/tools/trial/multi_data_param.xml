@@ -7,7 +7,7 @@
 cat -- #for $one in $f1# '$one' #end for# > '$out1' && cat -- #for $one in $f2# '$one' #end for# > '$out2'
   ]]></command>
   <inputs>
-    <param name="f1" type="data" format="txt" multiple="true" label="Data 1"/>
+    <param name="f1" type="data" format="txt" multiple="true" min="1" label="Data 1"/>
     <param name="f2" type="data" format="txt" multiple="true" label="Data 2"/>
     <conditional name="advanced">
       <param name="full" type="select" label="Parameter Settings">

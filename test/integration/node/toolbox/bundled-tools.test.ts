@@ -216,7 +216,7 @@ describe('the tools that this product brings', () => {
     );
     expect(again.outputs).toEqual(first.outputs);
     expect(other.outputs).not.toEqual(first.outputs);
-    expect((await runTool(toolbox, 'random_lines1', inputs('x', 500), [text])).outputs.out_file1).toBe(text);
+    expect((await runTool(toolbox, 'random_lines1', inputs('x', 100), [text])).outputs.out_file1).toBe(text);
   });
 
   it('random_lines1 without a seed chooses as many lines as asked', async () => {

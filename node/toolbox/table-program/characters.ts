@@ -1,0 +1,44 @@
+/** Trim (`trimmer`) and Convert delimiters (`Convert characters1`), which work on Unicode characters rather than bytes. */
+import { characters } from '../cheetah/text.js';
+import { changeText, eachLine, type LineWriter, SPACE, strip } from './lines.js';
+
+interface TrimParameters {
+  col: number;
+  start: number;
+  end: number;
+  fastq: string | null;
+  ignore: string[];
+}
+
+export function trim(input: string, out: LineWriter, { col, start, end, fastq, ignore }: TrimParameters): string {
+  const ignored = new Set(ignore.map(Number));
+  const cut = (text: string) => {
+    const kept = characters(text).slice(start - 1, end === 0 ? undefined : end);
+    return typeof kept === 'string' ? kept : kept.join('');
+  };
+  eachLine(input, (line, number) => {
+    // A FASTQ record keeps its four lines, and a line of qualities is trimmed whatever it begins with.
+    if (line === '' && (!fastq || number % 2 === 1)) return;
+    if (fastq ? number % 2 === 1 : ignored.has(line.charCodeAt(0))) return out.write(line);
+    if (col === 0) return out.write(changeText(line, cut));
+    const cells = line.split('\t');
+    const cell = cells[col - 1];
+    if (cell === undefined)
+      throw new Error(`Line ${number} has no column ${col}. Remove it, or ignore it by its first character.`);
+    out.write(cells.with(col - 1, changeText(cell, cut)).join('\t'));
+  });
+  return '';
+}
+
+const DELIMITERS = { s: SPACE, T: '\t', Sp: ' ', Dt: '[.]', C: ',', D: '-', U: '_', P: '[|]', Co: ':', Sc: ';' };
+
+export function convertDelimiters(
+  input: string,
+  out: LineWriter,
+  parameters: { convert_from: keyof typeof DELIMITERS; strip: boolean; condense: boolean },
+): string {
+  const delimiter = new RegExp(DELIMITERS[parameters.convert_from] + (parameters.condense ? '+' : ''), 'g');
+  const convert = (text: string) => (parameters.strip ? strip(text) : text).replace(delimiter, '\t');
+  eachLine(input, (line) => out.write(changeText(line, convert)));
+  return '';
+}

@@ -1,0 +1,148 @@
+/** Compute (`Add_a_column1`): appends, inserts or replaces columns with the values of expressions. */
+import { floatText } from '../cheetah/decimal.js';
+import { PythonError, typeError } from '../cheetah/errors.js';
+import { define } from '../cheetah/functions.js';
+import { str } from '../cheetah/text.js';
+import { Float, numeric, type Value } from '../cheetah/values.js';
+import { decode, eachLine, encode, excerpt, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
+import { cellValue, RowExpression } from './row-expression.js';
+
+interface Operation {
+  cond: string;
+  add_column: { mode: '' | 'I' | 'R' | null; pos: number | string };
+  new_column_name?: string | null;
+}
+
+interface ComputeParameters {
+  ops: { header_lines_select: 'yes' | 'no'; expressions: Operation[] };
+  avoid_scientific_notation: boolean;
+  error_handling: {
+    auto_col_types: boolean;
+    fail_on_non_existent_columns: boolean;
+    non_computable: { action: string; default_value?: string | null };
+  };
+}
+
+interface Step extends Operation {
+  expression: RowExpression;
+  /** The number of columns that a line has before this step. */
+  width: number;
+}
+
+const FORMAT_POSITIONAL = define('format_float_positional', 'x', ([given = null]) => {
+  const number = numeric(given);
+  if (number === undefined) throw typeError('must be a real number');
+  return positional(Number(number));
+});
+
+export function compute(
+  input: string,
+  out: LineWriter,
+  parameters: ComputeParameters,
+  declaredTypes: readonly string[],
+): string {
+  const { ops, error_handling: handling, avoid_scientific_notation: isPositional } = parameters;
+  const { action, default_value: replacement } = handling.non_computable;
+  const types = declaredTypes.map((type) => (handling.auto_col_types ? type : 'str'));
+  const steps = stepsOf(ops.expressions, types.length);
+  const invalid = new InvalidLines();
+  let computed = 0;
+
+  const computeLine = (line: string, number: number) => {
+    const cells = line.split('\t');
+    const values = cells.length === types.length ? typedCells(cells, types, number) : cells.map(decode);
+    for (const step of steps) {
+      let value = evaluate(step, values);
+      if (value instanceof PythonError) {
+        if (
+          action === '--fail-on-non-computable' ||
+          (value.type === 'NameError' && handling.fail_on_non_existent_columns)
+        ) {
+          throw new Error(
+            `Could not compute "${step.cond}" on line #${number}, ${excerpt(line)}: ${value.reason}. Correct the expression, or change the settings under "Error handling".`,
+          );
+        }
+        invalid.add(number, line, value.reason);
+        if (action === '--skip-non-computable') return;
+        if (action === '--keep-non-computable') return out.write(line);
+        value = replacement ?? '';
+      }
+      place(step, values, value);
+      place(step, cells, encode(cellText(value, isPositional)));
+    }
+    out.write(cells.join('\t'));
+    computed += 1;
+  };
+  const total = eachLine(input, (line, number) => {
+    if (types.length === 0)
+      throw new Error('The dataset has no column types. Edit its attributes and choose Auto-detect.');
+    if (number === 1 && ops.header_lines_select === 'yes') out.write(header(line, steps));
+    else if (!isBlankOrComment(line)) computeLine(line, number);
+  });
+  const verb = action === '--skip-non-computable' ? 'Skipped' : 'Kept';
+  return `Computed new values for ${computed} of ${total} lines.${invalid.report(verb)}`;
+}
+
+function stepsOf(operations: readonly Operation[], columns: number): Step[] {
+  let nextWidth = columns;
+  return operations.map((operation) => {
+    const { mode, pos } = operation.add_column;
+    const width = nextWidth;
+    if (mode !== 'R') nextWidth += 1;
+    else if (columns > 0 && Number(pos) > width)
+      throw new Error(`Cannot replace column ${pos} of a table with ${width} columns.`);
+    const expression = new RowExpression(operation.cond, [['format_float_positional', FORMAT_POSITIONAL]]);
+    return { ...operation, width, expression };
+  });
+}
+
+function header(line: string, steps: readonly Step[]): string {
+  const names = line.split('\t');
+  for (const step of steps) {
+    const name = step.new_column_name?.trimEnd();
+    if (!name) throw new Error(`The table has a header, so the column for "${step.cond}" needs a name.`);
+    place(step, names, encode(name));
+  }
+  return names.join('\t');
+}
+
+function typedCells(cells: readonly string[], types: readonly string[], number: number): Value[] {
+  return cells.map((cell, index) => {
+    if (types[index] === 'list') return cell.split(',').map((item) => decode(item).replace(/^ +| +$/g, ''));
+    const value = cellValue(cell, types[index]);
+    if (value !== undefined) return value;
+    throw new Error(
+      `Failed to convert ${excerpt(cell)} in line #${number}, column ${index + 1}, to a number. Declare the header line, or turn off "Autodetect column types" and use int() or float() in the expression.`,
+    );
+  });
+}
+
+function evaluate({ expression, width }: Step, values: readonly Value[]): Value | PythonError {
+  if (values.length !== width) return typeError(`the line has ${values.length} columns instead of ${width}`);
+  for (const use of expression.uses) use.value = values[use.column - 1];
+  return expression.evaluate();
+}
+
+function place<T>({ add_column: { mode, pos } }: Operation, row: T[], value: T): void {
+  const index = mode ? Number(pos) - 1 : row.length;
+  // Replacing the column just past the end is allowed, because it repairs a short line.
+  if (mode === 'R' && index > row.length)
+    throw new Error(`Cannot replace column ${pos} in a line with ${row.length} columns.`);
+  row.splice(index, mode === 'R' ? 1 : 0, value);
+}
+
+function cellText(value: Value, isPositional: boolean): string {
+  if (Array.isArray(value)) return value.map((item) => cellText(item, isPositional)).join(',');
+  return isPositional && value instanceof Float ? positional(value.value) : str(value);
+}
+
+/** The shortest digits without an exponent. As in NumPy, a whole number ends with its decimal point. */
+function positional(value: number): string {
+  if (!Number.isFinite(value)) return floatText(value);
+  const sign = value < 0 || Object.is(value, -0) ? '-' : '';
+  const [mantissa = '', exponent] = Math.abs(value).toExponential().split('e');
+  const digits = mantissa.replace('.', '');
+  const point = Number(exponent) + 1;
+  if (point <= 0) return `${sign}0.${'0'.repeat(-point)}${digits}`;
+  return `${sign}${digits.slice(0, point).padEnd(point, '0')}.${digits.slice(point)}`;
+}

@@ -1,0 +1,46 @@
+/** Filter (`Filter1`): keeps the lines for which a condition is true. */
+import { PythonError } from '../cheetah/errors.js';
+import { truth } from '../cheetah/values.js';
+import { cellOf, eachLine, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
+import { RowExpression } from './row-expression.js';
+
+/** Old workflows store a condition with Galaxy's escapes, such as `__gt__`. */
+const ESCAPES = new Map(
+  Object.entries({ lt: '<', le: '<=', eq: '==', ne: '!=', gt: '>', ge: '>=', sq: "'", dq: '"', ob: '[', cb: ']' }),
+);
+
+export function filter(
+  input: string,
+  out: LineWriter,
+  parameters: { cond: string; header_lines: number },
+  types: readonly string[],
+): string {
+  const source = parameters.cond.replace(/__([a-z]{2})__/g, (all, name) => ESCAPES.get(name) ?? all);
+  const condition = new RowExpression(source);
+  const lastColumn = Math.max(0, ...condition.uses.map(({ column }) => column));
+  const invalid = new InvalidLines();
+  let hasColumns = lastColumn <= types.length;
+  let kept = 0;
+  let comments = 0;
+
+  const matches = (line: string, number: number) => {
+    hasColumns ||= cellOf(line, lastColumn) !== undefined;
+    let result = condition.evaluateLine(line, types);
+    // In `c2>c3`, only the failure shows that a text column is compared with a numeric one.
+    if (result instanceof PythonError && result.type === 'TypeError') result = condition.evaluateLine(line, []);
+    if (!(result instanceof PythonError)) return truth(result);
+    invalid.add(number, line, result.reason);
+    return false;
+  };
+  const total = eachLine(input, (line, number) => {
+    const isHeader = number <= parameters.header_lines;
+    if (!isHeader && isBlankOrComment(line)) comments += 1;
+    else if (isHeader || matches(line, number)) {
+      out.write(line);
+      kept += 1;
+    }
+  });
+  if (!hasColumns && invalid.count > 0) throw new Error(`No line has a column ${lastColumn}. Correct the condition.`);
+  const skipped = comments > 0 ? `\nSkipped ${comments} comment or blank line(s).` : '';
+  return `Kept ${kept} of ${total - comments} lines.${invalid.report()}${skipped}`;
+}

@@ -1,0 +1,66 @@
+/** A block of consecutive lines of a table, indexed by one column. Flat buffers keep its memory fixed and small. */
+import { cellOf, type LineReader } from './lines.js';
+
+const BYTES_MAX = 96 * 1024 * 1024;
+const LINES_MAX = 3_000_000;
+
+export class JoinBlock {
+  private bytes = Buffer.allocUnsafe(BYTES_MAX);
+  /** Lines are numbered from 1, so that 0 ends a chain. Line n lies between `ends[n - 1]` and `ends[n]`. */
+  private readonly ends: Int32Array;
+  private readonly hashes: Int32Array;
+  private readonly nextInChain: Int32Array;
+  private chains = new Int32Array(1);
+
+  constructor(
+    private readonly column: number,
+    private readonly linesMax = LINES_MAX,
+  ) {
+    this.ends = new Int32Array(linesMax + 1);
+    this.hashes = new Int32Array(linesMax + 1);
+    this.nextInChain = new Int32Array(linesMax + 1);
+  }
+
+  /** Replaces the content with as many of the reader's lines as fit. */
+  load(reader: LineReader): void {
+    let count = 0;
+    let size = 0;
+    for (let line = reader.peek(); line !== undefined && count < this.linesMax; line = reader.peek()) {
+      if (size + line.length > this.bytes.length) {
+        if (count > 0) break;
+        this.bytes = Buffer.allocUnsafe(line.length);
+      }
+      reader.read();
+      const key = cellOf(line, this.column);
+      if (!key) continue;
+      size += this.bytes.write(line, size, 'latin1');
+      count += 1;
+      this.ends[count] = size;
+      this.hashes[count] = hashOf(key);
+    }
+    if (this.chains.length < count) this.chains = new Int32Array(2 ** Math.ceil(Math.log2(count * 2)));
+    else this.chains.fill(0);
+    // Linking from the last line leaves each chain in the order of the file.
+    for (let number = count; number > 0; number--) {
+      const chain = (this.hashes[number] as number) & (this.chains.length - 1);
+      this.nextInChain[number] = this.chains[chain] as number;
+      this.chains[chain] = number;
+    }
+  }
+
+  eachMatch(key: string, visit: (line: string) => void): void {
+    const hash = hashOf(key);
+    for (let number = this.chains[hash & (this.chains.length - 1)]; number; number = this.nextInChain[number]) {
+      if (this.hashes[number] !== hash) continue;
+      const line = this.bytes.toString('latin1', this.ends[number - 1], this.ends[number]);
+      if (cellOf(line, this.column) === key) visit(line);
+    }
+  }
+}
+
+/** FNV-1a, with the high bits folded into the low bits that choose the chain. */
+function hashOf(key: string): number {
+  let hash = 0x811c9dc5 | 0;
+  for (let at = 0; at < key.length; at++) hash = Math.imul(hash ^ key.charCodeAt(at), 0x01000193);
+  return hash ^ (hash >>> 15);
+}

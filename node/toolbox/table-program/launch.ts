@@ -1,0 +1,12 @@
+/** How the bundled wrappers start table-main.ts: templates see the command as `$__table_program__`. */
+import { join } from 'node:path';
+import { packageRoot } from '../../../protocol/runtime/package.js';
+
+export function tableProgramCommand(): string {
+  const words = [
+    join(packageRoot(), 'node/toolbox/tools/shared/nodejs.sh'),
+    process.execPath,
+    join(packageRoot(), 'dist/bundled/program/table-main.js'),
+  ];
+  return `sh ${words.map((word) => `'${word.replaceAll("'", "'\\''")}'`).join(' ')}`;
+}

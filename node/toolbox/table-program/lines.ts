@@ -1,0 +1,154 @@
+/**
+ * Reads and writes lines as byte strings, with one character for each byte. Cells therefore pass through unchanged in any
+ * encoding, and only the cells whose characters matter are decoded.
+ */
+import { isUtf8 } from 'node:buffer';
+import { closeSync, openSync, readSync, writeFileSync } from 'node:fs';
+
+const CHUNK_BYTES = 64 * 1024;
+const EXCERPT_CHARS = 200;
+const NON_ASCII = /[\u0080-\uffff]/;
+/** Python's white space, as a character class. */
+export const SPACE = '[\\t-\\r\\x1c-\\x20\\x85\\xa0\\u1680\\u2000-\\u200a\\u2028\\u2029\\u202f\\u205f\\u3000]';
+const IS_SPACE = new RegExp(SPACE);
+
+/** Yields pieces of a file that end with a line feed, except perhaps the last. */
+export function* chunksOf(path: string): Generator<string, void> {
+  const file = openSync(path, 'r');
+  const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
+  let rest = '';
+  try {
+    for (let size = readSync(file, buffer); size > 0; size = readSync(file, buffer)) {
+      const end = buffer.lastIndexOf(10, size - 1) + 1;
+      if (end > 0) yield rest + buffer.toString('latin1', 0, end);
+      rest = (end > 0 ? '' : rest) + buffer.toString('latin1', end, size);
+    }
+    if (rest !== '') yield rest;
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** As in Python's text files, LF, CR LF and CR all end a line. */
+export class LineReader {
+  /** The number of the line that was read last, from 1. */
+  number = 0;
+  private readonly chunks: Generator<string, void>;
+  private lines: string[] = [];
+  private position = 0;
+
+  constructor(path: string) {
+    this.chunks = chunksOf(path);
+  }
+
+  peek(): string | undefined {
+    if (this.position === this.lines.length) {
+      const chunk = this.chunks.next().value;
+      if (chunk === undefined) return undefined;
+      this.lines = chunk.includes('\r') ? chunk.split(/\r\n?|\n/) : chunk.split('\n');
+      if (this.lines.at(-1) === '') this.lines.pop();
+      this.position = 0;
+    }
+    return this.lines[this.position];
+  }
+
+  read(): string | undefined {
+    const line = this.peek();
+    if (line === undefined) return undefined;
+    this.position += 1;
+    this.number += 1;
+    return line;
+  }
+}
+
+/** Returns the number of lines. */
+export function eachLine(path: string, visit: (line: string, number: number) => void): number {
+  const reader = new LineReader(path);
+  for (let line = reader.read(); line !== undefined; line = reader.read()) visit(line, reader.number);
+  return reader.number;
+}
+
+export class LineWriter {
+  private readonly file: number;
+  private pending = '';
+
+  constructor(path: string) {
+    this.file = openSync(path, 'w');
+  }
+
+  write(line: string, end = '\n'): void {
+    this.pending += line + end;
+    if (this.pending.length >= CHUNK_BYTES) this.flush();
+  }
+
+  close(): void {
+    this.flush();
+    closeSync(this.file);
+  }
+
+  private flush(): void {
+    writeFileSync(this.file, this.pending, 'latin1');
+    this.pending = '';
+  }
+}
+
+/** The cell in a column, counted from 1, found without splitting the whole line. */
+export function cellOf(line: string, column: number): string | undefined {
+  let start = 0;
+  for (let skipped = 1; skipped < column; skipped++) {
+    start = line.indexOf('\t', start) + 1;
+    if (start === 0) return undefined;
+  }
+  const end = line.indexOf('\t', start);
+  return line.slice(start, end < 0 ? line.length : end);
+}
+
+export function isBlankOrComment(line: string): boolean {
+  return line === '' || line[0] === '#';
+}
+
+/** Bytes that are not UTF-8 are read as Latin-1. */
+export function decode(bytes: string): string {
+  if (!NON_ASCII.test(bytes)) return bytes;
+  const buffer = Buffer.from(bytes, 'latin1');
+  return isUtf8(buffer) ? buffer.toString() : bytes;
+}
+
+export function encode(text: string): string {
+  return NON_ASCII.test(text) ? Buffer.from(text).toString('latin1') : text;
+}
+
+/** Changes the characters of a byte string and keeps its encoding. */
+export function changeText(bytes: string, change: (text: string) => string): string {
+  const text = decode(bytes);
+  return text === bytes ? change(text) : encode(change(text));
+}
+
+export function strip(text: string): string {
+  let start = 0;
+  let end = text.length;
+  while (start < end && IS_SPACE.test(text.charAt(start))) start += 1;
+  while (end > start && IS_SPACE.test(text.charAt(end - 1))) end -= 1;
+  return text.slice(start, end);
+}
+
+/** A line or cell, quoted for a message. */
+export function excerpt(bytes: string): string {
+  const text = decode(bytes);
+  return `"${text.length > EXCERPT_CHARS ? `${text.slice(0, EXCERPT_CHARS)}…` : text}"`;
+}
+
+/** Counts the lines on which an expression failed, so that the job's report can name them. */
+export class InvalidLines {
+  count = 0;
+  private first = '';
+
+  add(number: number, line: string, reason: string): void {
+    if (this.count === 0) this.first = `line #${number}: ${excerpt(line)} (${reason})`;
+    this.count += 1;
+  }
+
+  report(verb = 'Skipped'): string {
+    return this.count === 0 ? '' : `\n${verb} ${this.count} invalid line(s) starting at ${this.first}`;
+  }
+}

@@ -1,0 +1,52 @@
+/**
+ * Finds the operands that can only be text or only be numbers. A column of the other type would raise an error there on
+ * every line, so reading it as the needed type changes no result that Python could have given. Pure.
+ */
+import type { Expression } from '../cheetah/syntax.js';
+import { numeric } from '../cheetah/values.js';
+
+export type OperandType = 'text' | 'number';
+
+const TAKES_NUMBERS = /^(?:abs|ceil|exp|floor|log|log2|log10|pow|round|sqrt)$/;
+/** `+`, `*` and `%` are missing because they also apply to text. */
+const ARITHMETIC = new Set(['-', '/', '//', '**']);
+const ORDERINGS = new Set(['<', '<=', '>', '>=']);
+
+export function textOperands(node: Expression): Expression[] {
+  if (node.kind === 'attribute' || node.kind === 'index' || node.kind === 'slice') return [node.object];
+  if (node.kind !== 'compare') return calledName(node) === 'len' ? operands(node) : [];
+  return node.rest.filter(({ operator }) => operator === 'in' || operator === 'not in').map(({ right }) => right);
+}
+
+/** `needed` is what the surrounding expression needs `node` itself to be. */
+export function numberOperands(node: Expression, needed: OperandType | undefined): Expression[] {
+  const all = operands(node);
+  const passesTypeOn = node.kind === 'binary' || (/^(?:min|max)$/.test(calledName(node)) && all.length > 1);
+  const isOrdering = node.kind === 'compare' && node.rest.every(({ operator }) => ORDERINGS.has(operator));
+  return isCalculation(node) || (passesTypeOn && needed === 'number') || (isOrdering && all.some(isNumber)) ? all : [];
+}
+
+function isCalculation(node: Expression): boolean {
+  if (node.kind !== 'binary') return node.kind === 'sign' || TAKES_NUMBERS.test(calledName(node));
+  return node.rest.some(({ operator }) =>
+    operator === '+' ? operands(node).some(isLiteralNumber) : ARITHMETIC.has(operator),
+  );
+}
+
+function isLiteralNumber(node: Expression): boolean {
+  return node.kind === 'literal' && numeric(node.value) !== undefined;
+}
+
+function isNumber(node: Expression): boolean {
+  return isLiteralNumber(node) || isCalculation(node) || /^(?:float|int|len)$/.test(calledName(node));
+}
+
+function calledName(node: Expression): string {
+  return node.kind === 'call' && node.callee.kind === 'name' ? node.callee.name : '';
+}
+
+function operands(node: Expression): Expression[] {
+  if (node.kind === 'binary' || node.kind === 'compare') return [node.first, ...node.rest.map(({ right }) => right)];
+  if (node.kind === 'call') return node.args.map(({ value }) => value);
+  return node.kind === 'sign' ? [node.operand] : [];
+}

@@ -1,0 +1,134 @@
+/**
+ * A user's Python expression over the columns c1, c2, … of one line. It runs in the bounded interpreter of the templates,
+ * which generates no code and reaches nothing but the values that it is given.
+ */
+import { type Eval, ExpressionCompiler } from '../cheetah/compile-expression.js';
+import { Fault, PythonError, valueError } from '../cheetah/errors.js';
+import { type Frame, Machine } from '../cheetah/machine.js';
+import { methodOf } from '../cheetah/methods.js';
+import { MATH } from '../cheetah/module-math.js';
+import type { Expression } from '../cheetah/syntax.js';
+import { DEFAULT_LIMITS, parseExpression } from '../cheetah/template.js';
+import { Float, type Value } from '../cheetah/values.js';
+import { cellOf, decode, excerpt } from './lines.js';
+import { floatIn, integerIn } from './numbers.js';
+import { numberOperands, type OperandType, textOperands } from './operand-types.js';
+
+const BUILTINS = new Set(
+  `abs all any bin bool chr divmod float format hex int len list map max min oct ord pow range reversed round set sorted
+   str sum type True False None`.split(/\s+/),
+);
+const MATH_FUNCTIONS = MATH.filter(([name]) => /^(?:ceil|exp|floor|log|log2|log10|sqrt)$/.test(name));
+/** These apply to each line. A cell may hold a whole sequence, so values may be longer than in a template. */
+const LIMITS = { ...DEFAULT_LIMITS, valueUnitsMax: 16_000_000 };
+
+/** One place at which an expression reads a column. The caller sets `value` before each evaluation. */
+export interface ColumnUse {
+  column: number;
+  needs: OperandType | undefined;
+  value: Value | undefined;
+}
+
+export class RowExpression {
+  readonly uses: ColumnUse[];
+  private readonly frame: Frame;
+  private readonly run: Eval;
+
+  constructor(source: string, functions: Iterable<readonly [string, Value]> = []) {
+    const names = new Map([...MATH_FUNCTIONS, ...functions]);
+    const machine = new Machine(names, { limits: LIMITS, python: 3, bareNames: true });
+    const compiler = new RowCompiler(machine);
+    try {
+      this.run = compiler.compile(parseExpression(source.trim(), 3));
+      compiler.checkNames();
+    } catch (error) {
+      if (!(error instanceof Fault)) throw error;
+      const reason = error.fault === 'unsupported' ? `${error.reason} is not known` : error.reason;
+      throw new Error(`The expression cannot be used: ${reason}. The tool's help describes the syntax.`);
+    }
+    this.uses = compiler.uses;
+    this.frame = machine.frame();
+  }
+
+  /** A Python exception concerns one line and is returned. An exceeded limit is thrown and ends the job. */
+  evaluate(): Value | PythonError {
+    this.frame.machine.resetCounts();
+    try {
+      return this.run(this.frame);
+    } catch (error) {
+      if (error instanceof PythonError) return error;
+      if (error instanceof Fault) throw new Error(`The expression cannot be used: it needs ${error.reason}.`);
+      throw error;
+    }
+  }
+
+  /** Evaluates a line of a table whose columns have the given types. */
+  evaluateLine(line: string, types: readonly string[]): Value | PythonError {
+    for (const use of this.uses) {
+      const cell = cellOf(line, use.column);
+      if (cell === undefined) return valueError(`there is no column ${use.column}`);
+      use.value = cellValue(cell, typeFor(use, types[use.column - 1]));
+      if (use.value === undefined) return valueError(`${excerpt(cell)} is not a number`);
+    }
+    return this.evaluate();
+  }
+}
+
+/** One cell such as "." makes a whole column text, and `c2>5` must still find the numbers in it. */
+function typeFor({ needs }: ColumnUse, declared: string | undefined): string | undefined {
+  if (needs === 'text') return 'str';
+  return needs === 'number' && (declared === 'str' || declared === 'list') ? undefined : declared;
+}
+
+/** Types are guessed from the start of a dataset, so an `int` column may hold fractions. Without a type, the cell decides. */
+export function cellValue(cell: string, type: string | undefined): Value | undefined {
+  if (type === 'str' || type === 'list') return decode(cell);
+  const whole = type === 'float' ? undefined : integerIn(cell);
+  if (whole !== undefined) return whole;
+  const number = floatIn(cell);
+  if (number !== undefined) return new Float(number);
+  return type === 'int' || type === 'float' ? undefined : decode(cell);
+}
+
+/** Binds the columns, and refuses unknown names at once: as errors of each line they would only empty the output. */
+class RowCompiler extends ExpressionCompiler {
+  readonly uses: ColumnUse[] = [];
+  private readonly needs = new Map<Expression, OperandType>();
+  private readonly read = new Set<string>();
+  private readonly loopVariables = new Set<string>();
+
+  constructor(private readonly machine: Machine) {
+    super(3, new Map());
+  }
+
+  override compile(node: Expression): Eval {
+    for (const operand of textOperands(node)) this.needs.set(operand, 'text');
+    for (const operand of numberOperands(node, this.needs.get(node))) this.needs.set(operand, 'number');
+    if (node.kind === 'name') {
+      if (/^c[1-9]\d*$/.test(node.name)) return this.column(node.name, this.needs.get(node));
+      this.read.add(node.name);
+    } else if (node.kind === 'attribute') {
+      const isMethod = methodOf('', node.name, this.machine) ?? methodOf([], node.name, this.machine);
+      if (!isMethod || node.name.startsWith('_')) throw new Fault('unsupported', `the method "${node.name}"`);
+    } else if (node.kind === 'comprehension') {
+      for (const { target } of node.clauses) if (target.kind === 'name') this.loopVariables.add(target.name);
+    }
+    return super.compile(node);
+  }
+
+  checkNames(): void {
+    for (const name of this.read) {
+      if (BUILTINS.has(name) || this.machine.names.has(name) || this.loopVariables.has(name)) continue;
+      throw new Fault('missing', `the name "${name}" is not known; columns are c1, c2, …, and text needs quotes`);
+    }
+  }
+
+  private column(name: string, needs: OperandType | undefined): Eval {
+    const use: ColumnUse = { column: Number(name.slice(1)), needs, value: undefined };
+    this.uses.push(use);
+    return () => {
+      if (use.value === undefined) throw new PythonError('NameError', `name '${name}' is not defined`);
+      return use.value;
+    };
+  }
+}

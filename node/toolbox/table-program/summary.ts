@@ -1,0 +1,69 @@
+/** Summary Statistics (`Summary_Statistics1`). Galaxy evaluates the expression in R, so R's spellings are accepted. */
+import { PythonError, typeError } from '../cheetah/errors.js';
+import { Callable, Float, numeric, type Value } from '../cheetah/values.js';
+import { eachLine, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
+import { NumberList, quantile, significant, standardDeviation, sum } from './numbers.js';
+import { RowExpression } from './row-expression.js';
+
+const NAMED_AS_IN_JAVASCRIPT = [
+  'sign',
+  'sqrt',
+  'floor',
+  'trunc',
+  'exp',
+  'cos',
+  'sin',
+  'tan',
+  'acos',
+  'asin',
+  'atan',
+  'cosh',
+  'sinh',
+  'tanh',
+  'acosh',
+  'asinh',
+  'atanh',
+] as const;
+
+const R_FUNCTIONS = [
+  ...NAMED_AS_IN_JAVASCRIPT.map((name) => rFunction(name, Math[name])),
+  rFunction('ceiling', Math.ceil),
+  rFunction('log', (x, base = Math.E) => Math.log(x) / Math.log(base)),
+  rFunction('signif', (x, digits = 6) =>
+    Number.isFinite(x) ? Number(significant(x, Math.min(22, Math.max(1, Math.round(digits))))) : x,
+  ),
+];
+
+/** Unlike Python's functions, these return infinity or NaN where the result is out of range. */
+function rFunction(name: string, body: (...numbers: number[]) => number): [string, Value] {
+  const callable = new Callable(name, ({ positional, named }) => {
+    const numbers = positional.map(numeric);
+    if (named.size > 0 || numbers.includes(undefined)) throw typeError(`${name}() takes only numbers`);
+    return new Float(body(...numbers.map(Number)));
+  });
+  return [name, callable];
+}
+
+export function summarize(input: string, out: LineWriter, { cond }: { cond: string }): string {
+  const source = cond.replace(/'[^']*'|"[^"]*"|\^/g, (token) => (token === '^' ? '**' : token));
+  const expression = new RowExpression(source, R_FUNCTIONS);
+  const list = new NumberList();
+  const invalid = new InvalidLines();
+  eachLine(input, (line, number) => {
+    if (isBlankOrComment(line)) return;
+    const result = expression.evaluateLine(line, []);
+    if (result instanceof PythonError) return invalid.add(number, line, result.reason);
+    const value = Number(numeric(result));
+    if (Number.isNaN(value)) invalid.add(number, line, 'the result is not a number');
+    else list.add(value);
+  });
+  const values = list.take().sort();
+  const count = values.length;
+  if (count === 0) throw new Error(`No line holds a number for this expression.${invalid.report()}`);
+  const total = sum(values);
+  const quartiles = [0, 0.25, 0.5, 0.75, 1].map((fraction) => quantile(values, fraction));
+  const results = [total, total / count, standardDeviation(values, count - 1), ...quartiles];
+  out.write('#sum\tmean\tstdev\t0%\t25%\t50%\t75%\t100%');
+  out.write(results.map((value) => significant(value)).join('\t'));
+  return `Summary of ${count} values.${invalid.report()}`;
+}

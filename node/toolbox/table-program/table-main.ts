@@ -1,0 +1,54 @@
+/**
+ * The program behind the bundled tools that need Python's numbers, text or random sequence, which awk cannot give
+ * (decision 065). It runs as the job's own process: `table-main.js COMMAND INPUT OUTPUT ARGUMENT...`.
+ */
+import { readFileSync } from 'node:fs';
+import { convertDelimiters, trim } from './characters.js';
+import { compute } from './compute.js';
+import { filter } from './filter.js';
+import { group } from './group.js';
+import { join } from './join.js';
+import { LineWriter } from './lines.js';
+import { randomLines } from './random-lines.js';
+import { summarize } from './summary.js';
+
+/** Returns the report for the user. */
+function run(command: string, input: string, out: LineWriter, args: string[]): string {
+  const [first = '', second = '', ...rest] = args;
+  // The wrapper's <inputs> file holds the job's parameters, which the node has validated.
+  const parameters = () => JSON.parse(readFileSync(first, 'utf8'));
+  const columnTypes = second === '' || second === 'None' ? [] : second.split(',');
+  switch (command) {
+    case 'compute':
+      return compute(input, out, parameters(), columnTypes);
+    case 'convert':
+      return convertDelimiters(input, out, parameters());
+    case 'filter':
+      return filter(input, out, parameters(), columnTypes);
+    case 'group':
+      return group(input, out, args);
+    case 'join':
+      return join([input, second], out, parameters(), rest.map(Number));
+    case 'random':
+      return randomLines(input, out, Number(first), second);
+    case 'summary':
+      return summarize(input, out, parameters());
+    case 'trim':
+      return trim(input, out, parameters());
+    default:
+      throw new Error(`There is no command "${command}".`);
+  }
+}
+
+// An expression may raise an error on every line, and capturing the stacks would take most of the time.
+Error.stackTraceLimit = 0;
+try {
+  const [command = '', input = '', output = '', ...args] = process.argv.slice(2);
+  const out = new LineWriter(output);
+  const report = run(command, input, out, args);
+  out.close();
+  if (report !== '') process.stdout.write(`${report}\n`);
+} catch (error) {
+  process.stderr.write(`${error instanceof Error ? error.message : error}\n`);
+  process.exitCode = 1;
+}
