@@ -251,7 +251,8 @@ export class JobManager implements JobService, Part {
 
   /** Looks again at what a paused job waits for. */
   async resume(account: string, job: string): Promise<void> {
-    if (this.keeper.get(job)?.account === account) this.keeper.wake([job]);
+    const item = this.keeper.get(job);
+    if (item?.account === account) this.keeper.consider(item, await this.deps.log.view(account));
   }
 
   local(job: string): LocalJobState | undefined {

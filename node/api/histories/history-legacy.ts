@@ -3,21 +3,27 @@
  * seconds from each open page; unchanged is JSON `null` with 200.
  */
 import { z } from 'zod';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import { catchUpJobs, selectJobs } from '../../data/datasets/job-queries.js';
+import { jobState } from '../../data/datasets/job-state.js';
 import { parseTime } from '../../data/histories/query.js';
 import { requireHistory } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
-import { entityId, parse } from '../http/validation.js';
+import { entityId, flag, parse } from '../http/validation.js';
 import { historyWithoutIds } from '../serializers/history.js';
 import { historyReply, ownerField } from './history-reply.js';
 
 const pollQuery = z.object({ since: z.string().max(100).optional() });
 const chosen = z.object({ id: entityId });
+const onlyCurrent = z.object({
+  current: flag.refine(Boolean, 'must be true: only the current history can be resumed'),
+});
 const renamed = z.object({ name: z.string().trim().min(1).max(255) });
 
 /** Up to so many items, a browser's poll has `state_ids` too: a script may speak as a browser does, and so few cost nothing. */
 const POLLED_IDS_MAX = 1000;
 
-export const historyLegacyRoutes: Routes<'histories'> = (app, { histories }) => {
+export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histories, jobs }) => {
   const answer = historyReply(histories);
 
   app.get('/history/current_history_json', async (request, reply) => {
@@ -47,6 +53,28 @@ export const historyLegacyRoutes: Routes<'histories'> = (app, { histories }) => 
     const { account, view } = requireHistory(request);
     const record = await histories.setCurrent(account, parse(chosen, request.query).id);
     return answer(reply, view, record);
+  });
+
+  // "Resume Paused Jobs" in the history's menu calls this. A job stays paused while its input is still unusable.
+  app.get('/history/resume_paused_jobs', async (request) => {
+    const { account, view } = requireHistory(request);
+    parse(onlyCurrent, request.query);
+    const { id: history } = await histories.current(account);
+    await catchUpJobs(view);
+    const paused = () =>
+      selectJobs(view, { history, states: ['paused'], orderBy: 'create_time' }, (job) =>
+        jobState(job, jobs.local(job.id)),
+      );
+    const slices = new Slices('resuming paused jobs');
+    for (const { id } of paused().reverse()) {
+      if (slices.isDue()) await slices.pause();
+      await jobs.resume?.(account, id);
+    }
+    const left = paused();
+    const oldest = left.at(-1);
+    if (oldest === undefined) return { message: 'No job of this history is paused any more.', status: 'success' };
+    const subject = left.length === 1 ? 'One job stays' : `${left.length} jobs stay`;
+    return { message: `${subject} paused: ${jobs.local(oldest.id)?.reason}.`, status: 'warning' };
   });
 
   // The pencil on a card of the histories list opens this form.

@@ -31,6 +31,7 @@ const SAFE_METHODS = new Set(['GET', 'HEAD', 'OPTIONS']);
 const UNSAFE_GETS: ReadonlySet<string | undefined> = new Set([
   '/history/create_new_current',
   '/history/set_as_current',
+  '/history/resume_paused_jobs',
   '/user/logout',
   '/admin/impersonate',
   '/admin/own_account',

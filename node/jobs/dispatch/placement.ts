@@ -21,6 +21,8 @@ export type Place =
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
   | {
       in: 'waiting' | 'paused';
+      /** The deleted inputs. The job is placed again when one of them changes. */
+      deleted?: string[] | undefined;
       reason: string;
       jobs: string[];
       blobs: string[];
@@ -85,6 +87,6 @@ export function placeOf(
         ...(ready.convert?.length ? { convert: ready.convert } : {}),
       };
     default:
-      return { in: ready.is, reason: ready.reason, jobs: ready.jobs, blobs: [] };
+      return { in: ready.is, reason: ready.reason, jobs: ready.jobs, blobs: [], deleted: ready.deleted };
   }
 }

@@ -14,8 +14,8 @@ export type Readiness =
   | { is: 'waiting'; reason: string; jobs: string[]; convert?: (Converted & { is: 'absent' })[] }
   /** The inputs are decided; their bytes are on other nodes. */
   | { is: 'fetching'; reason: string; blobs: string[] }
-  /** An input failed, or will not come while another job is paused. */
-  | { is: 'paused'; reason: string; jobs: string[] }
+  /** An input failed, is among the `deleted` datasets, or will not come while another job is paused. */
+  | { is: 'paused'; reason: string; jobs: string[]; deleted?: string[] }
   /** It can never run. */
   | { is: 'failed'; reason: string };
 
@@ -34,17 +34,28 @@ export function readiness(view: AccountView, job: JobRecord, facts: ReadinessFac
   const waiting: DatasetRecord[] = [];
   const paused: DatasetRecord[] = [];
   const failed: DatasetRecord[] = [];
+  const deleted: DatasetRecord[] = [];
   const unfilled = unfilledCollections(view, job);
   for (const { id, dataset } of inputDatasets(view, job)) {
     if (dataset === undefined) return { is: 'failed', reason: `An input of this job (${id}) does not exist.` };
-    if (dataset.purged || dataset.deleted) {
+    if (dataset.purged) {
       return { is: 'failed', reason: `${named(dataset)} was deleted before the job started.` };
     }
     const content = contentOf(view, dataset);
-    if (content === undefined) {
+    if (dataset.deleted) deleted.push(dataset);
+    else if (content === undefined) {
       if (dataset.job !== undefined && facts.isPaused(dataset.job)) paused.push(dataset);
       else waiting.push(dataset);
     } else if (!isUsable(content)) failed.push(dataset);
+  }
+  if (deleted.length > 0) {
+    const [verb, pronoun] = deleted.length === 1 ? ['was', 'it'] : ['were', 'them'];
+    return {
+      is: 'paused',
+      reason: `${list(deleted)} ${verb} deleted before the job started; undelete ${pronoun} to resume the job`,
+      jobs: jobsOf(deleted),
+      deleted: deleted.map(({ id }) => id),
+    };
   }
   if (unfilled) return unfilled;
   if (failed.length > 0) {

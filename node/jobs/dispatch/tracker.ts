@@ -218,6 +218,7 @@ export class Keeper {
       if (place.convert) this.conversions.submitFor(item);
       this.waiters.wait(item.job, 'job', place.jobs);
       this.waiters.wait(item.job, 'blob', place.blobs);
+      this.waiters.wait(item.job, 'dataset', place.deleted ?? []);
       this.move(item, place.in, place.reason);
       for (const blob of new Set(place.blobs)) this.bring(item.account, blob, item.note.loan?.home);
     }
@@ -303,6 +304,9 @@ export class Keeper {
   private onApplied({ account, entries, own }: Applied): void {
     const woken = new Set<string>();
     for (const { type, payload } of entries) {
+      if (type === 'dataset.updated' || type === 'dataset.purged') {
+        for (const waiter of this.waiters.of('dataset', String(payload.id))) woken.add(waiter);
+      }
       const job = payload.id;
       if (typeof job !== 'string') continue;
       if (type === 'job.outcome') {

@@ -1,6 +1,6 @@
-/** Who waits for what: jobs for the outcomes of other jobs, and for the bytes of blobs. Only names; decides nothing. */
+/** Who waits for what: jobs for the outcomes of other jobs, for blobs, and for deleted datasets. Only names; decides nothing. */
 
-type Kind = 'job' | 'blob';
+type Kind = 'job' | 'blob' | 'dataset';
 
 export class Waiters {
   private readonly byTarget = new Map<string, Set<string>>();

@@ -355,15 +355,33 @@ describe('waiting for inputs', () => {
     });
     expect(world.jobs.local(third)?.reason).toBe('waiting for dataset 2, whose job is paused');
     await world.jobs.cancel(ANNA, second);
-    expect((await world.ended(third)).message).toBe('Dataset 2 (sh: out) was deleted before the job started.');
+    await expect
+      .poll(() => world.jobs.local(third))
+      .toMatchObject({ state: 'paused', reason: expect.stringContaining('Dataset 2 was deleted') });
   });
 
-  it('fails a job whose input was deleted', async () => {
+  async function pausedByDeletion() {
     const { job: first, output } = await world.submit('true');
     const { job: second } = await world.submit('cat $in', { input: output });
     await world.fake.until(1);
     await world.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: output, deleted: true } }]);
     world.fake.finish(first);
+    await world.untilState(second, 'paused');
+    return { second, output };
+  }
+
+  it('pauses a job whose input was deleted, and resumes it when the input is undeleted', async () => {
+    const { second, output } = await pausedByDeletion();
+    expect(world.jobs.local(second)?.reason).toContain('undelete it');
+    await world.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: output, deleted: false } }]);
+    await world.fake.until(1);
+    world.fake.finish(second);
+    expect(await world.ended(second)).toMatchObject({ state: 'ok' });
+  });
+
+  it('fails a paused job when its deleted input is purged', async () => {
+    const { second, output } = await pausedByDeletion();
+    await world.log.append(ANNA, () => [{ type: 'dataset.purged', payload: { id: output } }]);
     expect(await world.ended(second)).toMatchObject({
       state: 'error',
       message: 'Dataset 1 (sh: out) was deleted before the job started.',
