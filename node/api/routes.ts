@@ -51,6 +51,7 @@ import { toolShedRepositoryRoutes } from './tools/tool-shed-repositories.js';
 import { toolRoutes } from './tools/tools.js';
 import { unprivilegedToolRoutes } from './tools/unprivileged-tools.js';
 import { landingRoutes } from './uploads/landings.js';
+import { proxyRoutes } from './uploads/proxy.js';
 import { remoteFileRoutes } from './uploads/remote-files.js';
 import { uploadRoutes } from './uploads/uploads.js';
 import { workbookRoutes } from './uploads/workbooks.js';
@@ -158,5 +159,6 @@ export const ROUTE_FILES: readonly RouteFile[] = [
   workflowEditorRoutes,
   workflowExtractionRoutes,
   registryRoutes,
+  proxyRoutes,
   absentRoutes,
 ];

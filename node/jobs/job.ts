@@ -172,6 +172,8 @@ export interface FetchItem {
   extra?: ExtraFile[];
   /** Written by this node for a dataset that is the files beside it: taken as it is. */
   isPage?: boolean | undefined;
+  /** Whether a file name that the server suggests replaces `name`. */
+  takesServerName?: boolean | undefined;
   /** It is not copied: it stays in a folder of this node, which others know by this name. */
   link?: Pick<LinkedFile, 'node' | 'nodeName'> | undefined;
   place?: FetchPlace | undefined;

@@ -71,6 +71,8 @@ export interface RunFetch {
   output: RunOutput;
   /** Written by this node for a dataset that is the files beside it: taken as it is. */
   isPage?: boolean;
+  /** Whether a file name that the server suggests replaces `name`. */
+  takesServerName?: boolean;
   /** Nothing is put anywhere: the dataset is a link to the file that `remote` names. */
   link?: Pick<LinkedFile, 'node' | 'nodeName'>;
   /** Nothing is fetched yet. */

@@ -50,9 +50,15 @@ export function hostOf({ hostname }: URL): string {
 
 /** Takes http and https; undefined for anything else. */
 export function webUrl(text: string, base?: URL): URL | undefined {
+  const url = fileUrl(text, base);
+  return url?.protocol === 'ftp:' ? undefined : url;
+}
+
+/** Parses the URL of a file on an http, https or ftp server. Returns undefined for anything else. */
+export function fileUrl(text: string, base?: URL): URL | undefined {
   if (!URL.canParse(text.trim(), base?.href)) return undefined;
   const url = new URL(text.trim(), base);
-  return /^https?:$/.test(url.protocol) && url.hostname !== '' ? url : undefined;
+  return /^(https?|ftp):$/.test(url.protocol) && url.hostname !== '' ? url : undefined;
 }
 
 /** As people may see it: what was meant for the server alone is left out. */

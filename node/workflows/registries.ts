@@ -2,6 +2,7 @@
  * Registries of workflows that speak GA4GH's TRS, as Dockstore and WorkflowHub do: tutorials link to a workflow by its
  * address there.
  */
+import { unescape as percentDecoded } from 'node:querystring';
 import { z } from 'zod';
 import { workflowErrors } from './errors.js';
 
@@ -30,13 +31,66 @@ export function registryOf(known: readonly Registry[], id: string): Registry {
   return found;
 }
 
-export function toolUrl({ api }: Registry, tool: string): string {
-  return `${api.replace(/\/+$/, '')}/ga4gh/trs/v2/tools/${encodeURIComponent(tool)}`;
+const TOOLS_PATH = '/ga4gh/trs/v2/tools';
+const VERSIONS_PATH = '/versions/';
+
+/** Names one version of a workflow in any registry. The ids are not encoded. */
+export interface TrsAddress {
+  api: string;
+  tool: string;
+  version: string;
 }
 
-/** Where a version's file is. `version`: its own address, or the one in a registry. */
+function toolsUrl(api: string): string {
+  return `${api.replace(/\/+$/, '')}${TOOLS_PATH}`;
+}
+
+export function toolUrl({ api }: Pick<Registry, 'api'>, tool: string): string {
+  return `${toolsUrl(api)}/${encodeURIComponent(tool)}`;
+}
+
+export function versionUrl({ api, tool, version }: TrsAddress): string {
+  // Dockstore lists a version with the id `TOOL:NAME`, but finds it only by its name.
+  const name = version.startsWith(`${tool}:`) ? version.slice(tool.length + 1) : version;
+  return `${toolUrl({ api }, tool)}${VERSIONS_PATH}${encodeURIComponent(name)}`;
+}
+
+/**
+ * Splits the address of a version, or of something below it. A URL parser cannot do this: Dockstore's ids look like
+ * `#workflow/github.com/…`, and links have them encoded fully, in part or not at all.
+ */
+export function parseTrsUrl(text: string): TrsAddress | undefined {
+  const url = text.trim();
+  const toolsAt = url.indexOf(`${TOOLS_PATH}/`);
+  if (!/^https?:\/\//i.test(url) || toolsAt < 0) return undefined;
+  const rest = url.slice(toolsAt + TOOLS_PATH.length + 1);
+  const versionsAt = rest.lastIndexOf(VERSIONS_PATH);
+  const [version] = rest.slice(versionsAt + VERSIONS_PATH.length).split(/[/?#]/, 1);
+  if (versionsAt <= 0 || !version) return undefined;
+  return {
+    api: url.slice(0, toolsAt),
+    tool: percentDecoded(rest.slice(0, versionsAt)),
+    version: percentDecoded(version),
+  };
+}
+
+/** Returns the URL of the workflow file, given any spelling of its version's address. */
 export function descriptorUrl(version: string): string {
-  return `${version.replace(/\/+$/, '')}/GALAXY/descriptor`;
+  const address = parseTrsUrl(version);
+  return `${address ? versionUrl(address) : version.replace(/\/+$/, '')}/GALAXY/descriptor`;
+}
+
+const SEARCH_FILTER = /(?:^|\s)(name|n|organization|o):(?:'([^']*)'|"([^"]*)"|(\S+))/g;
+
+/** Translates the client's search text: `name:` and `organization:` are filters, and the rest is sought in descriptions. */
+export function searchUrl({ api }: Registry, text: string): string {
+  const query = new URLSearchParams({ toolClass: 'Workflow', descriptorType: 'GALAXY' });
+  for (const [, key = '', single, double, bare = ''] of text.matchAll(SEARCH_FILTER)) {
+    query.set(key.startsWith('n') ? 'name' : 'organization', single ?? double ?? bare);
+  }
+  const description = text.replace(SEARCH_FILTER, '').trim();
+  if (description !== '') query.set('description', description);
+  return `${toolsUrl(api)}?${query}`;
 }
 
 export const descriptor = z.looseObject({ content: z.string() });

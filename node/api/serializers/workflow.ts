@@ -1,4 +1,5 @@
 /** Workflows as Galaxy's clients read them: in lists, whole, and for the editor. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type AccountView, lastChange, type WorkflowVersionRecord } from '../../../protocol/account/records.js';
@@ -6,6 +7,7 @@ import { inertText } from '../../formats/markup/inert-text.js';
 import { isInput } from '../../workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
 import { writeActions } from '../../workflows/ga.js';
+import { parseTrsUrl } from '../../workflows/registries.js';
 import { type StepModelDeps, stepModel } from '../../workflows/step-model.js';
 import { definitionOf } from '../../workflows/versions.js';
 import type { Workflow } from '../../workflows/workflows.js';
@@ -50,7 +52,11 @@ export function changedAt({ record, versions }: Workflow): number {
 function sourceOf(source: string | undefined): { [key: string]: string } | null {
   if (source === undefined) return null;
   const parts = /^trs:([^:]*):(.*):([^:]*)$/.exec(source);
-  if (!parts) return { url: source };
+  if (!parts) {
+    const address = parseTrsUrl(source);
+    if (address === undefined) return { url: source };
+    return { url: source, trs_url: source, trs_server: '', trs_tool_id: address.tool, trs_version_id: address.version };
+  }
   const [, trs_server = '', trs_tool_id = '', trs_version_id = ''] = parts;
   return { trs_server, trs_tool_id, trs_version_id };
 }

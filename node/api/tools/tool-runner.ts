@@ -11,7 +11,7 @@ import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import { contentPolicy, POLICY_HEADER } from '../../../protocol/runtime/http/content-policy.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
-import { hostOf, webUrl } from '../../remote/reach.js';
+import { fileUrl, hostOf } from '../../remote/reach.js';
 import { inOwnWords, type SiteAnswer, siteAddress } from '../../toolbox/data-source.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { isNobody, requireAccount } from '../http/auth.js';
@@ -127,7 +127,7 @@ function signInFirst(request: FastifyRequest, reply: FastifyReply): FastifyReply
 function askFirst(request: FastifyRequest, reply: FastifyReply, tool: Tool, own: SiteAnswer): FastifyReply {
   const url = new URL(request.url, 'http://node');
   url.searchParams.set(VISIT, visitOf(request, tool.id));
-  const from = webUrl(own.URL ?? '');
+  const from = fileUrl(own.URL ?? '');
   return reply
     .header('cache-control', 'no-store')
     .header(POLICY_HEADER, contentPolicy({ 'frame-ancestors': "'none'" }))

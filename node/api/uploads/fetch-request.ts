@@ -238,6 +238,9 @@ class Planner {
     // Inline data can stay deferred only if its URL is short enough to be stored.
     const isInline = one.src === 'url' && one.url?.startsWith(BASE64) && !archive && extra.length === 0;
     const kept = isInline && way('deferred') ? lastingUri(one.url ?? '') : undefined;
+    // A URL that ends in `/download` or in a number does not tell the file's name.
+    const takesServerName =
+      one.name == null && source.kind === 'url' && !/\.(?!(php|cgi|fcgi|aspx?|jsp)$)/.test(nameOf(source));
     this.items.push({
       name: composite?.name ?? (one.name == null ? nameOf(source) : String(one.name)),
       extension: one.ext || one.extension || 'auto',
@@ -249,6 +252,7 @@ class Planner {
       tags: one.tags ?? [],
       source: kept === undefined ? source : { kind: 'url', url: kept },
       ...(extra.length > 0 ? { extra } : {}),
+      ...(takesServerName ? { takesServerName } : {}),
       ...(composite ? { isPage: true } : {}),
       ...(at ? { place: at } : {}),
       ...(place?.inLibrary && !archive ? { folders: place.around } : {}),

@@ -25,6 +25,7 @@ const FETCH_TOOL = '__DATA_FETCH__';
 
 const state = z.record(z.string().max(1024), z.json()).nullish();
 const webAddress = z.url({ protocol: /^https?$/ }).max(4096);
+const fileAddress = z.url({ protocol: /^(https?|ftp)$/ }).max(4096);
 const common = {
   client_secret: z.string().max(1024).nullish(),
   public: flag.nullish(),
@@ -85,7 +86,7 @@ export const landingRoutes: Routes<Uses> = (app, deps) => {
       const { workflow_target_type: targetType } = body;
       const isAddress = targetType === 'trs_url' || targetType === 'url';
       const { workflow_id: target } = parse(
-        z.looseObject({ workflow_id: isAddress ? webAddress : entityId }),
+        z.looseObject({ workflow_id: isAddress ? fileAddress : entityId }),
         request.body,
       );
       const values = Object.entries((body.request_state ?? {}) as JsonObject);

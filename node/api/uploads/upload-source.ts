@@ -5,7 +5,8 @@ import { BASE64 } from '../../data/datasets/origin-uri.js';
 import { isSourceUri } from '../../data/file-sources/file-sources.js';
 import { shortenUrl } from '../../jobs/upload/plan.js';
 import type { PlannedSource } from '../../jobs/upload/planned-item.js';
-import { webUrl } from '../../remote/reach.js';
+import { fileUrl } from '../../remote/reach.js';
+import { contactedUrl } from '../../remote/zip-member.js';
 
 export const PASTED = 'Pasted Entry';
 
@@ -69,24 +70,29 @@ export function urlSource(text: string, headers: Record<string, string> = {}): P
     return { kind: 'text', text: Buffer.from(trimmed.slice(BASE64.length), 'base64') };
   }
   if (isSourceUri(trimmed)) return { kind: 'url', url: trimmed };
-  const url = trimmed.length > 10_000 ? undefined : webUrl(trimmed);
-  if (url === undefined) {
+  if (trimmed.length > 10_000 || contactedUrl(trimmed) === undefined) {
     throw uploadErrors('by-url', {
       url: shortenUrl(text),
-      reason: 'it does not begin with http://, https://, gxfiles:// or base64://',
+      reason: 'it does not begin with http://, https://, ftp://, gxfiles:// or base64://',
     });
   }
   const own = Object.entries(headers).filter(([name]) => !OWN_HEADERS.test(name));
-  return { kind: 'url', url: url.href, ...(own.length > 0 ? { headers: Object.fromEntries(own) } : {}) };
+  return {
+    kind: 'url',
+    url: fileUrl(trimmed)?.href ?? trimmed,
+    ...(own.length > 0 ? { headers: Object.fromEntries(own) } : {}),
+  };
 }
 
 /** As people name the file: the last part of the path. */
 export function nameOf(source: PlannedSource): string {
   if (source.kind === 'text') return PASTED;
   if (source.kind === 'url' && isSourceUri(source.url)) return source.url.split('/').filter(Boolean).at(-1) ?? '';
-  const url = source.kind === 'url' ? webUrl(source.url) : undefined;
+  const url = source.kind === 'url' ? contactedUrl(source.url) : undefined;
   if (url === undefined) return '';
-  const last = url.pathname.split('/').filter(Boolean).at(-1) ?? url.hostname;
+  // Zenodo and other InvenioRDM repositories serve a file at `…/files/NAME/content`.
+  const path = url.pathname.replace(/(\/files\/[^/]+)\/content$/, '$1');
+  const last = path.split('/').filter(Boolean).at(-1) ?? url.hostname;
   try {
     return decodeURIComponent(last);
   } catch {

@@ -1,14 +1,16 @@
-/** /api/trs_consume: registries of workflows, and what one says of a workflow. Importing is in workflow-imports.ts. */
-import type { FastifyRequest } from 'fastify';
+/** /api/trs_consume and /api/trs_search query registries of workflows. Importing is in workflow-imports.ts. */
+import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { registered, registryOf, toolUrl } from '../../workflows/registries.js';
+import { registered, registryOf, searchUrl, toolUrl, versionUrl } from '../../workflows/registries.js';
 import { closedSignal } from '../datasets/display.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { jsonField } from '../http/form-body.js';
+import { shareOf } from '../http/request-share.js';
 import { flag, parse } from '../http/validation.js';
 import { textAt } from './workflow-imports.js';
 
+const search = z.object({ trs_server: z.string().max(255), query: z.string().max(1000).default('') });
 const place = z.object({ server: z.string().max(255), tool: z.string().max(2000) });
 
 export const registryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
@@ -18,18 +20,38 @@ export const registryRoutes: Routes<'options' | 'clock'> = (app, deps) => {
     known().map(({ id, label, api, link }) => ({ id, label, api_url: api, link_url: link, doc: label })),
   );
 
-  const ask = async (request: FastifyRequest, signal: AbortSignal) => {
+  const ask = async (url: string, reply: FastifyReply) => {
+    await shareOf(reply.request).reserve('document');
+    const text = await textAt(deps, url, closedSignal(reply), 'trs_server');
+    await shareOf(reply.request).turn();
+    return jsonField(text, 'The registry’s answer');
+  };
+  const namedTool = (request: FastifyRequest) => {
     requireAccount(request);
     const { server, tool } = parse(place, request.params);
     const { tool_id_b64_encoded: isCoded } = parse(z.object({ tool_id_b64_encoded: flag.nullish() }), request.query);
-    const id = isCoded ? Buffer.from(tool, 'base64').toString('utf8') : tool;
-    return parse(
-      registered,
-      jsonField(await textAt(deps, toolUrl(registryOf(known(), server), id), signal), 'The answer'),
-    );
+    return {
+      api: registryOf(known(), server).api,
+      tool: isCoded ? Buffer.from(tool, 'base64').toString('utf8') : tool,
+    };
   };
-  app.get('/api/trs_consume/:server/tools/:tool', (request, reply) => ask(request, closedSignal(reply)));
+  const describeTool = async (request: FastifyRequest, reply: FastifyReply) => {
+    const { api, tool } = namedTool(request);
+    return parse(registered, await ask(toolUrl({ api }, tool), reply));
+  };
+
+  app.get('/api/trs_consume/:server/tools/:tool', describeTool);
   app.get('/api/trs_consume/:server/tools/:tool/versions', async (request, reply) => {
-    return (await ask(request, closedSignal(reply))).versions ?? [];
+    return (await describeTool(request, reply)).versions ?? [];
+  });
+  app.get('/api/trs_consume/:server/tools/:tool/versions/:version', async (request, reply) => {
+    const { version } = parse(z.object({ version: z.string().max(255) }), request.params);
+    return parse(z.looseObject({}), await ask(versionUrl({ ...namedTool(request), version }), reply));
+  });
+
+  app.get('/api/trs_search', async (request, reply) => {
+    requireAccount(request);
+    const { trs_server: server, query } = parse(search, request.query);
+    return parse(z.array(registered), await ask(searchUrl(registryOf(known(), server), query), reply));
   });
 };

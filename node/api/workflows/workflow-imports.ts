@@ -7,12 +7,13 @@ import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import { BASE64 } from '../../data/datasets/origin-uri.js';
 import { refusePrivate } from '../../jobs/upload/plan.js';
 import { fetchText } from '../../remote/text.js';
+import { contactedUrl } from '../../remote/zip-member.js';
 import { installHint } from '../../toolbox/shed/names.js';
 import type { WorkflowDefinition } from '../../workflows/definition.js';
 import { findIn } from '../../workflows/from-editor.js';
 import { replacedVersions } from '../../workflows/missing.js';
 import { readWorkflow, workflowBudget } from '../../workflows/read.js';
-import { descriptor, descriptorUrl, registryOf, toolUrl } from '../../workflows/registries.js';
+import { descriptor, descriptorUrl, parseTrsUrl, registryOf, versionUrl } from '../../workflows/registries.js';
 import { missingTools } from '../../workflows/step-model.js';
 import { WORKFLOW_BYTES_MAX } from '../../workflows/versions.js';
 import type { Workflow } from '../../workflows/workflows.js';
@@ -141,8 +142,15 @@ async function make(
     const { text, source } = await registeredText(deps, parse(registered, fields), signal);
     return imported(deps, request, await add(deps, request, text, { ...fields, source }));
   }
-  const text = await textAt(deps, url, signal);
+  const text = await linkedText(deps, url, signal);
   return imported(deps, request, await add(deps, request, text, { ...fields, source: url }));
+}
+
+/** Fetches a link to a workflow file. The address of a version in a registry is accepted as well. */
+async function linkedText(deps: Pick<ApiDeps, 'clock' | 'options'>, url: string, signal: AbortSignal): Promise<string> {
+  // A registry serves the files themselves below `PLAIN_GALAXY`, and further ones below `descriptor/`.
+  const isVersion = parseTrsUrl(url) !== undefined && !/\/PLAIN[_-]GALAXY\/|\/descriptor\/./i.test(url);
+  return isVersion ? (await registeredText(deps, { trs_url: url }, signal)).text : textAt(deps, url, signal);
 }
 
 /** By its address in a registry, as tutorials link to it; `trs_url` is that of a version, at any registry. */
@@ -156,9 +164,17 @@ async function registeredText(
     const reason = 'is missing: send it with trs_server and trs_version_id, or trs_url';
     throw apiErrors('bad-parameter', { parameter: 'trs_tool_id', reason });
   }
+  if (url && !url.includes('/versions/')) {
+    const reason = 'must name a version of a workflow, as in https://HOST/ga4gh/trs/v2/tools/ID/versions/VERSION';
+    throw apiErrors('bad-parameter', { parameter: 'trs_url', reason });
+  }
   const address =
     url ||
-    `${toolUrl(registryOf(deps.options['workflows.registries'], server ?? ''), tool ?? '')}/versions/${encodeURIComponent(version ?? '')}`;
+    versionUrl({
+      api: registryOf(deps.options['workflows.registries'], server ?? '').api,
+      tool: tool ?? '',
+      version: version ?? '',
+    });
   const { content } = parse(
     descriptor,
     jsonField(await textAt(deps, descriptorUrl(address), signal), 'The registry’s answer'),
@@ -181,7 +197,7 @@ export async function importedFrom(
   const { text, source } =
     by === 'trs_url'
       ? await registeredText(deps, { trs_url: address }, signal)
-      : { text: await textAt(deps, address, signal), source: address };
+      : { text: await linkedText(deps, address, signal), source: address };
   return newestId(await add(deps, request, text, { source }));
 }
 
@@ -193,9 +209,10 @@ export async function textAt(
   { clock, options }: Pick<ApiDeps, 'clock' | 'options'>,
   url: string,
   signal: AbortSignal,
+  parameter = 'archive_source',
 ): Promise<string> {
-  if (!/^https?:\/\//i.test(url)) {
-    throw apiErrors('bad-parameter', { parameter: 'archive_source', reason: 'must be a URL of http or https' });
+  if (contactedUrl(url) === undefined) {
+    throw apiErrors('bad-parameter', { parameter, reason: 'must be a URL of http, https or ftp' });
   }
   const privateHosts = options['uploads.privateHosts'];
   refusePrivate({ kind: 'url', url }, privateHosts);
@@ -205,7 +222,7 @@ export async function textAt(
     );
   } catch (cause) {
     const reason = `cannot be fetched: ${cause instanceof Error ? cause.message : 'the connection broke'}`;
-    throw apiErrors('bad-parameter', { parameter: 'archive_source', reason }, { cause });
+    throw apiErrors('bad-parameter', { parameter, reason }, { cause });
   }
 }
 

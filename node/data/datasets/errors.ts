@@ -185,7 +185,7 @@ export const uploadErrors = defineErrors('uploads', {
   'by-url': {
     kind: 'bad-request',
     say: '{url} cannot be fetched: {reason}.',
-    mend: 'Download the file yourself and upload it. Hosts of your own network can be allowed by the administrator (uploads.privateHosts).',
+    mend: 'Download the file yourself and upload it.',
   },
   'bad-request': { kind: 'bad-request', say: 'The upload request is not complete: {reason}.', mend: '' },
   'not-offered': { kind: 'not-implemented', say: '{what} is not offered yet.', mend: '{mend}' },

@@ -108,7 +108,7 @@ async function* fetched(
   const sign = (asked: URL) =>
     id && secret ? signedHeaders(asked, { id, secret }, source.region, new Date(clock.now())) : {};
   // The administrator has named it: it may be in the node's own network.
-  yield* download(deps, { url }, { ...options, privateHosts: [hostOf(new URL(url))], sign });
+  yield* download(deps, { url }, { ...options, privateHosts: [hostOf(new URL(url))], sign, keepsGzip: true });
 }
 
 function keyOf({ prefix }: StoreSource, path: string): string {

@@ -9,6 +9,7 @@
 import { type Cancel, type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
+import { HostPauses } from '../../remote/host-pauses.js';
 import type { Destination } from '../destination.js';
 import { isolatedStart } from '../isolation/isolated-start.js';
 import { stageInputs } from '../isolation/staged-inputs.js';
@@ -70,6 +71,7 @@ const TEXT_CHARS_MAX = 1000;
 const PREPARED_MAX = 256;
 
 export class Handler {
+  private readonly hostPauses = new HostPauses();
   private readonly running = new Map<string, { spec: RunSpec; active: ActiveRun }>();
   /** Runs whose folder was made while their start was synced. */
   private readonly prepared = new Map<string, Start>();
@@ -267,6 +269,7 @@ export class Handler {
     const { job, attempt } = spec;
     const deps = {
       ...this.deps,
+      pauses: this.hostPauses,
       indexed: (result: RunOutputResult) => indexer.indexed(result),
       tell: (text: string) => this.send({ type: 'progress', job, attempt, text }),
     };

@@ -61,7 +61,7 @@ export class RunEnd {
   async outcomeOf(item: TrackedJob, ready: ReadyRun, result: RunResult, blobs: Taking): Promise<JobOutcome> {
     const { spec } = ready;
     await this.deps.dataManagers?.fillTables(spec, result);
-    const { adopted, found } = await takeOutputs({ blobs }, spec, result);
+    const { adopted, found } = await takeOutputs({ blobs }, spec, await this.keepingRenames(item, result));
     const names = item.note.fetch?.map(({ createdFrom }, index) => [fetchOutput(index), createdFrom] as const) ?? [];
     return fromRun(this.baseOf(item, spec.attempt, ready.epoch), result, {
       commandLine: ready.commandLine,
@@ -78,6 +78,19 @@ export class RunEnd {
       createdFrom: new Map(names),
       found,
     });
+  }
+
+  /** Drops the name that a server suggested for a download if the user has renamed the dataset meanwhile. */
+  private async keepingRenames({ account, job, note }: TrackedJob, result: RunResult): Promise<RunResult> {
+    if (note.fetch === undefined || result.outputs.every(({ label }) => label === undefined)) return result;
+    const view = await this.deps.log.view(account);
+    const datasets = view.get('job', job)?.outputs ?? {};
+    const firstNames = new Map(note.fetch.map(({ name }, index) => [fetchOutput(index), name]));
+    const isRenamed = (output: string) => view.get('dataset', datasets[output] ?? '')?.name !== firstNames.get(output);
+    return {
+      ...result,
+      outputs: result.outputs.map((one) => (isRenamed(one.name) ? { ...one, label: undefined } : one)),
+    };
   }
 
   async record(item: TrackedJob, outcome: JobOutcome): Promise<void> {

@@ -12,7 +12,7 @@ import { isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.j
 import { readSource } from '../../data/file-sources/sources.js';
 import { type ArchivedFile, bagContent, unpackArchive, withoutRoot } from '../../formats/archives/archive.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
-import { BrokenOff, type DownloadDeps, download, type Remote } from '../../remote/download.js';
+import { BrokenOff, type DownloadDeps, type DownloadOptions, download, type Remote } from '../../remote/download.js';
 import type { FetchArchive } from '../job.js';
 import { explain, failedOutput, isUndecided } from '../outputs/collect.js';
 import { FOUND_MAX } from '../outputs/found.js';
@@ -30,7 +30,7 @@ import { fetchItem } from './fetch.js';
 import { checkHashes, linkItem } from './fetch-link.js';
 import type { FetchOptions } from './unpack-upload.js';
 
-export interface FetchRunDeps extends Pick<DownloadDeps, 'resolve'> {
+export interface FetchRunDeps extends Pick<DownloadDeps, 'resolve' | 'pauses'> {
   datatypes: Datatypes;
   clock: Clock;
   /** Adds the index that belongs to a file. */
@@ -44,6 +44,8 @@ type Fetched = Pick<RunResult, 'state' | 'outputs' | 'found' | 'elements' | 'mes
 
 /** Whole downloads of one file, where a server cannot go on in the middle. */
 const DOWNLOADS_MAX = 3;
+/** How long one download waits for a server that limits its request rate. The job keeps its slot meanwhile. */
+const WAIT_MAX_MS = 10 * 60_000;
 const TOLD_MS = 2000;
 const SENTENCES_MAX = 20;
 
@@ -111,9 +113,10 @@ class FetchRun {
         const linked = await linkItem(this.deps, item, this.spec.limits.fileSources ?? []);
         return await this.settle(item, { ...linked, ...originOf(item) });
       }
-      await this.bring(item, index);
+      const serverName = await this.bring(item, index);
+      const naming = item.takesServerName && serverName !== undefined ? { label: serverName } : {};
       const whole = await this.withExtra(item, `${unpacked}-extra`);
-      if (item.archive === undefined) await this.make(whole, originOf(item));
+      if (item.archive === undefined) await this.make(whole, { ...originOf(item), ...naming });
       else for (const one of await this.opened(item, unpacked)) await this.make(one);
     } catch (error) {
       this.signal.throwIfAborted();
@@ -125,7 +128,7 @@ class FetchRun {
     }
   }
 
-  private async make(item: RunFetch, origin: Pick<RunOutputResult, 'origin'> = {}): Promise<void> {
+  private async make(item: RunFetch, origin: Pick<RunOutputResult, 'origin' | 'label'> = {}): Promise<void> {
     this.signal.throwIfAborted();
     const made = await this.deps.indexed(await fetchItem(this.deps, item, this.limits));
     await this.settle(item, made.state === 'error' ? made : { ...made, ...origin });
@@ -149,16 +152,30 @@ class FetchRun {
     this.found.push({ item, result: { ...result, file } });
   }
 
-  /** What is elsewhere, and whether it is what it should be. */
-  private async bring(item: RunFetch, index: number): Promise<void> {
+  /** Downloads the item's files and checks its hashes. Returns the file name that the server suggests. */
+  private async bring(item: RunFetch, index: number): Promise<string | undefined> {
     const of = this.work.items.length > 1 ? `${index + 1} of ${this.work.items.length}, ` : '';
-    if (item.remote) await this.download(item.remote, item.source, `${of}${item.name}`);
+    let serverName: string | undefined;
+    if (item.remote) {
+      await this.download(item.remote, item.source, `${of}${item.name}`, {
+        keepsGzip: item.output.extension.endsWith('.gz'),
+        onName: (name) => {
+          serverName = name;
+        },
+      });
+    }
     for (const { remote, file, path } of item.extra ?? [])
       if (remote) await this.download(remote, file, `${of}${path}`);
     await checkHashes(item.source, item.hashes);
+    return serverName;
   }
 
-  private async download(remote: Remote, target: string, shown: string): Promise<void> {
+  private async download(
+    remote: Remote,
+    target: string,
+    shown: string,
+    more: Pick<DownloadOptions, 'keepsGzip' | 'onName'> = {},
+  ): Promise<void> {
     if (remote.url.startsWith(BASE64)) return writeFile(target, Buffer.from(remote.url.slice(BASE64.length), 'base64'));
     const { privateHosts = [], fileSources = [] } = this.spec.limits;
     const { bytesMax, minFreeBytes = 0 } = this.limits;
@@ -169,6 +186,12 @@ class FetchRun {
       const part = size === undefined ? niceSize(arrived) : `${niceSize(arrived)} of ${niceSize(size)}`;
       this.deps.tell(`downloading ${shown.slice(0, 255)} (${part})`);
     };
+    const onWait = (host: string, ms: number) => {
+      this.toldAt = Number.NEGATIVE_INFINITY;
+      this.deps.tell(
+        `waiting ${Math.ceil(ms / 1000)} s to download ${shown.slice(0, 255)}, because ${host} asks for a pause`,
+      );
+    };
     // What does not fit is not begun.
     const onSize = async (bytes = 0) => {
       const needed = bytes + minFreeBytes;
@@ -176,10 +199,10 @@ class FetchRun {
     };
     for (let tries = 1; ; tries++) {
       try {
-        const options = { bytesMax, signal: this.signal, onProgress, onSize };
+        const options = { bytesMax, signal: this.signal, onProgress, onSize, onWait, waitMaxMs: WAIT_MAX_MS };
         const bytes = isSourceUri(remote.url)
           ? readSource(this.deps, sourcePlace(fileSources, remote.url), options)
-          : download(this.deps, remote, { ...options, privateHosts });
+          : download(this.deps, remote, { ...options, ...more, privateHosts });
         return await writeInRoom(bytes, target, this.limits);
       } catch (error) {
         if (!(error instanceof BrokenOff) || tries >= DOWNLOADS_MAX) throw error;

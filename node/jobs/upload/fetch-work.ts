@@ -31,6 +31,7 @@ export function fetchWork(
       ...(file.info === undefined ? {} : { info: file.info }),
       ...(extra === undefined ? {} : { extra }),
       ...(file.archive === undefined ? {} : { archive: file.archive }),
+      ...(file.takesServerName ? { takesServerName: true } : {}),
       ...(file.isPage ? { isPage: true } : {}),
       ...(file.isDeferred ? { isDeferred: true } : {}),
       ...(file.createdFrom === undefined ? {} : { createdFrom: file.createdFrom }),

@@ -7,7 +7,8 @@ import { linkablePlace } from '../../data/file-sources/linked-files.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import type { Datatypes } from '../../formats/datatypes/datatypes.js';
 import { sourceErrors } from '../../remote/errors.js';
-import { hostOf, refusalOf, webUrl } from '../../remote/reach.js';
+import { hostOf, refusalOf } from '../../remote/reach.js';
+import { contactedUrl } from '../../remote/zip-member.js';
 import type { FetchItem, FetchPlace, UploadSource } from '../job.js';
 import type { PlannedItem, PlannedPlace, PlannedSource } from './planned-item.js';
 
@@ -133,14 +134,17 @@ function knownExtension(datatypes: Pick<Datatypes, 'get'>, extension: string): s
 
 /** Rejects a private address before the job is created, if that needs no DNS lookup. Error: `uploads/by-url`. */
 export function refusePrivate(source: PlannedSource, privateHosts: readonly string[]): void {
-  const url = source.kind === 'url' ? webUrl(source.url) : undefined;
+  const url = source.kind === 'url' ? contactedUrl(source.url) : undefined;
   if (url === undefined) return;
   const host = hostOf(url);
   const isLocal = /^localhost$|\.localhost$/i.test(host);
   if (!isLocal && !/^[\d.]+$|:/.test(host)) return;
   const reason = refusalOf(privateHosts, host, [isLocal ? '127.0.0.1' : host]);
   if (reason !== undefined)
-    throw uploadErrors('by-url', { url: shortenUrl(source.kind === 'url' ? source.url : ''), reason });
+    throw uploadErrors('by-url', {
+      url: shortenUrl(source.kind === 'url' ? source.url : ''),
+      reason: `${reason} unless its administrator lists the host in uploads.privateHosts`,
+    });
 }
 
 /** The start of a URL, for error messages. */

@@ -633,7 +633,7 @@ it('what is not offered is refused by name', async () => {
     expect(await fetchWith({ src: 'url', url }), url).toMatchObject(refused);
     expect(await ana.paste(history, url), url).toMatchObject(refused);
   }
-  expect((await ana.paste(history, 'ftp://example.org/x')).status).toBe(400);
+  expect((await ana.paste(history, 's3://bucket/x')).status).toBe(400);
   expect((await fetchWith({ src: 'ftp_import', ftp_path: 'x' })).status).toBe(501);
   const nameless = await fetchWith({ src: 'pasted', paste_content: 'x' }, { type: 'library' });
   expect(nameless).toMatchObject({ status: 400, body: { err_msg: expect.stringContaining('name') } });

@@ -111,7 +111,7 @@ it('a URL is one where Galaxy takes it for one: as a source, and in the form eac
     name: 'my reads.fq',
     source: { headers: { Authorization: 'Bearer x' } },
   });
-  for (const url of ['s3://bucket/x', 'ftp://a/b', 'file:///etc/passwd', 'http://', '', '//a/b']) {
+  for (const url of ['s3://bucket/x', 'ssh://a/b', 'file:///etc/passwd', 'http://', '', '//a/b']) {
     expect(() => fetched({ src: 'url', url }), url).toThrow('cannot be fetched');
   }
 });

@@ -85,7 +85,7 @@ it('what is no store changes nothing, and nothing is written to file sources', a
   for (const body of [
     {},
     { store_dict: { datasets: 'none' } },
-    { store_content_uri: 'ftp://x' },
+    { store_content_uri: 'ssh://x' },
     { store_content_uri: 'base64://AAAA' },
     { store_content_uri: 'gxfiles://unknown/a.tgz' },
     { store_dict: {}, discarded_data: 'maybe' },

@@ -1,0 +1,91 @@
+/**
+ * /api/proxy lets Galaxy's client read parts of a remote ZIP archive, which the same-origin policy forbids it to do directly.
+ * The remote server gets no header of the request except the range. Its response appears under this node's origin, so it is
+ * always an opaque download, whatever type, cookies or status the server gave it.
+ */
+import { Readable } from 'node:stream';
+import { z } from 'zod';
+import { startDeadline } from '../../../protocol/runtime/waiting/deadline.js';
+import { uploadErrors } from '../../data/datasets/errors.js';
+import { tooLarge } from '../../remote/download.js';
+import { followRedirects, statusReason } from '../../remote/http.js';
+import { shownUrl } from '../../remote/reach.js';
+import { failureReason } from '../../remote/transfer.js';
+import { closedSignal } from '../datasets/display.js';
+import { requireAccount } from '../http/auth.js';
+import type { Routes } from '../http/context.js';
+import { parse } from '../http/validation.js';
+
+const REQUEST_MS = 10 * 60_000;
+const OPEN_PER_ACCOUNT_MAX = 16;
+const PASSED_STATUSES = [200, 206, 416];
+const PASSED_HEADERS = ['content-length', 'content-range', 'content-encoding', 'accept-ranges'];
+const OPAQUE = {
+  'content-type': 'application/octet-stream',
+  'content-disposition': 'attachment',
+  'content-security-policy': "sandbox; default-src 'none'",
+  'x-content-type-options': 'nosniff',
+  'cache-control': 'no-store',
+};
+
+const query = z.object({ url: z.url({ protocol: /^https?$/ }).max(10_000) });
+const requestHeaders = z.object({
+  range: z
+    .string()
+    .regex(/^bytes=(\d{1,16}-\d{0,16}|-\d{1,16})$/, 'must be one range of bytes')
+    .optional(),
+  // A link on another site must not offer a foreign download under this node's name.
+  'sec-fetch-site': z.literal('same-origin').optional(),
+});
+
+export const proxyRoutes: Routes<'options' | 'clock'> = (app, { options, clock }) => {
+  const open = new Set<{ account: string }>();
+
+  app.route({
+    method: ['GET', 'HEAD'],
+    url: '/api/proxy',
+    async handler(request, reply) {
+      const { account } = requireAccount(request);
+      const { url } = parse(query, request.query);
+      const { range } = parse(requestHeaders, request.headers);
+      const refuse = (reason: string) => uploadErrors('by-url', { url: shownUrl(new URL(url)), reason });
+      if ([...open].filter((one) => one.account === account).length >= OPEN_PER_ACCOUNT_MAX) {
+        throw refuse(`you are already reading ${OPEN_PER_ACCOUNT_MAX} remote files`);
+      }
+      // The end of the reply, for whatever reason, closes the remote connection and cancels the deadline.
+      const { signal } = startDeadline(clock, REQUEST_MS, closedSignal(reply));
+      const entry = { account };
+      open.add(entry);
+      signal.addEventListener('abort', () => open.delete(entry));
+
+      const isHead = request.method === 'HEAD';
+      const sent = {
+        privateHosts: options['uploads.privateHosts'],
+        signal,
+        isHead,
+        ...(range ? { publicHeaders: { range } } : {}),
+      };
+      const { response } = await followRedirects({ clock }, { url }, sent).catch((error: unknown) => {
+        throw refuse(failureReason(error));
+      });
+      if (response === undefined) throw refuse('it redirects to an FTP server');
+      const { statusCode = 0, headers } = response;
+      if (!PASSED_STATUSES.includes(statusCode)) throw refuse(statusReason(response));
+      const bytesMax = options['uploads.sizeMaxBytes'];
+      if (!isHead && Number(headers['content-length']) > bytesMax) throw refuse(`it is larger than ${bytesMax} bytes`);
+
+      reply.code(statusCode).headers(OPAQUE);
+      for (const name of PASSED_HEADERS) if (headers[name] !== undefined) reply.header(name, headers[name]);
+      return reply.send(isHead ? undefined : Readable.from(limited(response, bytesMax), { objectMode: false }));
+    },
+  });
+};
+
+async function* limited(body: AsyncIterable<Buffer>, bytesMax: number): AsyncGenerator<Buffer> {
+  let bytes = 0;
+  for await (const chunk of body) {
+    bytes += chunk.length;
+    if (bytes > bytesMax) throw tooLarge(bytesMax);
+    yield chunk;
+  }
+}

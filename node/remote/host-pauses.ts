@@ -1,0 +1,51 @@
+/** Remembers which servers have asked for a pause (`Retry-After`), so that other downloads do not prolong a rate limit. */
+import { Recent } from '../../protocol/runtime/recent.js';
+
+const HOSTS_MAX = 1000;
+const PAUSE_MIN_MS = 1000;
+/** A refusal this soon after the end of a pause continues the same series of refusals. */
+const SERIES_GAP_MS = 60_000;
+
+export interface HostPause {
+  remainingMs: number;
+  /** The time from the first refusal of the series to the end of the pause. */
+  totalMs: number;
+}
+
+/** All times are readings of a monotonic clock. */
+export class HostPauses {
+  private readonly pauses = new Recent<string, { since: number; until: number }>(HOSTS_MAX);
+
+  refused(host: string, pauseMs: number, now: number): void {
+    const last = this.pauses.get(host);
+    const since = last !== undefined && now <= last.until + SERIES_GAP_MS ? last.since : now;
+    this.pauses.set(host, { since, until: Math.max(now + pauseMs, last?.until ?? now) });
+  }
+
+  /** Ends the series of refusals. A pause that another download was given meanwhile stays in force. */
+  served(host: string, now: number): void {
+    const last = this.pauses.get(host);
+    if (last !== undefined) last.since = now;
+  }
+
+  current(host: string, now: number): HostPause | undefined {
+    const last = this.pauses.get(host);
+    if (last === undefined || last.until <= now) return undefined;
+    return { remainingMs: last.until - now, totalMs: last.until - last.since };
+  }
+}
+
+/** Reads `Retry-After` (RFC 9110, 10.2.3). A date is compared with the response's `Date`, because clocks differ. */
+export function retryAfterMs(
+  { 'retry-after': value = '', date = '' }: { 'retry-after'?: string | undefined; date?: string | undefined },
+  now: number,
+): number | undefined {
+  const ms = /^\d+(\.\d+)?$/.test(value) ? Number(value) * 1000 : httpDate(value) - (httpDate(date) || now);
+  return Number.isNaN(ms) ? undefined : Math.max(ms, PAUSE_MIN_MS);
+}
+
+/** All three date formats of HTTP begin with a weekday and are in GMT, but the oldest does not name its zone. */
+function httpDate(text: string): number {
+  if (!/^(mon|tue|wed|thu|fri|sat|sun)/i.test(text)) return Number.NaN;
+  return Date.parse(text.endsWith('GMT') ? text : `${text} GMT`);
+}

@@ -1,0 +1,169 @@
+/** Sends HTTP requests under the address rules, and reads what a response says about the file in it. */
+import http, { type IncomingMessage } from 'node:http';
+import https from 'node:https';
+import { isIP, type LookupFunction } from 'node:net';
+import { parse as parseDisposition } from 'content-disposition';
+import { fileUrl } from './reach.js';
+import {
+  allowedAddresses,
+  type DownloadDeps,
+  type DownloadOptions,
+  FILE_CHANGED,
+  IDLE_MS,
+  type Remote,
+  type Span,
+  type Transfer,
+  TransientError,
+} from './transfer.js';
+
+const REDIRECTS_MAX = 10;
+/** A server that answers a form runs the query before it sends anything. */
+const FORM_IDLE_MS = 10 * 60_000;
+const TRANSIENT_STATUSES = [408, 425, 429, 500, 502, 503, 504];
+const GZIP_NAME = /\.(gz|tgz|bgz|bgzip|bam|bcf)$/i;
+const NAME_CHARS_MAX = 255;
+
+export interface RequestOptions extends Pick<DownloadOptions, 'privateHosts' | 'signal' | 'sign'> {
+  isHead?: boolean;
+  /** Headers that are also sent after a redirect to another server. */
+  publicHeaders?: Record<string, string>;
+  beforeRequest?: (url: URL) => Promise<void>;
+}
+
+/** Follows redirects, and checks every server on the way. There is no response if the last URL is one of FTP. */
+export async function followRedirects(
+  deps: DownloadDeps,
+  remote: Remote,
+  options: RequestOptions,
+): Promise<{ url: URL; response?: IncomingMessage }> {
+  let url = fileUrl(remote.url);
+  let { headers = {}, form } = remote;
+  let { sign } = options;
+  for (let hops = 0; hops <= REDIRECTS_MAX; hops++) {
+    if (url === undefined) throw new Error('it leads to an address that is neither http nor https nor ftp');
+    if (url.protocol === 'ftp:') return { url };
+    await options.beforeRequest?.(url);
+    const sent = { ...headers, ...options.publicHeaders, ...sign?.(url) };
+    const response = await send(deps, url, { headers: sent, form }, options);
+    const status = response.statusCode ?? 0;
+    const { location } = response.headers;
+    if (status < 300 || status >= 400 || location === undefined) return { url, response };
+    response.destroy();
+    const next = fileUrl(location, url);
+    if (next?.origin !== url.origin) {
+      headers = {};
+      sign = undefined;
+    }
+    if (!keepsForm(status, url, next)) form = undefined;
+    url = next;
+  }
+  throw new Error(`it redirects more than ${REDIRECTS_MAX} times`);
+}
+
+export function rangeHeaders(span: Span): Record<string, string> {
+  if (isWhole(span)) return {};
+  const range = `bytes=${span.from}-${span.to === undefined ? '' : span.to - 1}`;
+  return span.version === undefined ? { range } : { range, 'if-range': span.version };
+}
+
+function isWhole({ from, to }: Span): boolean {
+  return from === 0 && to === undefined;
+}
+
+export function statusReason({ statusCode, statusMessage = '' }: IncomingMessage): string {
+  return `its server answered ${statusCode} ${statusMessage}`.trim();
+}
+
+/** Throws, and closes the response, unless it delivers the span. `url` is the one that answered. */
+export function httpTransfer(
+  remote: Remote,
+  url: URL,
+  response: IncomingMessage,
+  span: Span,
+  keepsGzip = false,
+): Transfer {
+  const { statusCode: status = 0, headers } = response;
+  const isSpan = isWhole(span)
+    ? status === 200
+    : status === 206 && headers['content-range']?.startsWith(`bytes ${span.from}-`);
+  if (!isSpan) {
+    response.destroy();
+    if (TRANSIENT_STATUSES.includes(status)) throw new TransientError(statusReason(response));
+    if (isWhole(span) || status >= 300) throw new Error(statusReason(response));
+    throw new Error(span.version === undefined ? 'its server does not send parts of a file' : FILE_CHANGED);
+  }
+  const length = /^\d+$/.test(headers['content-length'] ?? '') ? Number(headers['content-length']) : undefined;
+  const canResume = (status === 206 || headers['accept-ranges'] === 'bytes') && remote.form === undefined;
+  const name = suggestedName(headers['content-disposition']);
+  const codings = (headers['content-encoding'] ?? '').toLowerCase().match(/[\w-]+/g) ?? [];
+  // Many servers label a stored .gz file as encoded. Its user wants that file, which is also what checksums describe.
+  const isGzipFile =
+    keepsGzip ||
+    /^application\/(x-)?gzip/i.test(headers['content-type'] ?? '') ||
+    [name, url.pathname, fileUrl(remote.url)?.pathname].some((one) => GZIP_NAME.test(one ?? ''));
+  return {
+    body: response,
+    size: span.to === undefined ? length : span.to - span.from,
+    version: canResume && !headers.etag?.startsWith('W/') ? (headers.etag ?? headers['last-modified']) : undefined,
+    name,
+    codings: isGzipFile && codings[0]?.endsWith('gzip') ? codings.slice(1) : codings,
+    close: () => response.destroy(),
+  };
+}
+
+/** Returns the file name in `Content-Disposition`, without folders and invisible characters (RFC 6266, 4.3). */
+function suggestedName(header = ''): string | undefined {
+  const { filename = '' } = parseDisposition(header).parameters;
+  const name = (filename.split(/[/\\]/).at(-1) ?? '').replace(/[\p{Cc}\p{Cf}]/gu, '').trim();
+  return /^\.*$/.test(name) ? undefined : name.slice(0, NAME_CHARS_MAX);
+}
+
+async function send(
+  deps: DownloadDeps,
+  url: URL,
+  { headers, form }: Pick<Remote, 'headers' | 'form'>,
+  options: RequestOptions,
+): Promise<IncomingMessage> {
+  const addresses = await allowedAddresses(deps, url, options);
+  const idleMs = form === undefined ? IDLE_MS : FORM_IDLE_MS;
+  const { request } = url.protocol === 'https:' ? https : http;
+  const method = form === undefined ? 'GET' : 'POST';
+  return new Promise((settle, fail) => {
+    const asked = request(url, {
+      // A connection is never reused, because its address was checked for one name only.
+      agent: false,
+      lookup: pinned(addresses),
+      signal: options.signal,
+      timeout: idleMs,
+      method: options.isHead ? 'HEAD' : method,
+      headers: {
+        'user-agent': 'distributed-galaxy',
+        accept: '*/*',
+        'accept-encoding': 'identity',
+        ...(form === undefined ? {} : { 'content-type': 'application/x-www-form-urlencoded' }),
+        ...headers,
+      },
+    });
+    asked.on('response', settle);
+    asked.on('error', fail);
+    asked.on('timeout', () =>
+      asked.destroy(new TransientError(`its server sent nothing for ${idleMs / 1000} seconds`)),
+    );
+    asked.end(form);
+  });
+}
+
+/** A form is sent again where browsers do so, and when a server only redirects from http to https. */
+function keepsForm(status: number, from: URL, to: URL | undefined): boolean {
+  if (status === 307 || status === 308) return true;
+  return status !== 303 && to?.protocol === 'https:' && to.host === from.host && to.pathname === from.pathname;
+}
+
+/** Answers the socket's lookup with the addresses that were checked. */
+function pinned(addresses: readonly string[]): LookupFunction {
+  const known = addresses.map((address) => ({ address, family: isIP(address) }));
+  return (_host, { all }, done) => {
+    if (all) done(null, known);
+    else done(null, known[0]?.address ?? '', known[0]?.family);
+  };
+}

@@ -1,0 +1,228 @@
+/** Links to data and workflows on a real node: FTP, rate limits, registries and remote archives. */
+
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { zipOf } from '../fixtures/node/commands/tool-test/archives.js';
+import { registry, TRS_ID, WORKFLOW_FILE } from '../fixtures/node/remote/registry.js';
+import { ftpServer, itWithFtp, servingFile, webServer } from '../fixtures/node/remote/servers.js';
+import { TestBrowser } from '../support/chromium.js';
+import { endAllPrograms, scratchFolder } from '../support/processes.js';
+import { itWith } from '../support/programs.js';
+import { eventually, newVisitor, passwordOf, startStandAlone } from '../support/stand-alone.js';
+
+const scratch = scratchFolder();
+const registryServer = createServer(registry);
+const POLL = { timeout: 30_000, interval: 100 };
+let url: string;
+let trs: string;
+let key: string;
+
+function send(path: string, init: { method?: string; body?: string; headers?: Record<string, string> } = {}) {
+  return fetch(url + path, { ...init, headers: { 'x-api-key': key, ...init.headers } });
+}
+
+async function api(path: string, body?: object) {
+  const response = await send(
+    path,
+    body && { method: 'POST', body: JSON.stringify(body), headers: { 'content-type': 'application/json' } },
+  );
+  return JSON.parse(await response.text());
+}
+
+async function upload(link: string, more = {}): Promise<string> {
+  const { id } = await api('/api/histories', {});
+  const targets = [{ destination: { type: 'hdas' }, elements: [{ src: 'url', url: link, ...more }] }];
+  return `/api/datasets/${(await api('/api/tools/fetch', { history_id: id, targets })).outputs[0].id}`;
+}
+
+async function expectDataset(path: string, name: string, text: string) {
+  await expect.poll(() => api(path), POLL).toMatchObject({ state: 'ok', name });
+  expect(await (await send(`${path}/display`)).text()).toBe(text);
+}
+
+beforeAll(async () => {
+  await once(registryServer.listen(0, '127.0.0.1'), 'listening');
+  trs = `http://127.0.0.1:${(registryServer.address() as AddressInfo).port}/api`;
+  const registries = JSON.stringify([{ id: 'shelf', label: 'Shelf', api: trs, link: trs }]);
+  const more = ['--set', 'uploads.privateHosts=["127.0.0.1"]', '--set', `workflows.registries=${registries}`];
+  ({ url } = await startStandAlone({ folder: join(scratch.path, 'node'), listen: '127.0.3.170', more }));
+  await newVisitor(url, 'ada');
+  const authorization = `Basic ${btoa(`ada:${passwordOf('ada')}`)}`;
+  key = JSON.parse(
+    await (await fetch(`${url}/api/authenticate/baseauth`, { headers: { authorization } })).text(),
+  ).api_key;
+});
+
+afterAll(async () => {
+  registryServer.close();
+  await endAllPrograms();
+  scratch.remove();
+});
+
+itWithFtp()('fetches datasets and workflows from an FTP server', async () => {
+  writeFileSync(join(scratch.path, 'a.fasta'), '>a\nACGT\n');
+  writeFileSync(join(scratch.path, 'qc.ga'), WORKFLOW_FILE);
+  const ftp = await ftpServer(scratch.path);
+  await expectDataset(await upload(`${ftp.url}/a.fasta`), 'a.fasta', '>a\nACGT\n');
+  expect(await api('/api/workflows', { archive_source: `${ftp.url}/qc.ga` })).toMatchObject({ status: 'success' });
+});
+
+it('shows that a download waits for a rate limit', async () => {
+  let status = 429;
+  const site = await webServer((_, response) => response.writeHead(status, { 'retry-after': '1' }).end('a\n'));
+  const dataset = await upload(`${site.url}/api/records/1/files/reads.txt/content`);
+  await expect.poll(async () => (await api(dataset)).misc_info, POLL).toContain('asks for a pause');
+  status = 200;
+  await expectDataset(dataset, 'reads.txt', 'a\n');
+});
+
+it('explains on "Resume Paused Jobs" why a job stays paused, until its input is undeleted', async () => {
+  let status = 429;
+  const site = await webServer((_, response) => response.writeHead(status, { 'retry-after': '1' }).end('a\n'));
+  const late = await api(await upload(`${site.url}/a.txt`, { ext: 'txt' }));
+  const earlyPath = await upload(`base64://${btoa('b\n')}`, { ext: 'txt', name: 'b' });
+  await expectDataset(earlyPath, 'b', 'b\n');
+  const { id, history_id } = await api(earlyPath);
+  const setDeleted = (deleted: boolean) =>
+    send(`/api/histories/${history_id}/contents/${id}`, {
+      method: 'PUT',
+      body: JSON.stringify({ deleted }),
+      headers: { 'content-type': 'application/json' },
+    });
+  const inputs = { input1: { src: 'hda', id: late.id }, 'queries_0|input2': { src: 'hda', id } };
+  const [output] = (await api('/api/tools', { tool_id: 'cat1', history_id, inputs })).outputs;
+  await setDeleted(true);
+  status = 200;
+  await expect.poll(() => api(`/api/datasets/${output.id}`), POLL).toMatchObject({ state: 'paused' });
+  await api(`/history/set_as_current?id=${history_id}`);
+  const resume = () => api('/history/resume_paused_jobs?current=True');
+  expect((await resume()).message).toContain('One job stays paused: Dataset 1 was deleted');
+  await setDeleted(false);
+  expect(await resume()).toMatchObject({ status: 'success' });
+  await expectDataset(`/api/datasets/${output.id}`, output.name, 'a\nb\n');
+});
+
+it('uses the server’s file name only if neither the user nor the URL gives one', async () => {
+  const site = await webServer(
+    servingFile(Buffer.from('a\n'), { 'content-disposition': 'attachment; filename=b.txt' }),
+  );
+  await expectDataset(await upload(`${site.url}/download`), 'b.txt', 'a\n');
+  await expectDataset(await upload(`${site.url}/download`, { name: 'download' }), 'download', 'a\n');
+  await expectDataset(await upload(`${site.url}/a.txt`), 'a.txt', 'a\n');
+});
+
+it('keeps a name that the user gave while the file was downloading', async () => {
+  let status = 429;
+  const headers = { 'retry-after': '1', 'content-disposition': 'attachment; filename=b.txt' };
+  const site = await webServer((_, response) => response.writeHead(status, headers).end('a\n'));
+  const dataset = await upload(`${site.url}/download`);
+  await send((await api(dataset)).url, {
+    method: 'PUT',
+    body: '{"name": "mine"}',
+    headers: { 'content-type': 'application/json' },
+  });
+  status = 200;
+  await expectDataset(dataset, 'mine', 'a\n');
+});
+
+it('imports every spelling of a TRS address, also through a landing', async () => {
+  const address = (id: string, end = '') => `${trs}/ga4gh/trs/v2/tools/${id}/versions/v0.1${end}`;
+  for (const id of [TRS_ID, TRS_ID.replace('#', '%23'), encodeURIComponent(TRS_ID)]) {
+    for (const end of ['', '/', '?a=b', '/GALAXY/descriptor']) {
+      const made = await api('/api/workflows', { archive_source: 'trs_tool', trs_url: address(id, end) });
+      expect((await api(`/api/workflows/${made.id}`)).source_metadata).toMatchObject({
+        trs_tool_id: TRS_ID,
+        trs_version_id: 'v0.1',
+      });
+    }
+  }
+  for (const link of [address(TRS_ID), address(encodeURIComponent(TRS_ID), '/PLAIN_GALAXY/descriptor')]) {
+    expect(await api('/api/workflows', { archive_source: link })).toMatchObject({ status: 'success' });
+  }
+  const { uuid } = await api('/api/workflow_landings', {
+    workflow_id: address(TRS_ID, '?landing'),
+    workflow_target_type: 'trs_url',
+    public: true,
+  });
+  const { workflow_id: id } = await api(`/api/workflow_landings/${uuid}/claim`, {});
+  expect(await api(`/api/workflows/${id}?instance=true`)).toMatchObject({ name: 'Read QC' });
+});
+
+it('searches a registry by description, name and organization', async () => {
+  const search = (query: string) => api(`/api/trs_search?trs_server=shelf&query=${encodeURIComponent(query)}`);
+  for (const query of ['short reads', "o:some-lab name:'read-qc' short"])
+    expect(await search(query)).toMatchObject([{ id: TRS_ID }]);
+  for (const query of ['long reads', 'organization:other', 'short n:other']) expect(await search(query)).toEqual([]);
+  expect(await api(`/api/trs_consume/shelf/tools/${encodeURIComponent(TRS_ID)}/versions/v0.1`)).toMatchObject({
+    name: 'v0.1',
+  });
+});
+
+it('proxies ranges as opaque bytes, for signed-in users and under the address rules', async () => {
+  const proxied = (link: string) => `/api/proxy?url=${encodeURIComponent(link)}`;
+  const site = await webServer(
+    servingFile(Buffer.from('<p>text</p>'), { 'content-type': 'text/html', 'set-cookie': 'a=b' }),
+  );
+  const part = await send(proxied(site.url), { headers: { range: 'bytes=3-6' } });
+  expect([part.status, await part.text()]).toEqual([206, 'text']);
+  expect(['content-type', 'content-range', 'set-cookie'].map((name) => part.headers.get(name))).toEqual([
+    'application/octet-stream',
+    'bytes 3-6/11',
+    null,
+  ]);
+  expect(site.requests[0]?.headers['x-api-key']).toBeUndefined();
+  // Finished requests do not count against the limit of open ones.
+  for (let count = 0; count < 20; count++) {
+    expect((await send(proxied(site.url), { method: 'HEAD' })).headers.get('content-length')).toBe('11');
+  }
+  expect((await fetch(url + proxied(site.url))).status).toBe(403);
+  expect((await send(proxied(site.url), { headers: { 'sec-fetch-site': 'cross-site' } })).ok).toBe(false);
+
+  const inner = await webServer((_, response) => response.end(), '127.0.0.2');
+  const outer = await webServer((_, response) => response.writeHead(302, { location: inner.url }).end());
+  for (const link of [inner.url, outer.url]) expect((await api(proxied(link))).err_msg).toContain('private network');
+  expect(inner.requests).toEqual([]);
+});
+
+itWith('chromium')('lets the web client search a registry and take a file from a remote archive', async () => {
+  await eventually('the web client is there', async () => (await fetch(`${url}/login/start`)).ok);
+  const browser = await TestBrowser.open('links');
+  onTestFinished(() => browser.close());
+  const { page } = browser;
+  await browser.signIn(url, 'ada', passwordOf('ada'));
+
+  await page.goto(`${url}/workflows/trs_search`);
+  await page.getByText('Shelf').first().waitFor();
+  await page.fill('#trs-search-query', 'short');
+  await page.getByText('read-qc/main').click();
+  await browser.screenshot('1-search');
+  const imported = page.waitForResponse(
+    (one) => one.url().endsWith('/api/workflows') && one.request().method() === 'POST',
+  );
+  await page.locator('.workflow-import').click();
+  expect(await (await imported).json()).toMatchObject({ status: 'success' });
+
+  const site = await webServer(
+    servingFile(
+      zipOf([
+        ['first.txt', 'one\n'],
+        ['second.txt', 'two\n'],
+      ]),
+    ),
+  );
+  await page.goto(`${url}/import/zip`);
+  await page.getByPlaceholder(/URL/).locator('visible=true').fill(`${site.url}/a.zip`);
+  await browser.screenshot('2-archive');
+  const next = page.locator('.go-next-btn');
+  await next.click();
+  await browser.screenshot('3-archive');
+  await page.getByText('second.txt').first().click();
+  await next.click();
+  const fetched = page.waitForResponse('**/api/tools/fetch');
+  await next.click();
+  await expectDataset(`/api/datasets/${(await (await fetched).json()).outputs[0].id}`, 'second.txt', 'two\n');
+});
