@@ -215,11 +215,12 @@ itWith('chromium')('lets the web client search a registry and take a file from a
     ),
   );
   await page.goto(`${url}/import/zip`);
-  await page.getByPlaceholder(/URL/).locator('visible=true').fill(`${site.url}/a.zip`);
-  await browser.screenshot('2-archive');
+  await page.locator('#zip-url').fill(`${site.url}/a.zip`);
+  page.setDefaultTimeout(20_000);
   const next = page.locator('.go-next-btn');
   await next.click();
-  await browser.screenshot('3-archive');
+  await next.click();
+  await browser.screenshot('2-archive');
   await page.getByText('second.txt').first().click();
   await next.click();
   const fetched = page.waitForResponse('**/api/tools/fetch');

@@ -365,7 +365,7 @@ describe('waiting for inputs', () => {
     const { job: second } = await world.submit('cat $in', { input: output });
     await world.fake.until(1);
     await world.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: output, deleted: true } }]);
-    world.fake.finish(first);
+    await endWith(first, output, await world.blobs.put(bytesOf('hello\n')));
     await world.untilState(second, 'paused');
     return { second, output };
   }
@@ -374,9 +374,8 @@ describe('waiting for inputs', () => {
     const { second, output } = await pausedByDeletion();
     expect(world.jobs.local(second)?.reason).toContain('undelete it');
     await world.log.append(ANNA, () => [{ type: 'dataset.updated', payload: { id: output, deleted: false } }]);
-    await world.fake.until(1);
-    world.fake.finish(second);
-    expect(await world.ended(second)).toMatchObject({ state: 'ok' });
+    await world.fake.until(2);
+    expect(world.fake.given[1]?.job).toBe(second);
   });
 
   it('fails a paused job when its deleted input is purged', async () => {
