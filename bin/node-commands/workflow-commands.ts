@@ -151,7 +151,7 @@ export const disk: Disk = {
 
 /** Errors: `workflow-command/no-file`, `workflow-command/too-large`, and those of `readWorkflow`. */
 async function read(path: string, signal?: AbortSignal): Promise<WorkflowDefinition> {
-  if (/^https?:\/\//i.test(path)) return (await import('./workflow/download.js')).downloadWorkflow(path, signal);
+  if (/^(https?|ftp):\/\//i.test(path)) return (await import('./workflow/download.js')).downloadWorkflow(path, signal);
   if (disk.kindOf(path) !== 'file') throw workflowCommandErrors('no-file', { path });
   const [{ readWorkflow }, { WORKFLOW_BYTES_MAX }] = await Promise.all([
     import('../../node/workflows/read.js'),

@@ -216,12 +216,11 @@ itWith('chromium')('lets the web client search a registry and take a file from a
   );
   await page.goto(`${url}/import/zip`);
   await page.locator('#zip-url').fill(`${site.url}/a.zip`);
-  page.setDefaultTimeout(20_000);
   const next = page.locator('.go-next-btn');
   await next.click();
   await next.click();
   await browser.screenshot('2-archive');
-  await page.getByText('second.txt').first().click();
+  await page.locator('.g-card', { hasText: 'second.txt' }).getByRole('checkbox').check({ force: true });
   await next.click();
   const fetched = page.waitForResponse('**/api/tools/fetch');
   await next.click();
