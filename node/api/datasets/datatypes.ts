@@ -1,7 +1,9 @@
 /** /api/datatypes: what kinds of data there are and which is a kind of which. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
+import { acceptedAs } from '../../formats/datatypes/accepted-as.js';
 import { compositeFiles } from '../../formats/datatypes/composite.js';
 import type { Datatype, Datatypes } from '../../formats/datatypes/datatypes.js';
 import type { ApiDeps } from '../http/context.js';
@@ -101,9 +103,8 @@ function mapping(datatypes: Datatypes): Mapping {
     extToClass[datatype.extension] = datatype.className;
     const kinds = classes[datatype.className] ?? {};
     classes[datatype.className] = kinds;
-    kinds[datatype.className] = true;
-    for (const parent of datatype.parents) {
-      const className = datatypes.get(parent)?.className;
+    for (const format of acceptedAs(datatypes, datatype.extension)) {
+      const className = datatypes.get(format)?.className;
       if (className !== undefined) kinds[className] = true;
     }
   }

@@ -1,4 +1,5 @@
 /** The datatypes as the rest of the node asks for them. Holds no state; one is enough for a process. */
+import { acceptedAs } from './accepted-as.js';
 import type { Datatype, Datatypes, InspectLimits } from './datatypes.js';
 import { DATATYPE_TABLE, type TableRow } from './datatypes-table.js';
 import { INSPECT_DEFAULTS, inspectFile, unpackedType } from './inspect.js';
@@ -13,12 +14,13 @@ export function createDatatypes(defaults: InspectLimits = INSPECT_DEFAULTS): Dat
   const types = new Map(DATATYPE_TABLE.map((row) => [row.extension, datatype(row, rows)]));
   const all = [...types.values()].sort((a, b) => (a.extension < b.extension ? -1 : 1));
   const lineage = (extension: string) => [extension, ...(types.get(extension)?.parents ?? ['data'])];
+  const accepted = new Map(all.map(({ extension }) => [extension, acceptedAs(types, extension)]));
   return {
     all: () => all,
     get: (extension) => types.get(extension.toLowerCase()),
     accepts(formats, extension) {
       if (UNDECIDED.has(extension)) return true;
-      const kinds = lineage(extension.toLowerCase());
+      const kinds = accepted.get(extension.toLowerCase()) ?? lineage(extension.toLowerCase());
       return formats.some((format) => format === 'data' || kinds.includes(format.toLowerCase()));
     },
     sniff: sniffFile,

@@ -20,8 +20,10 @@ json text d3_hierarchy freq.json rmsx.json varri.json hyphy_results.json hivtrac
 json triples jsonld:Jsonld
 yaml text hexrd.yml
 html assembly velvet:Velvet
-html genetics rgenetics:Rgenetics lped:Lped pbed:Pbed fped:Fped pphe:Pphe fphe:Fphe phe:Phe
-html genetics eigenstratgeno:Eigenstratgeno eigenstratpca:Eigenstratpca
+html genetics rgenetics:Rgenetics rexpbase:RexpBase ideaspre:IdeasPre
+rgenetics genetics lped:Lped pbed:Pbed fped:Fped pphe:Pphe fphe:Fphe phe:Phe ldindep:ldIndep snptest:Snptest
+rgenetics genetics eigenstratgeno:Eigenstratgeno eigenstratpca:Eigenstratpca snpmatrix:SNPMatrix
+rexpbase genetics affybatch:Affybatch eset:Eset malist:MAlist
 html text hocr:Hocr ludwig_report.html immuneml_receptors.html
 txt data asn1:GenericAsn1:1966:849 linecount:LineCount rmd graph_dot toml hdr feffit beast.trees mothur.tre
 txt data source.h source.c source.cpp source.py source.go source.rs source.cs gatk_interval gatk_report hhr gaf
@@ -39,6 +41,7 @@ xml images gii:Gifti
 xml graph xgmml:Xgmml
 xml triples rdf:Rdf:3261:582
 txt triples ttl:Turtle:3255:582 nt:NTriples:3256:582 n3:N3:3257:582 sbol:Sbol:3725:582
+data triples triples:Triples:2376:582
 binary triples hdt:HDT:2376:582
 # Sequences and alignments
 txt sequence csfasta:csFasta:3589:2044 fastg:Fastg:3823:2044 memepsp:MemePsp::2044 dbn:DotBracket:1457:880
@@ -75,7 +78,7 @@ tabular chrominfo len:ChromInfo
 tabular metacyto metacyto_summary.txt:mSummary metacyto_stats.txt:mStats
 tabular qiime2 qiime2.tabular:QIIME2Metadata
 tabular graph sif:Sif
-tabular genetics gg:GenomeGraphs
+tabular genetics gg:GenomeGraphs pheno:Pheno
 txt genetics alohomora_gts:GenotypeMatrix linkage_datain:DataIn linkage_map:MarkerMap allegro_fparam:AllegroLOD
 tabular plant_tribes ptkscmp:PlantTribesKsComponents
 txt plant_tribes smat:Smat
@@ -183,6 +186,7 @@ rdata binary rdata.sce rdata.xcms.raw rdata.msnbase.raw rdata.xcms.findchrompeak
 rdata binary rdata.xcms.fillpeaks
 rdata binary rdata.camera.positive rdata.camera.negative rdata.camera.quick flowframe fsom flowset
 rds binary phyloseq ampvis2 dada2_dada dada2_errorrates dada2_mergepairs
+binary tracks genetrack:GeneTrack
 binary flow fcs:FCS
 binary gis shp:Shapefile
 # Pictures, sound and film
@@ -192,6 +196,9 @@ data images xbm:Xbm:3598:2968
 data images xpm:Xpm:3599:2968 rgb:Rgb:3600:2968 pbm:Pbm:3601:2968 pgm:Pgm:3602:2968 rast:Rast:3605:2968
 data images nrrd:Nrrd:3547:2968
 data images vms:Hamamatsu:3547:2968 mrxs:Mirax:3547:2968 svslide:Sakura:3547:2968
+vms images vmu ndpi
+nrrd images nhdr
+data images gmaj.zip:Gmaj
 data sequence rna_eps:RNADotPlotMatrix:3466
 binary images tck:Tck trk:Trk mrc:Mrc2014 nii1:Nifti1 nii2:Nifti2 analyze75:Analyze75
 binary media wav:Wav mp3:Mp3 ogg:Ogg wma:Wma flac:Flac m4a:M4a mkv:Mkv mp4:Mp4 flv:Flv mpg:Mpg mov:Mov avi:Avi wmv:Wmv
@@ -200,6 +207,21 @@ binary media webm:Webm
 data data directory:Directory ffdata
 directory data bwa_index bwa_mem2_index egapx_local_cache lexicmap_index kmindex
 zarr images ome_zarr:OMEZarr
+# Databases and indexes of several files
+data blast blastdbn:BlastNucDb blastdbp:BlastProtDb blastdbd:BlastDomainDb lastdb:LastDb
+data blast blastdbn5:BlastNucDb5 blastdbp5:BlastProtDb5 blastdbd5:BlastDomainDb5
+data spaln spalndbnp:SpalnNuclDb spalndba:SpalnProtDb
+data isa isa-tab:IsaTab isa-json:IsaJson
+data hdf5 rdata.se:HDF5SummarizedExperiment
+data data anvio_classifier
+html anvio anvio_composite:AnvioComposite
+anvio_composite anvio anvio_db:AnvioDB anvio_cog_profile anvio_pfam_profile
+anvio_db anvio anvio_contigs_db:AnvioContigsDB anvio_genomes_db:AnvioGenomesDB anvio_pan_db:AnvioPanDB
+anvio_db anvio anvio_profile_db:AnvioProfileDB anvio_samples_db:AnvioSamplesDB anvio_structure_db:AnvioStructureDB
+html ngsindex bowtie_base_index:BowtieBaseIndex bowtie_color_index:BowtieColorIndex
+html neo4j neostore:Neo4jDB neostore.zip:Neo4jDBzip
+html tracks trackhub:UCSCTrackHub
+html binary ludwig_model:LudwigModel
 # What EMBOSS writes
 txt emboss btwisted cai cat_db charge checktrans chips codcmp coderet compseq cpgplot cpgreport cusp cut
 txt emboss dan digest dreg einverted epestfind equicktandem est2genome etandem freak fuzznuc fuzzpro

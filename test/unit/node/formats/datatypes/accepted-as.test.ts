@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest';
+import { createDatatypes } from '../../../../../node/formats/datatypes/datatype-registry.js';
+import { converters } from '../../../../../node/toolbox/conversions.js';
+
+const datatypes = createDatatypes();
+
+it.each([
+  ['bam', 'unsorted.bam'],
+  ['probam', 'unsorted.bam'],
+  ['qname_sorted.bam', 'qname_input_sorted.bam'],
+  ['bed12', 'bedstrict'],
+  ['gff3.gz', 'tabular.gz'],
+  ['pbed', 'rgenetics'],
+  ['anvio_pan_db', 'anvio_composite'],
+  ['ttl', 'triples'],
+])('takes %s as %s, but not the reverse', (extension, format) => {
+  expect(datatypes.accepts([format], extension)).toBe(true);
+  expect(datatypes.accepts([extension], format)).toBe(false);
+});
+
+it.each([
+  ['bam', 'sam,unsorted.bam,cram', undefined],
+  ['qname_sorted.bam', 'bam', 'bam'],
+  ['vcf_bgzip', 'tabular', 'vcf'],
+])('converts %s at an input for %s to %s', (extension, formats, to) => {
+  expect(converters(datatypes, () => true)(formats.split(','), extension)?.to).toBe(to);
+});
