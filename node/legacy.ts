@@ -84,7 +84,7 @@ export function filesOf(output: AdoptedOutput): ContentFile[] {
 }
 
 export function storeDrafts(store: ReadStore, into: Into): Draft[] {
-  return [...lazyStoreDrafts(store, into)];
+  return [...lazyStoreDrafts(store, into)].filter((draft) => draft !== undefined);
 }
 
 export function shallow(value: unknown, what = 'The JSON of the request'): unknown {

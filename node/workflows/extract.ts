@@ -1,9 +1,11 @@
 /** A workflow out of what was done: jobs become steps, and data that was there before them its inputs. */
 
-import type { JsonValue } from '../../protocol/account/entry.js';
-import type { AccountView, CollectionRecord, JobRecord } from '../../protocol/account/records.js';
-import { collectionsIn, datasetsIn } from '../data/collections/places.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import type { AccountView } from '../../protocol/account/records.js';
 import { isUpload } from '../data/datasets/job-state.js';
+import { pathsWith, UNAVAILABLE } from '../data/provenance/job-references.js';
+import { type Item, itemOf, lineageOf } from '../data/provenance/lineage.js';
+import { Sources, type ToolStep, toolSteps } from './extract-steps.js';
 
 export interface Extraction {
   name: string;
@@ -24,54 +26,74 @@ interface Source {
 
 /** As Galaxy's own file. */
 export function extracted(view: AccountView, wish: Extraction): object {
-  const sources = new Map<string, Source>();
+  const sources = new Sources(view);
   const { steps, add } = canvas();
+  /** A step that is being placed has no number yet. */
+  const numbers = new Map<ToolStep | Item, number | undefined>();
   const labels = new Set<string>();
-  const input = (type: string, id: string, name: string, state: object) => {
+  const jobs = wish.jobs.flatMap((id) => view.get('job', id) ?? []).sort((a, b) => a.createdAt - b.createdAt);
+  const uploaded = jobs.filter(isUpload).flatMap((job) => Object.values({ ...job.outputs, ...job.outputCollections }));
+  const inputs = new Map(wish.inputs.map(({ id, name }) => [id, name]));
+  const chosen = new Set([...inputs.keys()].flatMap((id) => lineageOf(view, id)));
+  for (const id of uploaded) if (!chosen.has(id)) inputs.set(id, undefined);
+  for (const [id, given] of inputs) {
+    const item = itemOf(view, id);
+    if (item === undefined) continue;
+    const name = given || item.name;
     let label = name;
     for (let n = 2; labels.has(label); n += 1) label = `${name} (${n})`;
     labels.add(label);
-    sources.set(id, { id: add({ type, label, tool_state: state }), output_name: 'output' });
-  };
-  const jobs = wish.jobs.flatMap((id) => view.get('job', id) ?? []).sort((a, b) => (a.id < b.id ? -1 : 1));
-  const uploaded = jobs.filter(isUpload).flatMap(({ outputs }) => Object.values(outputs).map((id) => ({ id })));
-  for (const { id, name } of [...wish.inputs, ...uploaded] as ChosenInput[]) {
-    if (sources.has(id)) continue;
-    const dataset = view.get('dataset', id);
-    if (dataset) input('data_input', id, name || dataset.name, {});
-    const collection = view.get('collection', id);
-    if (!collection) continue;
-    input('data_collection_input', id, name || collection.name, { collection_type: collection.collectionType });
-    for (const element of datasetsIn(view, collection)) {
-      if (!sources.has(element.id)) sources.set(element.id, sources.get(id) as Source);
-    }
+    numbers.set(item, add({ label, ...inputStep(item) }));
+    sources.add(id, { step: item, output: 'output' });
   }
-  const around = implicitAround(view, new Set(jobs.map(({ history }) => history)));
-  const done = new Set<string>();
-  for (const job of jobs.filter((one) => !isUpload(one))) {
-    const made = Object.entries({ ...job.outputs, ...job.outputCollections });
-    // The first job that one run over a collection made stands for all of them.
-    const run = made.flatMap(([, id]) => around.get(id) ?? [])[0]?.id ?? job.id;
-    if (done.has(run)) continue;
-    done.add(run);
-    const connections = connectionsOf(view, job, sources);
-    const step = {
+  const tools = toolSteps(
+    view,
+    jobs.filter((job) => !isUpload(job)),
+  );
+  for (const step of tools) for (const [output, id] of step.outputs) sources.add(id, { step, output });
+  // Neither ids nor times order imported, copied and repeated jobs, so each step places its sources first.
+  const place = (step: ToolStep | Item): number | undefined => {
+    if (numbers.has(step) || !('jobs' in step)) return numbers.get(step);
+    numbers.set(step, undefined);
+    const [job] = step.jobs;
+    const connections: { [input: string]: Source[] } = Object.create(null);
+    // The workflow asks for a parameter of which an input was withheld or left behind.
+    const incomplete = pathsWith(job.params, ({ id }) => id === UNAVAILABLE.id);
+    for (const input of Object.keys(job.inputs)) {
+      for (const source of incomplete.has(input) ? [] : sources.feeding(step, input)) {
+        const id = place(source.step);
+        if (id !== undefined) connections[input] = [...(connections[input] ?? []), { id, output_name: source.output }];
+      }
+    }
+    const fields = {
       type: 'tool',
       tool_id: job.tool,
       tool_version: job.toolVersion,
-      tool_state: withoutData(job.params, '', connections),
-      input_connections: connections,
+      tool_state: withoutData(toolState(job.params), '', connections),
+      input_connections: { ...connections },
     };
-    const id = add(step, Object.values(connections).flat());
-    for (const [output_name, one] of made) {
-      const source = { id, output_name };
-      sources.set(one, source);
-      for (const whole of around.get(one) ?? []) {
-        for (const element of [whole, ...datasetsIn(view, whole)]) sources.set(element.id, source);
-      }
-    }
-  }
+    numbers.set(step, add(fields, Object.values(connections).flat()));
+    return numbers.get(step);
+  };
+  for (const step of tools) place(step);
   return { name: wish.name, steps };
+}
+
+function inputStep(item: Item): object {
+  if (!('elements' in item)) return { type: 'data_input', tool_state: {} };
+  const columns = item.sheet && { column_definitions: item.sheet.columns };
+  return { type: 'data_collection_input', tool_state: { collection_type: item.collectionType, ...columns } };
+}
+
+/** Removes what Galaxy records with a job beside the tool's parameters. */
+function toolState(params: JsonObject): JsonObject {
+  const added = [
+    'chromInfo',
+    '__input_ext',
+    '__workflow_invocation_uuid__',
+    ...('chromInfo' in params ? ['dbkey'] : []),
+  ];
+  return Object.fromEntries(Object.entries(params).filter(([name]) => !added.includes(name)));
 }
 
 /** Each step stands to the right of what it takes from. */
@@ -91,45 +113,6 @@ function canvas() {
   return { steps, add };
 }
 
-/** The collections that runs over others made, by each thing in them. */
-function implicitAround(view: AccountView, histories: ReadonlySet<string>): Map<string, CollectionRecord[]> {
-  const around = new Map<string, CollectionRecord[]>();
-  for (const whole of [...histories].flatMap((id) => view.items(id).collections)) {
-    if (!whole.implicit) continue;
-    for (const { id } of [...datasetsIn(view, whole), ...collectionsIn(view, whole)]) {
-      const known = around.get(id);
-      if (known) known.push(whole);
-      else around.set(id, [whole]);
-    }
-  }
-  return around;
-}
-
-function connectionsOf(
-  view: AccountView,
-  job: JobRecord,
-  sources: ReadonlyMap<string, Source>,
-): { [input: string]: Source[] } {
-  const connections: { [input: string]: Source[] } = {};
-  for (const [input, given] of Object.entries(job.inputs)) {
-    const found = given.flatMap((one) => sourceOf(view, one.id, sources) ?? []);
-    const distinct = new Map(found.map((source) => [JSON.stringify(source), source]));
-    if (distinct.size > 0) connections[input] = [...distinct.values()];
-  }
-  return connections;
-}
-
-/** A copy stands for what it was copied from. */
-function sourceOf(view: AccountView, id: string, sources: ReadonlyMap<string, Source>): Source | undefined {
-  const seen = new Set<string>();
-  for (let at: string | undefined = id; at !== undefined && !seen.has(at); at = view.get('dataset', at)?.copiedFrom) {
-    const found = sources.get(at);
-    if (found) return found;
-    seen.add(at);
-  }
-  return undefined;
-}
-
 function withoutData(value: JsonValue, path: string, connections: { [input: string]: Source[] }): JsonValue {
   if (connections[path]) return { __class__: 'ConnectedValue' };
   if (Array.isArray(value)) {
@@ -137,7 +120,8 @@ function withoutData(value: JsonValue, path: string, connections: { [input: stri
     return value.map((one, index) => withoutData(one, `${path}_${index}`, connections));
   }
   if (typeof value !== 'object' || value === null) return value;
-  if (isReference(value) || Array.isArray(value.values)) return { __class__: 'RuntimeValue' };
+  if (isReference(value) || (Array.isArray(value.values) && value.values.some(isReference)))
+    return { __class__: 'RuntimeValue' };
   const inner = path === '' ? '' : `${path}|`;
   const fields = Object.entries(value).filter(([name]) => name !== 'rerun_remap_job_id');
   return Object.fromEntries(fields.map(([name, one]) => [name, withoutData(one, `${inner}${name}`, connections)]));

@@ -29,4 +29,6 @@ export interface ViewChanges {
   openJobIds(): Iterable<string>;
   /** The items whose state follows from the job's: what it makes, and the collections around that. No record is read for it. */
   itemsBehind(job: string): PlacedItem[];
+  /** The collections that name this job, including inner ones and copies. */
+  collectionsMadeBy?(job: string): string[];
 }

@@ -33,6 +33,11 @@ export class Followers implements ViewChanges {
     return this.outlines.openJobIds();
   }
 
+  collectionsMadeBy(job: string): string[] {
+    const names = [...this.outlines.derivedFrom(`job/${job}`)];
+    return names.filter((name) => name.startsWith('collection/')).map((name) => name.slice('collection/'.length));
+  }
+
   itemsBehind(job: string): PlacedItem[] {
     const items: PlacedItem[] = [];
     // A set is walked to its end while it grows, and a collection that holds itself is in it once.

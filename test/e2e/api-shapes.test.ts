@@ -20,12 +20,7 @@ const RIGHT: readonly { endpoint: string; message: string; why: string }[] = [
   {
     endpoint: 'GET /api/histories/{history_id}/exports',
     message: "Types of property 'job_id' are incompatible.",
-    why: 'an archive is made while it is downloaded, by no job',
-  },
-  {
-    endpoint: 'PUT /api/histories/{history_id}/exports',
-    message: "Types of property 'job_id' are incompatible.",
-    why: 'an archive is made while it is downloaded, by no job',
+    why: 'the default export is listed before anybody has requested it, and has no job until then',
   },
   {
     endpoint: 'GET /api/folders/{folder_id}/contents',

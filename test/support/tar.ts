@@ -2,7 +2,7 @@
 
 export interface TarEntry {
   path: string;
-  text?: string;
+  text?: string | Buffer;
   type?: string;
   prefix?: string;
   size?: number;

@@ -160,7 +160,8 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/datasets/:id/parameters_display', async (request) => {
     const { view, facts: found } = await facts(request);
     const visible = histories.items.visibleTo(request.caller, view);
-    return parametersDisplay(visible, found.job && visible.get('job', found.job.id), deps.toolbox);
+    const job = found.job && visible.get('job', found.job.id);
+    return parametersDisplay(visible, job && (await histories.items.shownJob(request.caller, view, job)), deps.toolbox);
   });
 
   app.get('/api/datasets/:id/inheritance_chain', async (request) => {

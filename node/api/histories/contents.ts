@@ -137,7 +137,10 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
         return createCollection(deps, caller, { ...collection, history_id: history.id });
       }
       if ((only ?? body.type) === 'dataset_collection' && body.content) {
-        const facts = await collections.copy(caller.account, parse(entityId, body.content), {
+        const original = parse(entityId, body.content);
+        const view = (await histories.items.collectionHolder(caller, original)) ?? caller.view;
+        const facts = await collections.copy(caller.account, original, {
+          from: { view, mayRead: histories.items.readableBy(caller, view) },
           history: history.id,
           copyElements: body.copy_elements ?? true,
         });
@@ -165,7 +168,13 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
       }
       const id = parse(entityId, body.content);
       const source = datasets.held(await histories.holderOf(caller, id), id);
-      const copy = await datasets.copy(caller.account, source, id, history.id);
+      const copy = await datasets.copy(
+        caller.account,
+        source,
+        id,
+        history.id,
+        histories.items.readableBy(caller, source),
+      );
       return datasetDetailed(copy, deps.datatypes, caller.account);
     });
   }
@@ -246,8 +255,8 @@ export const contentsRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/histories/:history/contents/:id/provenance', async (request) => {
     const { view, record } = await readable(request);
     const { follow } = parse(z.object({ follow: flag.optional() }), request.query);
-    const { id } = openDataset(request, view, record.id);
-    return provenanceOf(histories.items.visibleTo(request.caller, view), id, follow ?? false);
+    const { id, record: dataset } = openDataset(request, view, record.id);
+    return provenanceOf(await histories.items.provenanceFor(request.caller, view, dataset), id, follow ?? false);
   });
 
   app.get('/api/histories/:history/contents/:id/extra_files', async (request) => {

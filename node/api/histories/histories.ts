@@ -162,6 +162,7 @@ export const historyRoutes: Routes<ImportUses> = (app, deps) => {
     if (!body.history_id) requireAccount(request);
     const record = body.history_id
       ? await histories.copy(caller.account, await histories.readable(caller, body.history_id), {
+          reader: caller,
           name: body.name ?? undefined,
           includeDeleted: body.all_datasets ?? true,
         })

@@ -2,13 +2,17 @@
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountView, HistoryRecord } from '../../../protocol/account/records.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { historyErrors } from '../../data/histories/errors.js';
 import { historyMemberSteps } from '../../data/model-store/export.js';
 import { exportName, type Wanted, wantedBy } from '../../data/model-store/exports.js';
+import type { MayRead } from '../../data/provenance/lineage.js';
+import { linkKey, type Reader } from '../../data/sharing/access.js';
 import { requireHistory } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
+import { requestAddress } from '../http/request-address.js';
 import { entityIdParam, flag, parse } from '../http/validation.js';
 import { type InvocationArchiveUses, sendInvocation } from '../workflows/invocation-archives.js';
 import { sendCollection } from './archives.js';
@@ -23,9 +27,10 @@ const exportBody = z.object({
 });
 
 const requestId = z.object({ id: z.string().min(1).max(64) });
+const linkQuery = z.object({ slug: z.string().max(1024).optional() });
 const exportParams = z.object({ export: z.string().min(1).max(64) });
 
-export const historyArchiveRoutes: Routes<InvocationArchiveUses> = (app, deps) => {
+export const historyArchiveRoutes: Routes<InvocationArchiveUses | 'options' | 'identity'> = (app, deps) => {
   const { histories } = deps;
 
   app.post('/api/histories/:id/prepare_store_download', async (request) => {
@@ -61,32 +66,65 @@ export const historyArchiveRoutes: Routes<InvocationArchiveUses> = (app, deps) =
     return send(deps, request, reply, view, wantedBy(parse(requestId, request.params).id));
   });
 
-  // The older way: asked for again until it says where the file is, which it does at once.
+  const answer = (request: FastifyRequest, history: HistoryRecord, name: string, job: string | null) => {
+    const path = `/api/histories/${history.id}/exports`;
+    const address = requestAddress(request, deps.options.publicUrl) + path;
+    // An id alone opens nothing, so the address of a history that is shared by link carries that link's slug.
+    const query = history.importable && !history.published ? `?slug=${encodeURIComponent(history.slug ?? '')}` : '';
+    return {
+      id: name,
+      job_id: job,
+      ready: true,
+      preparing: false,
+      up_to_date: true,
+      // As in Galaxy, this one is relative: scripts put the server's address in front of it.
+      download_url: `${path}/${name}`,
+      external_download_latest_url: `${address}/latest${query}`,
+      external_download_permanent_url: `${address}/${name}${query}`,
+    };
+  };
+
+  // Clients repeat this request, without a body, until the export is ready. Here it is ready at once.
   app.put('/api/histories/:id/exports', async (request) => {
     const { view } = requireHistory(request);
-    const { id } = histories.own(view, entityIdParam(request.params));
+    const history = histories.own(view, entityIdParam(request.params));
     const body = parse(exportBody, { ...(request.query as object), ...((request.body as object | null) ?? {}) });
-    return exportOf(id, body);
+    const last = histories.exports.last(view, history.id);
+    const name =
+      last?.isCurrent && request.body == null && Object.keys(body).length === 0 ? last.name : nameOf(history.id, body);
+    const job = await histories.exports.record(view.account, history.id, name, deps.identity.peerId);
+    return answer(request, history, name, job);
   });
 
-  // Each is made for who asks, when it is fetched: so the usual one is always ready, and the client's page offers it.
+  // An archive is made when it is fetched, so the default export is always ready, and the client's page offers it.
   app.get('/api/histories/:id/exports', async (request) => {
-    const { id } = histories.own(requireHistory(request).view, entityIdParam(request.params));
-    return [exportOf(id, {})];
+    const { view } = requireHistory(request);
+    const history = histories.own(view, entityIdParam(request.params));
+    const last = histories.exports.last(view, history.id);
+    return [answer(request, history, last?.name ?? nameOf(history.id, {}), last?.job ?? null)];
   });
 
   app.get('/api/histories/:id/exports/:export', async (request, reply) => {
-    const { view } = requireHistory(request);
-    const { id } = histories.own(view, entityIdParam(request.params));
+    const id = entityIdParam(request.params);
+    const { slug } = parse(linkQuery, request.query);
+    const links = new Set([...(request.caller.links ?? []), ...(slug ? [linkKey({ id, slug })] : [])]);
+    const reader: Reader = { view: request.caller.view, admin: false, links, request: request.id };
+    const { view } = await histories.readable(reader, id).catch((error) => {
+      // A user gets the same answer for a private history as for a missing one.
+      throw reader.view && isDomainError(error, 'histories/not-accessible')
+        ? historyErrors('not-found', { id })
+        : error;
+    });
     const { export: name } = parse(exportParams, request.params);
-    const wanted = wantedBy(name);
+    const wanted = wantedBy(name === 'latest' ? (histories.exports.last(view, id)?.name ?? nameOf(id, {})) : name);
     if (wanted.of !== 'history' || wanted.history !== id) throw historyErrors('no-export', { id: name });
-    return send(deps, request, reply, view, wanted);
+    const mayRead = view.account === reader.view?.account ? undefined : histories.items.readableBy(reader, view);
+    return send(deps, request, reply, view, wanted, mayRead);
   });
 };
 
-function exportOf(history: string, asked: z.output<typeof exportBody>): object {
-  const made = exportName({
+function nameOf(history: string, asked: z.output<typeof exportBody>): string {
+  return exportName({
     of: 'history',
     history,
     format: (asked.gzip ?? true) ? 'tar.gz' : 'tar',
@@ -94,17 +132,6 @@ function exportOf(history: string, asked: z.output<typeof exportBody>): object {
     includeDeleted: asked.include_deleted ?? false,
     includeHidden: asked.include_hidden ?? false,
   });
-  const url = `/api/histories/${history}/exports/${made}`;
-  return {
-    id: made,
-    job_id: null,
-    ready: true,
-    preparing: false,
-    up_to_date: true,
-    download_url: url,
-    external_download_latest_url: url,
-    external_download_permanent_url: url,
-  };
 }
 
 async function send(
@@ -113,6 +140,7 @@ async function send(
   reply: FastifyReply,
   view: AccountView,
   wanted: Wanted,
+  mayRead?: MayRead,
 ): Promise<unknown> {
   const { histories, datasets } = deps;
   if (wanted.of === 'collection') return sendCollection(deps, request, reply, view, wanted.collection);
@@ -122,7 +150,7 @@ async function send(
   await reserveExport(reply, view, history.id);
   const items = (await datasets.allItems(view, history.id)).sort((a, b) => a.hid - b.hid);
   const members = await new Slices('exporting a history').run(
-    historyMemberSteps(view, history, items, (id) => datasets.get(view, id), wanted),
+    historyMemberSteps(view, history, items, (id) => datasets.get(view, id), { ...wanted, mayRead }),
   );
   const { name, annotation } = history;
   const description = annotation || `The Galaxy history "${name}" with its datasets`;

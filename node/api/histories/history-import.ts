@@ -5,6 +5,7 @@ import { UNSHARED } from '../../../protocol/runtime/input/shares.js';
 import { randomHex } from '../../../protocol/runtime/random.js';
 import { isSourceUri, sourcePlace } from '../../data/file-sources/file-sources.js';
 import { readSource } from '../../data/file-sources/sources.js';
+import { withIndexes } from '../../data/model-store/indexes.js';
 import { type ReadStore, type ReadStoreOptions, readStore, storeFrom } from '../../data/model-store/read.js';
 import type { UploadedFile } from '../../data/uploads/uploads.js';
 import { refusePrivate } from '../../jobs/upload/plan.js';
@@ -105,7 +106,9 @@ export async function storeGiven(
       bytesMax: deps.options['uploads.sizeMaxBytes'],
     });
     await deps.accounts.usage.requireRoom(account, sizeOf(store));
-    return store;
+    const indexed = await withIndexes(store, deps.blobs, signal, options.share);
+    await deps.accounts.usage.requireRoom(account, sizeOf(indexed));
+    return indexed;
   } finally {
     await releaseAll(files.values());
   }

@@ -6,6 +6,7 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import { jobsOfTools } from '../../data/datasets/job-queries.js';
 import { TERMINAL } from '../../data/datasets/job-state.js';
 import { hasItsOutputs, ranWithUnchanged, wantedInputs } from '../../data/datasets/same-inputs.js';
+import { rerunHistory, rerunState } from '../../data/provenance/job-views.js';
 import { errorReport } from '../../jobs/error-report.js';
 import { partOfText } from '../../jobs/handler/run-log.js';
 import { replacementOffered } from '../../jobs/submit/replacement.js';
@@ -32,6 +33,7 @@ import {
 } from '../serializers/job.js';
 
 const showQuery = z.object({ full: flag.optional() });
+const rerunQuery = z.object({ history_id: entityId.optional() });
 const count = z.coerce.number().int().min(0).optional();
 const consoleQuery = z.object({
   stdout_position: count,
@@ -78,7 +80,8 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     const id = entityIdParam(request.params);
     const view = await histories.items.jobHolder(requireSomebody(request), id);
     if (view === undefined) throw apiErrors('not-found', { what: 'job', id });
-    return factsOf(view, id);
+    const found = factsOf(view, id);
+    return { ...found, record: await histories.items.shownJob(request.caller, view, found.record) };
   };
   /** Only a job that the caller may change: her own, any for an administrator. */
   const changeable = async (request: FastifyRequest): Promise<JobFacts> => {
@@ -86,6 +89,19 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     const { account, admin } = request.caller;
     if (found.view.account !== account && !admin) throw apiErrors('not-owner', { what: 'job' });
     return found;
+  };
+
+  /** A running job's output can quote its inputs, so only a reader of all of them follows it. */
+  const liveLog = async (
+    { caller }: FastifyRequest,
+    { view, record }: Pick<JobFacts, 'view' | 'record'>,
+    log: 'stdout' | 'stderr',
+    range: { position: number; length: number },
+  ): Promise<string> => {
+    const mayRead = histories.items.readableBy(caller, view);
+    const inputs = Object.values(factsOf(view, record.id).record.inputs).flat();
+    if (!inputs.every(({ kind, id }) => mayRead(kind, id))) return '';
+    return (await jobs.liveLog?.(record.id, log, range)) ?? '';
   };
 
   app.post('/api/jobs/search', async (request) => {
@@ -176,11 +192,11 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   app.get('/api/jobs/:id/console_output', async (request, reply) => {
     const found = await facts(request);
     const query = parse(consoleQuery, request.query);
-    const { id, outcome } = found.record;
+    const { outcome } = found.record;
     const partOf = async (log: 'stdout' | 'stderr') => {
       const position = query[`${log}_position`];
       const range = { position: position ?? 0, length: Math.min(query[`${log}_length`] ?? PART_MAX, PART_MAX) };
-      if (outcome === undefined) return (await jobs.liveLog?.(id, log, range)) ?? '';
+      if (outcome === undefined) return liveLog(request, found, log, range);
       // Who has not followed the run gets what the job's details have.
       if (position === undefined) return log === 'stdout' ? outcome.stdout : shownStderr(outcome);
       const blob = outcome[`${log}Blob`];
@@ -200,12 +216,12 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
       reply.type('text/plain; charset=utf-8');
       if (blob !== undefined) return reply.send(Readable.from(deps.blobs.read(blob)));
       const all = { position: 0, length: Number.POSITIVE_INFINITY };
-      return reply.send(record.outcome?.[name] ?? (await jobs.liveLog?.(record.id, name, all)) ?? '');
+      return reply.send(record.outcome?.[name] ?? (await liveLog(request, { view, record }, name, all)));
     });
   }
 
   app.get('/api/jobs/:id/build_for_rerun', async (request) => {
-    const { view, record } = await changeable(request);
+    const { view: owner, record } = await facts(request);
     const tool = toolOf(toolbox, record);
     if (tool === undefined) throw apiErrors('not-found', { what: 'tool', id: record.tool });
     if (tool.action === 'internal') {
@@ -214,11 +230,21 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
         reason: 'cannot be run again; send the files once more',
       });
     }
-    const history = view.get('history', record.history);
+    const { history_id: asked } = parse(rerunQuery, request.query);
+    // An administrator sees the owner's form. Any other reader runs the job on her own copies.
+    const view = request.caller.admin && asked === undefined ? owner : requireHistory(request).view;
+    const isOwn = view.account === owner.account;
+    const id =
+      asked !== undefined
+        ? histories.own(view, asked).id
+        : isOwn
+          ? rerunHistory(view, record, histories.pickCurrent(view)?.id)
+          : (await histories.current(view.account)).id;
+    const history = view.get('history', id);
     if (history) await readChoices(view, history, deps);
-    await toolbox.loadChoices?.(tool);
-    const form = toolbox.form(tool, toolContext(view, record.history, deps), record.params);
-    return { ...form, job_id: record.id, job_remap: replacementOffered(view, record), history_id: record.history };
+    const form = toolbox.form(tool, toolContext(view, id, deps), await rerunState(owner, record, view, id));
+    const remap = id === record.history && replacementOffered(view, record);
+    return { ...form, job_id: record.id, job_remap: remap, history_id: id };
   });
 
   app.put('/api/jobs/:id/resume', async (request) => {

@@ -177,12 +177,17 @@ export async function copyIntoLibrary(
     const view = datasets.held(await histories.holderOf(caller, dataset), dataset);
     // Only a copy within one account can follow a job that is still running.
     if (view.account !== place.view.account) await uploaded(view, view.get('dataset', dataset)?.job);
-    sources.push({ view, record: datasets.get(view, dataset).record });
+    sources.push({
+      view,
+      record: datasets.get(view, dataset).record,
+      mayRead: histories.items.readableBy(caller, view),
+    });
   } else if (collection) {
     if (caller.view) await uploaded(caller.view, caller.view.get('collection', collection)?.job);
     const record = caller.view?.get('collection', collection);
     if (caller.view === undefined || record === undefined) throw datasetErrors('not-found', { id: collection });
-    for (const one of datasetsIn(caller.view, record)) sources.push({ view: caller.view, record: one });
+    for (const one of datasetsIn(caller.view, record))
+      sources.push({ view: caller.view, record: one, mayRead: () => true });
   }
   const copies = (await libraries.addCopies(place, sources, message ?? '')).map((record) => {
     const facts = datasets.facts(place.view, record);

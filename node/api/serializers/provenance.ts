@@ -2,6 +2,7 @@
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
+import { makerOf } from '../../data/provenance/lineage.js';
 import { jobParams, shownStderr } from './job.js';
 
 /** Datasets followed in one answer: a long chain is asked for in parts. */
@@ -15,7 +16,8 @@ export function provenanceOf(view: Pick<AccountView, 'get'>, dataset: string, fo
 
 function describe(view: Pick<AccountView, 'get'>, id: string, depth: number, budget: { steps: number }): JsonObject {
   const dataset = view.get('dataset', id);
-  const job = dataset?.job === undefined ? undefined : view.get('job', dataset.job);
+  const maker = dataset && makerOf(view, dataset);
+  const job = maker && view.get('job', maker.job);
   const brief: JsonObject = { id, uuid: dataset?.uuid ?? null };
   budget.steps -= 1;
   if (depth === 0 || budget.steps <= 0) return brief;

@@ -95,13 +95,15 @@ export async function sendInvocation(
     return reply.send(biocomputeObject(invocation, { ...deps, site: deps.siteUrl() }));
   }
   await reserveExport(reply, view, record.history);
+  const withFiles = new Set<string>();
   const items = thingsIn(invocation).flatMap((thing) => {
     if (view.get(thing.kind, thing.id) === undefined) return [];
     const item = thing.kind === 'dataset' ? datasets.get(view, thing.id) : collections.get(view, thing.id);
-    return isWanted(item, thing, wanted) ? [item] : [];
+    if (isWanted(item, thing, wanted)) withFiles.add(item.id);
+    return [item];
   });
   items.sort((a, b) => a.hid - b.hid);
-  const options = { includeDeleted: true, includeHidden: true, includeFiles: wanted.includeFiles };
+  const options = { ...wanted, isWanted: ({ id }: { id: string }) => withFiles.has(id) };
   const history = histories.own(view, record.history);
   const facts = (id: string) => datasets.get(view, id);
   const things = await new Slices('exporting an invocation').run(

@@ -350,7 +350,12 @@ async function thingFor(
   }
   const source = datasets.held(await histories.holderOf(caller, id), id);
   const isHere = source.account === caller.account && (!isCopied || source.get('dataset', id)?.history === history);
-  return { kind: 'dataset', id: isHere ? id : (await datasets.copy(caller.account, source, id, history)).id };
+  return {
+    kind: 'dataset',
+    id: isHere
+      ? id
+      : (await datasets.copy(caller.account, source, id, history, histories.items.readableBy(caller, source))).id,
+  };
 }
 
 /** A file or collection at addresses: `src: url`, or as landing requests and CWL have it (`class: File`). */

@@ -19,8 +19,8 @@ interface Item {
   id: string;
 }
 
-/** `inner`: a collection that is made with this one; it may be empty. */
-export type Level = ({ identifier: string } & (Item | { inner: Level }))[];
+/** `inner`: a collection that is made with this one; it may be empty. `fields` are added to its entry. */
+export type Level = ({ identifier: string } & (Item | { inner: Level; fields?: JsonObject }))[];
 
 /** A thing by its names from the outermost list to its own. */
 export interface Member extends Item {
@@ -83,7 +83,7 @@ export function* levelSteps(
     const innerId = innerCollectionId(id, identifier);
     yield {
       type: 'collection.created',
-      payload: { ...inner, id: innerId, name: identifier, elements: [], parent: id },
+      payload: { ...inner, ...one.fields, id: innerId, name: identifier, elements: [], parent: id },
     };
     yield* levelSteps(innerId, one.inner, inner, made);
     elements.push({ identifier, kind: 'collection', id: innerId });

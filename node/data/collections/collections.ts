@@ -22,6 +22,9 @@ import {
 import { readElements } from '../datasets/long-lists.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
+import { JobLinks } from '../provenance/job-links.js';
+import type { MayRead } from '../provenance/lineage.js';
+import { withDefaultAccess } from '../sharing/restrictions.js';
 import { creationDrafts, type Level, levelSteps } from './collection-drafts.js';
 import { elementsOf, type NewElement, type PlainElement, plainElements } from './new-collection.js';
 import {
@@ -54,6 +57,12 @@ export interface NewCollection {
   hideSource: boolean;
   tags?: readonly string[];
   sheet?: SampleSheet | undefined;
+}
+
+/** The account from which a collection is copied, and what the user who copies may read there. */
+export interface CollectionSource {
+  view: AccountView;
+  mayRead?: MayRead;
 }
 
 export interface ElementFacts {
@@ -153,24 +162,35 @@ export class Collections {
     return this.make(account, wanted.history, (now, id) => this.steps(now, id, wanted));
   }
 
-  /** With copies of its datasets unless they are to be shared. Errors: as `create`. */
-  copy(account: string, source: string, options: { history: string; copyElements: boolean }): Promise<CollectionFacts> {
+  /** With copies of its datasets unless they are to be shared within the account. Errors: as `create`, `datasets/not-accessible`. */
+  copy(
+    account: string,
+    source: string,
+    options: { history: string; copyElements: boolean; from?: CollectionSource },
+  ): Promise<CollectionFacts> {
     return this.make(account, options.history, (now, id) => {
-      const record = existing(now, source);
+      const from = options.from ?? { view: now };
+      const record = existing(from.view, source);
       if (missingRows(record) > 0) {
         throw datasetErrors('bad-collection', { reason: 'some rows of the original have not reached this node yet' });
       }
       const { name, collectionType: type, tags, sheet } = record;
-      const elements = elementsOf(now, source);
-      return this.steps(now, id, {
-        ...options,
-        name,
-        type,
-        elements,
-        hideSource: false,
-        sheet,
-        ...(tags ? { tags } : {}),
-      });
+      const elements = elementsOf(from.view, source);
+      return this.steps(
+        now,
+        id,
+        {
+          history: options.history,
+          copyElements: options.copyElements || from.view.account !== account,
+          name,
+          type,
+          elements,
+          hideSource: false,
+          sheet,
+          ...(tags ? { tags } : {}),
+        },
+        { ...from, original: record },
+      );
     });
   }
 
@@ -189,18 +209,27 @@ export class Collections {
     return this.read(view, id);
   }
 
-  private *steps(now: AccountView, id: string, wanted: NewCollection): Iterable<Step | undefined> {
+  private *steps(
+    now: AccountView,
+    id: string,
+    wanted: NewCollection,
+    { view: source, mayRead, original }: CollectionSource & { original?: CollectionRecord } = { view: now },
+  ): Iterable<Step | undefined> {
     const { history, name, type } = wanted;
     const { ids, clock } = this.deps;
     const at = clock.now();
     let hid = now.nextHid(history);
+    const sharesJob = source.account === now.account;
+    const roles = sharesJob ? undefined : now.get('history', history)?.newAccess;
+    const links = new JobLinks(source, { account: now.account, history, mayRead });
     function* member({
       identifier,
       dataset,
       tags,
     }: Extract<PlainElement, { dataset: string }>): Generator<Step | undefined, string> {
-      const record = now.get('dataset', dataset);
+      const record = source.get('dataset', dataset);
       if (record === undefined) throw datasetErrors('not-found', { id: dataset });
+      if (!sharesJob && !mayRead?.('dataset', dataset)) throw datasetErrors('not-accessible');
       if (record.purged) throw datasetErrors('purged', { name: record.name });
       yield wanted.hideSource ? { type: 'dataset.updated', payload: { id: dataset, visible: false } } : undefined;
       const tagged = tags && { tags: [...new Set([...(record.tags ?? []), ...tags])] };
@@ -209,9 +238,10 @@ export class Collections {
         return dataset;
       }
       const copy = ids.next();
-      const draft = copyDraft(now, record, { id: copy, history, hid, at, sharesJob: true });
+      const draft = copyDraft(source, record, { id: copy, history, hid, at, sharesJob });
       if (draft === undefined) throw datasetErrors('not-ready', { name: record.name, state: 'new' });
-      yield* withFileDrafts([{ ...draft, payload: { ...draft.payload, ...tagged, visible: false, name: identifier } }]);
+      const { payload } = withDefaultAccess(links.dataset(record, draft), roles);
+      yield* withFileDrafts([{ ...draft, payload: { ...payload, ...tagged, visible: false, name: identifier } }]);
       hid += 1;
       return copy;
     }
@@ -224,8 +254,10 @@ export class Collections {
       }
       return level;
     }
-    const members = yield* levelOf(plainElements(now, type, wanted.elements));
+    const members = yield* levelOf(plainElements(source, type, wanted.elements));
+    const copied = original && links.collection(original, id, members);
     yield* creationDrafts({
+      ...copied?.fields,
       id,
       history,
       hid,
@@ -236,7 +268,8 @@ export class Collections {
       ...(wanted.tags ? { tags: [...wanted.tags] } : {}),
       ...(wanted.sheet ? { sheet: wanted.sheet } : {}),
     });
-    yield* levelSteps(id, members, { history, hid, createdAt: at, collectionType: type });
+    yield* levelSteps(id, copied?.level ?? members, { history, hid, createdAt: at, collectionType: type });
+    yield* links.jobDrafts(now);
   }
 
   async update(

@@ -89,10 +89,26 @@ function outermost(view: AccountView, record: CollectionRecord): CollectionRecor
 
 /** The jobs that make it: of an implicit one those of its elements, of a tool's output that one, of a user's own none. */
 export function jobsMaking(view: AccountView, record: CollectionRecord): Set<string> {
-  const jobs = new Set<string>();
-  for (const { job } of collectionsIn(view, record)) if (job !== undefined) jobs.add(job);
-  if (record.implicit) for (const { job } of datasetsIn(view, record)) if (job !== undefined) jobs.add(job);
-  return jobs;
+  return new Set(Array.from(madeParts(view, record), ({ job }) => job as string));
+}
+
+/** The outermost parts of a collection that have a job. The datasets inside such a part may be copies from earlier jobs. */
+export function* madeParts(
+  view: AccountView,
+  record: CollectionRecord,
+  isMapped = record.implicit ?? false,
+  depth = 0,
+): Iterable<DatasetRecord | CollectionRecord> {
+  if (record.job !== undefined) {
+    yield record;
+    return;
+  }
+  for (const { kind, id } of record.elements) {
+    const dataset = kind === 'dataset' && isMapped ? view.get(kind, id) : undefined;
+    if (dataset?.job !== undefined) yield dataset;
+    const inner = kind === 'collection' && depth < NESTING_MAX ? view.get(kind, id) : undefined;
+    if (inner) yield* madeParts(view, inner, isMapped, depth + 1);
+  }
 }
 
 export type Population = { is: 'ok' } | { is: 'new' } | { is: 'failed'; reason: string };

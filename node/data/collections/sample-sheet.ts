@@ -25,9 +25,7 @@ export function checkedSheet(
   const names = new Set(identifiers ?? Object.keys(rows ?? {}));
   // The size is checked first, because it bounds the work of the validators.
   const sheet = { columns, rows: Object.fromEntries(Object.entries(rows ?? {}).filter(([name]) => names.has(name))) };
-  checkSize('its rows', sheet, SHEET_BYTES_MAX);
-  // Neither the columns nor a single row can be split over entries.
-  checkSize('its column definitions', { columns, rows: {} }, ENTRY_BYTES);
+  checkSheetSize(sheet);
   const validations = names.size * columns.flatMap(({ validators }) => validators ?? []).length;
   if (validations > VALIDATIONS_MAX) {
     throw refuse(`its rows need ${validations} checks by validators, and at most ${VALIDATIONS_MAX} are made`);
@@ -40,7 +38,6 @@ export function checkedSheet(
     if (row.length !== columns.length) {
       throw refuse(`the row of "${name}" has ${row.length} values, and there are ${columns.length} columns`);
     }
-    checkSize(`the values of "${name}"`, row, ENTRY_BYTES);
     for (const [index, check] of checks.entries()) {
       const value = row[index] ?? null;
       const problem = check(value);
@@ -50,6 +47,14 @@ export function checkedSheet(
     }
   }
   return sheet;
+}
+
+/** Error: `datasets/bad-collection`. */
+export function checkSheetSize(sheet: SampleSheet): void {
+  checkSize('its rows', sheet, SHEET_BYTES_MAX);
+  // Neither the columns nor a single row can be split over entries.
+  checkSize('its column definitions', { ...sheet, rows: {} }, ENTRY_BYTES);
+  for (const [name, row] of Object.entries(sheet.rows)) checkSize(`the values of "${name}"`, row, ENTRY_BYTES);
 }
 
 function checkSize(what: string, value: object, max: number): void {

@@ -16,6 +16,8 @@ import { type ChangeWriter, writerOf } from '../bulk/changes.js';
 import { datasetsIn } from '../collections/places.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
+import { JobLinks } from '../provenance/job-links.js';
+import type { MayRead } from '../provenance/lineage.js';
 import { withDefaultAccess } from '../sharing/restrictions.js';
 import { type BulkOperation, type BulkResult, bulkSteps, deletion, type ItemRef } from './bulk.js';
 import { withFileDrafts } from './content-files.js';
@@ -233,8 +235,14 @@ export class Datasets {
     return this.update(account, id, { deleted: false });
   }
 
-  /** Into one of the account's histories; `source` is the view that holds the original. */
-  async copy(account: string, source: AccountView, id: string, history: string): Promise<DatasetFacts> {
+  /** Into one of the account's histories; `source` is the view that holds the original. See `CopyTarget` for `mayRead`. */
+  async copy(
+    account: string,
+    source: AccountView,
+    id: string,
+    history: string,
+    mayRead?: MayRead,
+  ): Promise<DatasetFacts> {
     const original = existing(source, id);
     if (original.purged) throw datasetErrors('purged', { name: original.name });
     const copy = this.deps.ids.next();
@@ -249,7 +257,9 @@ export class Datasets {
       if (draft === undefined) {
         throw datasetErrors('not-ready', { name: original.name, state: this.facts(source, original).state });
       }
-      return withFileDrafts([withDefaultAccess(draft, now.get('history', history)?.newAccess)]);
+      const links = new JobLinks(source, { account, history, mayRead });
+      const linked = withDefaultAccess(links.dataset(original, draft), now.get('history', history)?.newAccess);
+      return [...withFileDrafts([linked]), ...links.jobDrafts(now)];
     });
     return this.get(view, copy);
   }

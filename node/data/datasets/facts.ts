@@ -14,6 +14,7 @@ import {
   metadataOf,
 } from '../../../protocol/account/records.js';
 import { datasetsIn, jobsMaking, type Population, populationOf } from '../collections/places.js';
+import { makerOf } from '../provenance/lineage.js';
 import { isUpload, type JobState, jobState, type LocalJobState } from './job-state.js';
 
 export const DATASET_STATES = [
@@ -141,7 +142,10 @@ const UNDECIDED = new Set(['auto', '_sniff_', '']);
 
 export function datasetFacts(view: AccountView, record: DatasetRecord, activity: JobActivity): DatasetFacts {
   const content = contentOf(view, record);
-  const job = record.job === undefined ? undefined : view.get('job', record.job);
+  const maker = makerOf(view, record);
+  const job = maker && view.get('job', maker.job);
+  // A finished copy may be shared without its original, so it does not quote the job's messages.
+  const reporting = record.copiedFrom !== undefined && record.content ? undefined : job;
   const linked = content?.linked;
   const isHere = linked === undefined || activity.node === undefined || linked.node === activity.node;
   const staysAt = isHere ? undefined : linked.nodeName;
@@ -155,7 +159,7 @@ export function datasetFacts(view: AccountView, record: DatasetRecord, activity:
     extension: UNDECIDED.has(record.extension) ? (content?.extension ?? record.extension) : record.extension,
     genomeBuild: record.genomeBuild ?? '?',
     size: content?.size ?? 0,
-    info: record.info ?? (withLink(content, staysAt, infoOf(content, job)) || whyWaiting(job, activity)),
+    info: record.info ?? (withLink(content, staysAt, infoOf(content, reporting)) || whyWaiting(reporting, activity)),
     staysAt,
     metadata: metadataOf(content, record),
     job,

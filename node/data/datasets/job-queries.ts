@@ -4,6 +4,7 @@ import type { JsonObject } from '../../../protocol/account/entry.js';
 import { type AccountView, type JobRecord, lastChange } from '../../../protocol/account/records.js';
 import { FoldedView } from '../../../protocol/log/view.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
+import { EXPORT_TOOL, IMPORT_TOOL } from '../model-store/import-job.js';
 import { type JobRow, jobRow, jobRowsOf, oldestFirst } from './job-rows.js';
 import type { JobState } from './job-state.js';
 import { ranWith as ranWithIn, wantedInputs } from './same-inputs.js';
@@ -33,8 +34,10 @@ export function selectJobs(view: AccountView, query: JobQuery, state: (job: JobR
   const { offset = 0, limit = Number.POSITIVE_INFINITY } = query;
   const fitsWords = jobWords(query.words, query.email);
   const recordOf = ({ id }: JobRow) => view.get('job', id) as JobRecord;
+  // Importing and exporting a history are not part of its analysis, so it lists these jobs only by their tool id.
+  const isListed = ({ tool }: JobRow) => query.tools !== undefined || (tool !== IMPORT_TOOL && tool !== EXPORT_TOOL);
   const fits = (job: JobRow) =>
-    (query.history === undefined || job.history === query.history) &&
+    (query.history === undefined || (job.history === query.history && isListed(job))) &&
     (query.tools === undefined || query.tools.includes(job.tool)) &&
     (query.toolsLike === undefined || query.toolsLike.some((part) => job.tool.includes(part.replaceAll('%', '')))) &&
     (query.from === undefined || job.update_time >= query.from) &&

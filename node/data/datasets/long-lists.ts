@@ -6,6 +6,7 @@ import { datasetsIn } from '../collections/places.js';
 import { itemsIn } from '../histories/item-walk.js';
 import { page } from '../histories/query.js';
 import { talliesOf } from '../histories/tallies.js';
+import { makerOf } from '../provenance/lineage.js';
 import type { ItemRef } from './bulk.js';
 import {
   type ContentsPage,
@@ -95,5 +96,8 @@ export async function allItems(
 
 /** Reads the datasets of a collection and their jobs, so that what needs them all at once finds them in memory. */
 export function readElements(view: AccountView, record: CollectionRecord, slices: Slices): Promise<void> {
-  return slices.each(datasetsIn(view, record), ({ job }) => job !== undefined && view.get('job', job));
+  return slices.each(datasetsIn(view, record), (dataset) => {
+    const maker = makerOf(view, dataset);
+    return maker && view.get('job', maker.job);
+  });
 }

@@ -111,7 +111,10 @@ async function choose(items: readonly ItemFacts[], { limit, around }: GraphWish,
 /** The jobs of the run that made it, in the order of their ids. */
 function makersOf(view: AccountView, item: ItemFacts): JobRecord[] {
   // A copy is not what the job of its original made.
-  if (item.kind === 'dataset') return item.job && item.record.copiedFrom === undefined ? [item.job] : [];
+  if (item.kind === 'dataset')
+    return item.job && (item.record.copiedFrom === undefined || item.job.outputs[item.record.output ?? ''] === item.id)
+      ? [item.job]
+      : [];
   return [...jobsMaking(view, item.record)].sort().flatMap((id) => view.get('job', id) ?? []);
 }
 

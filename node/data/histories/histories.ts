@@ -10,6 +10,7 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { type ChangeWriter, writerOf } from '../bulk/changes.js';
 import type { JobActivity } from '../datasets/facts.js';
+import { HistoryExports } from '../model-store/history-exports.js';
 import { HistoryImports } from '../model-store/history-imports.js';
 import type { Community, Reader } from '../sharing/access.js';
 import type { LibrariesElsewhere } from '../sharing/copy-restrictions.js';
@@ -56,6 +57,7 @@ export class Histories {
   readonly sharing: Sharing;
   readonly items: ItemAccess;
   readonly imports: HistoryImports;
+  readonly exports: HistoryExports;
   private readonly shown: ShownThings<'history'>;
   private readonly community: Community;
 
@@ -63,6 +65,7 @@ export class Histories {
     this.community = deps.community ?? { rolesOf: () => new Set(), admitsVisitors: true };
     this.items = new ItemAccess(new Owners(deps), this.community);
     this.imports = new HistoryImports(deps);
+    this.exports = new HistoryExports(deps);
     this.shown = new ShownThings({ ...deps, community: this.community }, 'history', {
       notFound: (id) => historyErrors('not-found', { id }),
       notAccessible: () => historyErrors('not-accessible'),
@@ -172,7 +175,7 @@ export class Histories {
   async copy(
     account: string,
     source: OwnedHistory,
-    options: { name?: string | undefined; includeDeleted: boolean },
+    options: { name?: string | undefined; includeDeleted: boolean; reader?: Reader },
   ): Promise<HistoryRecord> {
     const id = this.deps.ids.next();
     const { name: old, annotation, tags, genomeBuild } = source.record;
@@ -183,7 +186,9 @@ export class Histories {
         ...(tags ? { tags } : {}),
         ...(genomeBuild ? { genomeBuild } : {}),
       });
+    const reader = options.reader ?? { view: await this.deps.log.view(account), admin: false };
     const copies = itemCopies(source, {
+      mayRead: this.items.readableBy(reader, source.view),
       ...{ account, history: id, includeDeleted: options.includeDeleted, community: this.community },
       ...{ at: this.deps.clock.now(), nextId: () => this.deps.ids.next() },
     });

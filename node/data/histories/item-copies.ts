@@ -6,9 +6,11 @@
 import { type DatasetRecord, hidOf } from '../../../protocol/account/records.js';
 import type { Step } from '../bulk/plan.js';
 import { creationDrafts, levelOf, levelSteps } from '../collections/collection-drafts.js';
-import { missingRows } from '../collections/places.js';
+import { datasetsIn, missingRows } from '../collections/places.js';
 import { withFileDrafts } from '../datasets/content-files.js';
 import { copyDraft } from '../datasets/copies.js';
+import { JobLinks } from '../provenance/job-links.js';
+import type { MayRead } from '../provenance/lineage.js';
 import { type Community, hasAccess } from '../sharing/access.js';
 import type { OwnedHistory } from '../sharing/owners.js';
 import { historyErrors } from './errors.js';
@@ -22,6 +24,8 @@ export interface CopiedTo {
   history: string;
   includeDeleted: boolean;
   community: Community;
+  /** See `CopyTarget`. */
+  mayRead?: MayRead | undefined;
   at: number;
   nextId(): string;
 }
@@ -29,30 +33,35 @@ export interface CopiedTo {
 /** Errors: `histories/too-large`. */
 export function* itemCopies(
   source: OwnedHistory,
-  { account, history, includeDeleted, community, at, nextId }: CopiedTo,
+  { account, history, includeDeleted, community, mayRead, at, nextId }: CopiedTo,
 ): Iterable<Step | undefined> {
   const sharesJob = source.account === account;
+  const links = new JobLinks(source.view, { account, history, mayRead });
+  const isElsewhere = (dataset: DatasetRecord) => dataset.history !== source.record.id;
   const wanted: DatasetRecord[] = [];
-  for (const dataset of itemsIn(source.view, source.record.id, 'dataset')) {
+  for (const dataset of datasetsToCopy(source, includeDeleted)) {
     yield;
-    if (dataset.purged || (dataset.deleted && !includeDeleted)) continue;
+    if (dataset === undefined || dataset.purged) continue;
+    if (!sharesJob && isElsewhere(dataset) && !mayRead?.('dataset', dataset.id)) continue;
     // A copy has the bytes for good.
     if (sharesJob || hasAccess(account, source.view, dataset, community)) wanted.push(dataset);
     if (wanted.length > ITEMS_MAX) throw historyErrors('too-large', { name: source.record.name, max: ITEMS_MAX });
   }
   wanted.sort((a, b) => hidOf(a) - hidOf(b));
   const copies = new Map<string, string>();
+  let nextHid = source.view.nextHid(source.record.id);
   for (const dataset of wanted) {
     const copy = copyDraft(source.view, dataset, {
       id: nextId(),
       history,
-      hid: hidOf(dataset),
+      hid: isElsewhere(dataset) ? nextHid++ : hidOf(dataset),
       at,
       sharesJob,
     });
     if (copy === undefined) continue;
     copies.set(dataset.id, String(copy.payload.id));
-    yield* withFileDrafts([copy]);
+    if (isElsewhere(dataset)) copy.payload.visible = false;
+    yield* withFileDrafts([links.dataset(dataset, copy)]);
   }
   for (const collection of itemsIn(source.view, source.record.id, 'collection')) {
     yield;
@@ -62,8 +71,10 @@ export function* itemCopies(
     const { name, collectionType } = collection;
     const copy = nextId();
     const base = { history, hid: hidOf(collection), createdAt: at, collectionType };
+    const linked = links.collection(collection, copy, level);
     yield* creationDrafts({
       ...base,
+      ...linked.fields,
       id: copy,
       name,
       elements: [],
@@ -71,6 +82,24 @@ export function* itemCopies(
       ...(collection.sheet ? { sheet: collection.sheet } : {}),
       ...(collection.visible === undefined ? {} : { visible: collection.visible }),
     });
-    yield* levelSteps(copy, level, base);
+    yield* levelSteps(copy, linked.level, base);
+  }
+  yield* links.jobDrafts();
+}
+
+/** A collection also needs its elements that are deleted or in other histories. Yields undefined for a skipped dataset. */
+function* datasetsToCopy({ view, record }: OwnedHistory, includeDeleted: boolean): Iterable<DatasetRecord | undefined> {
+  const seen = new Set<string>();
+  const once = (dataset: DatasetRecord) => {
+    if (seen.has(dataset.id)) return undefined;
+    seen.add(dataset.id);
+    return dataset;
+  };
+  for (const dataset of itemsIn(view, record.id, 'dataset')) {
+    yield dataset.deleted && !includeDeleted ? undefined : once(dataset);
+  }
+  for (const collection of itemsIn(view, record.id, 'collection')) {
+    if (collection.deleted && !includeDeleted) continue;
+    for (const dataset of datasetsIn(view, collection)) yield once(dataset);
   }
 }

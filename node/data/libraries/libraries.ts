@@ -18,7 +18,16 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import { copyDraft } from '../datasets/copies.js';
 import type { Discarded } from '../model-store/import.js';
 import type { ReadStore } from '../model-store/read.js';
-import { type Community, hasRole, mayEnterLibrary, mayReadDataset, type Reader } from '../sharing/access.js';
+import { JobLinks } from '../provenance/job-links.js';
+import type { MayRead } from '../provenance/lineage.js';
+import {
+  type Community,
+  hasRole,
+  mayEnterLibrary,
+  mayReadDataset,
+  type Reader,
+  readableBy,
+} from '../sharing/access.js';
 import { type AtOtherHomes, noteRead, Owners } from '../sharing/owners.js';
 import { withDefaultAccess } from '../sharing/restrictions.js';
 import { libraryErrors } from './errors.js';
@@ -59,6 +68,8 @@ export type FolderChange = Omit<EntryPayload<'library_folder.updated'>, 'id'>;
 export interface CopySource {
   view: AccountView;
   record: DatasetRecord;
+  /** What the user who copies may read in `view`. */
+  mayRead?: MayRead | undefined;
 }
 
 const LISTED_MAX = 10_000;
@@ -265,7 +276,11 @@ export class Libraries {
     sources: readonly CopySource[],
     message: string,
   ): Promise<DatasetRecord[]> {
-    return this.copy(owner.account, folder.id, sources, message ? { message } : {});
+    // The library's owner gets the job, but not the inputs that only the contributor may read.
+    const given = sources.map(
+      (one): CopySource => ({ ...one, mayRead: (kind, id) => kind === 'job' && one.mayRead?.(kind, id) === true }),
+    );
+    return this.copy(owner.account, folder.id, given, message ? { message } : {});
   }
 
   /** What the reader may read in a folder and further down, with the names of the folders around it. */
@@ -293,12 +308,14 @@ export class Libraries {
 
   /** Into a history of the reader's. Errors: as `addCopies`. */
   copyDatasets(
-    { account }: { account: string },
+    reader: { account: string } & Partial<Reader>,
     { view, library }: OwnedLibrary,
     datasets: readonly DatasetRecord[],
     history: string,
   ): Promise<DatasetRecord[]> {
-    const sources = datasets.map((record) => ({ view, record }));
+    const { account } = reader;
+    const mayRead = readableBy({ view: undefined, admin: false, ...reader }, view, this.deps.community);
+    const sources = datasets.map((record) => ({ view, record, mayRead }));
     // What was shut in with the library does not come to be everybody's by being copied.
     return this.copy(account, history, sources, library.access?.length ? { access: [account] } : {});
   }
@@ -313,7 +330,10 @@ export class Libraries {
     const ids = sources.map(() => this.deps.ids.next());
     const { view } = await this.deps.log.append(account, (now) => {
       const first = now.nextHid(history);
-      return sources.map(({ view: source, record }, index) => {
+      const linksByOwner = new Map<string, JobLinks>();
+      const drafts = sources.map(({ view: source, record, mayRead }, index) => {
+        const links = linksByOwner.get(source.account) ?? new JobLinks(source, { account, history, mayRead });
+        linksByOwner.set(source.account, links);
         const to = { id: ids[index] as string, history, hid: first + index, at: this.deps.clock.now() };
         const draft = record.purged
           ? undefined
@@ -322,8 +342,9 @@ export class Libraries {
         // How it was shown where it comes from says nothing here.
         const { deleted: _deleted, visible: _visible, ...payload } = draft.payload;
         const copy = { type: draft.type, payload: { ...payload, ...fields } };
-        return withDefaultAccess(copy, now.get('history', history)?.newAccess);
+        return withDefaultAccess(links.dataset(record, copy), now.get('history', history)?.newAccess);
       });
+      return [...drafts, ...[...linksByOwner.values()].flatMap((links) => [...links.jobDrafts(now)])];
     });
     return ids.flatMap((id) => view.get('dataset', id) ?? []);
   }

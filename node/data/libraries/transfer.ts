@@ -4,6 +4,7 @@ import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import { type AccountView, hidOf } from '../../../protocol/account/records.js';
 import { withFileDrafts } from '../datasets/content-files.js';
 import { copyDraft } from '../datasets/copies.js';
+import { JobLinks } from '../provenance/job-links.js';
 import { libraryErrors } from './errors.js';
 
 const PERMISSIONS = ['access', 'add', 'modify', 'manage'] as const;
@@ -32,6 +33,12 @@ export function* libraryTransfer(from: AccountView, to: string): Iterable<Draft[
     const { id, createdAt, library, parent, name, description, deleted } = folder;
     const fields = { id, createdAt, library, parent, name, description, deleted };
     yield [draftOf('library_folder.created', { ...fields, ...permissionsOf(folder) })];
+    // Jobs that contributors brought into the folder move with it. The former owner's own jobs stay hers.
+    const links = new JobLinks(from, {
+      account: to,
+      history: id,
+      mayRead: (kind, job) => kind === 'job' && from.get(kind, job)?.history === id,
+    });
     for (const dataset of from.items(id).datasets) {
       const place = { id: dataset.id, history: id, hid: hidOf(dataset), at: dataset.createdAt, sharesJob: false };
       const copy = dataset.purged ? undefined : copyDraft(from, dataset, place);
@@ -44,8 +51,10 @@ export function* libraryTransfer(from: AccountView, to: string): Iterable<Draft[
       // A colleague who restricts her original must still reach this copy.
       if (dataset.copiedFrom !== undefined) payload.copiedFrom = dataset.copiedFrom;
       if (dataset.message !== undefined) payload.message = dataset.message;
-      yield [...withFileDrafts([{ type: copy.type, payload }])];
+      yield [...withFileDrafts([links.dataset(dataset, { type: copy.type, payload })])];
     }
+    const jobs = [...links.jobDrafts()];
+    if (jobs.length > 0) yield jobs;
   }
   for (const { id, createdAt, users } of from.list('role')) {
     // The role's own name may hold the former owner's address.

@@ -3,11 +3,15 @@
  * from Galaxy's own code by what it takes and gives; fields that nobody here uses are left alone.
  */
 import { z } from 'zod';
+import type { SampleSheet } from '../../../protocol/account/entries.js';
+import { sampleSheet } from '../../../protocol/account/kinds/collection.js';
 
 export const FILES = {
   version: 'export_attrs.txt',
   history: 'history_attrs.txt',
   datasets: 'datasets_attrs.txt',
+  /** The datasets that are listed without their files. */
+  provenance: 'datasets_attrs.txt.provenance',
   collections: 'collections_attrs.txt',
   jobs: 'jobs_attrs.txt',
   implicit: 'implicit_collection_jobs_attrs.txt',
@@ -16,6 +20,8 @@ export const FILES = {
 } as const;
 
 export const EXPORT_VERSION = '2';
+/** Galaxy's prefix for the output name of a dataset that was discovered after the run. */
+export const DISCOVERED_OUTPUT = '__new_primary_file_';
 /** Levels of a collection that are read. */
 const DEPTH_MAX = 6;
 export const ITEMS_MAX = 10_000;
@@ -30,7 +36,11 @@ const time = z.string().max(100).nullish();
 /** Older archives have an object of names and values. */
 const tags = z.union([z.array(z.string()), z.record(z.string(), z.string().nullable())]).nullish();
 
+const key = z.union([z.string(), z.number()]);
+const keys = z.array(key.nullable()).max(ITEMS_MAX).nullish();
+
 export const historyAttributes = z.looseObject({
+  encoded_id: key.nullish(),
   name: text,
   annotation: text,
   genome_build: text,
@@ -38,13 +48,16 @@ export const historyAttributes = z.looseObject({
   create_time: time,
 });
 
-const key = z.union([z.string(), z.number()]);
 const named = z.looseObject({ encoded_id: key.nullish() }).nullish();
 
 export const datasetAttributes = z.looseObject({
   /** Left out: one of a history. */
   model_class: text,
   encoded_id: key.nullish(),
+  history_encoded_id: key.nullish(),
+  copied_from_history_dataset_association_id_chain: keys,
+  uuid: text,
+  designation: text,
   hid,
   name: text,
   extension: text,
@@ -58,6 +71,8 @@ export const datasetAttributes = z.looseObject({
   deleted: z.boolean().nullish(),
   metadata: z.record(z.string(), z.unknown()).nullish(),
   file_name: text,
+  /** Metadata name → path of an index in the archive. Galaxy neither writes nor reads this. */
+  metadata_files: z.record(z.string().regex(/^\w{1,100}$/), z.string()).nullish(),
   file_metadata: z
     .looseObject({
       created_from_basename: text,
@@ -79,10 +94,14 @@ export const datasetAttributes = z.looseObject({
 });
 
 export interface CollectionTree {
+  encoded_id?: string | number | null | undefined;
   type: string;
+  column_definitions?: SampleSheet['columns'] | null | undefined;
   elements?: ElementAttributes[] | null | undefined;
 }
 export interface ElementAttributes {
+  encoded_id?: string | number | null | undefined;
+  columns?: SampleSheet['rows'][string] | null | undefined;
   element_identifier: string;
   element_index?: number | null | undefined;
   hda?: { encoded_id?: string | number | null | undefined } | null | undefined;
@@ -91,17 +110,27 @@ export interface ElementAttributes {
 
 function collectionTree(depth: number): z.ZodType<CollectionTree> {
   const element: z.ZodType<ElementAttributes> = z.object({
+    encoded_id: key.nullish(),
+    columns: sampleSheet.shape.rows.valueType.nullish(),
     element_identifier: z.string().max(1024),
     element_index: z.number().nullish(),
     hda: z.object({ encoded_id: z.union([z.string(), z.number()]).nullish() }).nullish(),
     child_collection: (depth > 0 ? collectionTree(depth - 1) : z.never()).nullish(),
   });
-  return z.object({ type: z.string().max(255), elements: z.array(element).max(ITEMS_MAX).nullish() });
+  return z.object({
+    encoded_id: key.nullish(),
+    column_definitions: sampleSheet.shape.columns.nullish(),
+    type: z.string().max(255),
+    elements: z.array(element).max(ITEMS_MAX).nullish(),
+  });
 }
 
 export const collectionAttributes = z.looseObject({
   encoded_id: key.nullish(),
   hid,
+  history_encoded_id: key.nullish(),
+  copied_from_history_dataset_collection_association_id_chain: keys,
+  implicit_output_name: text,
   display_name: text,
   visible: z.boolean().nullish(),
   deleted: z.boolean().nullish(),
@@ -135,6 +164,12 @@ export const jobAttributes = z.looseObject({
   output_dataset_mapping: mapping,
   input_dataset_collection_mapping: mapping,
   output_dataset_collection_mapping: mapping,
+  implicit_output_dataset_collection_mapping: mapping,
+  /** Galaxy 19.01 has these two instead of the mappings. */
+  input_mapping: z.record(z.string(), key.nullable()).nullish(),
+  output_datasets: keys,
+  galaxy_version: text,
+  info: text,
   create_time: time,
   update_time: time,
 });

@@ -13,9 +13,10 @@ import { safeMemberPath } from '../../formats/archives/member-path.js';
 import { datasetsIn, NESTING_MAX, placesIn } from '../collections/places.js';
 import { fileName } from '../datasets/archive-paths.js';
 import { checksumsOf } from '../datasets/checksums.js';
-import { withoutNodePaths } from '../datasets/command-line.js';
 import type { DatasetFacts, ItemFacts } from '../datasets/facts.js';
+import type { MayRead } from '../provenance/lineage.js';
 import { EXPORT_VERSION, FILES } from './attributes.js';
+import { ExportedJobs, storeTime } from './export-jobs.js';
 
 export interface ExportOptions {
   includeFiles: boolean;
@@ -23,8 +24,18 @@ export interface ExportOptions {
   includeHidden: boolean;
 }
 
-/** `file`: one of the extra files. */
-export type StoreMember = { path: string; size: number } & ({ text: Buffer } | { dataset: string; file?: string });
+export interface ExportScope extends ExportOptions {
+  /** Given if the archive is for somebody other than the owner. */
+  mayRead?: MayRead | undefined;
+  /** Decides which items come with their files, instead of `includeDeleted` and `includeHidden`. */
+  isWanted?(item: ItemFacts): boolean;
+}
+
+/** `file`: one of the extra files, or an index. */
+export type StoreMember = { path: string; size: number } & (
+  | { text: Buffer }
+  | { dataset: string; file?: string; isIndex?: boolean }
+);
 
 /** What belongs to an invocation besides its datasets and collections. */
 export interface RunLines {
@@ -34,30 +45,66 @@ export interface RunLines {
   invocation(has: (id: string) => boolean): JsonObject;
 }
 
+/** Replaces the id of another history, which the reader may not know. */
+const OTHER_HISTORY = 'other';
+
 /** Yields after each item, for `Slices.run`. */
 export function* historyMemberSteps(
   view: AccountView,
   history: HistoryRecord,
   items: readonly ItemFacts[],
   facts: (id: string) => DatasetFacts,
-  { includeFiles, includeDeleted, includeHidden }: ExportOptions,
+  { includeFiles, includeDeleted, includeHidden, mayRead, isWanted }: ExportScope,
   run?: RunLines,
 ): Generator<void, StoreMember[]> {
-  const shown = (item: ItemFacts) => (includeDeleted || !item.deleted) && (includeHidden || item.visible);
-  const collections = items.flatMap((item) => (item.kind === 'collection' && shown(item) ? [item.record] : []));
-  // What stands in a collection goes with it, though it is hidden.
-  const inside = new Set(collections.flatMap((record) => Array.from(datasetsIn(view, record), ({ id }) => id)));
-  const own = items.flatMap((item) => (item.kind === 'dataset' && (shown(item) || inside.has(item.id)) ? [item] : []));
-  const known = new Set(own.map(({ id }) => id));
-  const datasets = [...own, ...Array.from(inside, (id) => facts(id)).filter(({ id }) => !known.has(id))];
+  const shown = isWanted ?? ((item) => (includeDeleted || !item.deleted) && (includeHidden || item.visible));
+  const isReadable = (id: string) => mayRead?.('dataset', id) ?? true;
+  const collections: CollectionRecord[] = [];
+  const listed = new Map<string, DatasetFacts>();
+  const wanted = new Set<string>();
+  for (const item of items) {
+    yield;
+    if (item.kind !== 'dataset' || !isReadable(item.id) || (item.purged && !shown(item))) continue;
+    listed.set(item.id, item);
+    if (shown(item)) wanted.add(item.id);
+  }
+  for (const item of items) {
+    if (item.kind !== 'collection' || (item.deleted && !shown(item))) continue;
+    const inside = Array.from(datasetsIn(view, item.record), ({ id }) => id);
+    // A collection with fewer elements would pass for the whole one.
+    if (!inside.every(isReadable)) continue;
+    collections.push(item.record);
+    for (const id of inside) {
+      if (!listed.has(id)) listed.set(id, facts(id));
+      if (shown(item)) wanted.add(id);
+      yield;
+    }
+  }
+  const datasets = [...listed.values()];
+  const jobs = new ExportedJobs(view, mayRead);
+  for (const { record } of datasets) yield jobs.addDataset(record);
+  for (const record of collections) yield* jobs.addCollection(record);
+  for (const { id } of run?.jobs ?? []) jobs.addJob(id);
   const files: StoreMember[] = [];
-  const datasetList = yield* listMember(FILES.datasets, datasets, (one) => {
-    const places = includeFiles ? filesOf(one) : [];
+  const line = (one: DatasetFacts): JsonObject => {
+    const places = includeFiles && wanted.has(one.id) ? filesOf(one) : [];
     files.push(...places);
-    return datasetLine(one, places);
-  });
-  const makers = [...datasets.flatMap(({ job }) => job ?? []), ...(run?.jobs ?? [])];
-  const jobs = new Map(makers.map((job) => [job.id, job]));
+    return {
+      ...datasetLine(wanted.has(one.id) ? one : withoutContent(one), places),
+      history_encoded_id: one.record.history === history.id ? history.id : OTHER_HISTORY,
+      copied_from_history_dataset_association_id_chain: jobs.originalsOf(one.record),
+    };
+  };
+  const datasetList = yield* listMember(
+    FILES.datasets,
+    datasets.filter(({ id }) => wanted.has(id)),
+    line,
+  );
+  const provenanceList = yield* listMember(
+    FILES.provenance,
+    datasets.filter(({ id }) => !wanted.has(id)),
+    line,
+  );
   const there = new Set([...datasets, ...collections].map(({ id }) => id));
   const member = (path: string, value: unknown): StoreMember => {
     const text = Buffer.from(JSON.stringify(value));
@@ -68,9 +115,10 @@ export function* historyMemberSteps(
     member(FILES.version, { galaxy_export_version: EXPORT_VERSION }),
     member(FILES.history, historyLine(view, history, { includeDeleted, includeHidden })),
     datasetList,
-    yield* listMember(FILES.collections, collections, (record) => collectionLine(view, record)),
-    yield* listMember(FILES.jobs, jobs.values(), (job) => jobLine(job, there)),
-    member(FILES.implicit, run?.implicit ?? []),
+    ...(wanted.size < listed.size ? [provenanceList] : []),
+    yield* listMember(FILES.collections, collections, (record) => collectionLine(view, record, jobs)),
+    yield* listMember(FILES.jobs, jobs.lines(), (job) => job),
+    member(FILES.implicit, jobs.implicitLines(run?.implicit ?? [])),
     ...(run ? [member(FILES.invocations, [run.invocation((id) => there.has(id))])] : []),
     ...files,
   ];
@@ -86,8 +134,10 @@ function* listMember<T>(path: string, items: Iterable<T>, line: (item: T) => Jso
   return { path, size: text.length, text };
 }
 
-function storeTime(milliseconds: number): string {
-  return new Date(milliseconds).toISOString().replace('T', ' ').replace('Z', '000');
+/** A dataset that was not asked for keeps its place between the jobs, but reveals nothing of its content. */
+function withoutContent(facts: DatasetFacts): DatasetFacts {
+  const { annotation: _annotation, hashes: _hashes, ...record } = facts.record;
+  return { ...facts, record, content: undefined, info: '', metadata: {}, state: 'discarded' };
 }
 
 function historyLine(
@@ -114,14 +164,15 @@ function filesOf({ id, record, content, extension, purged, state, staysAt }: Dat
   const main = mainFile(content);
   if (purged || content === undefined || main === undefined || state === 'error' || staysAt !== undefined) return [];
   const stem = `datasets/${fileName(record.name).slice(0, 60)}_${id}`;
-  const extra = content.files.filter(({ role }) => role === 'extra');
+  const extra = content.files.filter(({ role }) => role !== 'primary');
   return [
     { path: `${stem}.${fileName(extension)}`, size: main.size, dataset: id },
-    ...extra.map(({ path, size }) => ({
-      path: safeMemberPath(`${stem}_files/${path}`),
+    ...extra.map(({ role, path, size }) => ({
+      path: safeMemberPath(role === 'extra' ? `${stem}_files/${path}` : `${stem}_${path}.dat`),
       size,
       dataset: id,
       file: path,
+      ...(role === 'metadata' && { isIndex: true }),
     })),
   ];
 }
@@ -129,7 +180,8 @@ function filesOf({ id, record, content, extension, purged, state, staysAt }: Dat
 function datasetLine(facts: DatasetFacts, files: readonly StoreMember[]): JsonObject {
   const { id, record, hid, content, extension, genomeBuild, info, metadata, deleted, visible, tags, state } = facts;
   const [primary] = files;
-  const hasExtra = files.some((file) => 'file' in file);
+  const hasExtra = files.some((file) => 'file' in file && !file.isIndex);
+  const indexes = files.flatMap((one) => ('isIndex' in one ? [[one.file, one.path]] : []));
   return {
     model_class: 'HistoryDatasetAssociation',
     encoded_id: id,
@@ -156,7 +208,7 @@ function datasetLine(facts: DatasetFacts, files: readonly StoreMember[]): JsonOb
     file_name: primary?.path ?? null,
     extra_files_path: primary && hasExtra ? `${primary.path.slice(0, -1 - fileName(extension).length)}_files` : null,
     file_metadata: { ...knownOrigin(facts), created_from_basename: content?.createdFrom ?? null },
-    copied_from_history_dataset_association_id_chain: record.copiedFrom ? [record.copiedFrom] : [],
+    ...(indexes.length > 0 && { metadata_files: Object.fromEntries(indexes) }),
     exported: true,
   };
 }
@@ -183,6 +235,7 @@ function knownOrigin(facts: DatasetFacts): { hashes: JsonObject[]; sources: Json
             {
               model_class: 'DatasetSource',
               source_uri: uri,
+              extra_files_path: null,
               requested_transform: transform,
               transform: null,
               hashes: [],
@@ -191,7 +244,7 @@ function knownOrigin(facts: DatasetFacts): { hashes: JsonObject[]; sources: Json
   };
 }
 
-function collectionLine(view: AccountView, record: CollectionRecord): JsonObject {
+function collectionLine(view: AccountView, record: CollectionRecord, jobs: ExportedJobs): JsonObject {
   const { id, name, tags, visible, deleted, settledHid, hid } = record;
   return {
     model_class: 'HistoryDatasetCollectionAssociation',
@@ -202,9 +255,9 @@ function collectionLine(view: AccountView, record: CollectionRecord): JsonObject
     visible: visible ?? true,
     deleted: deleted ?? false,
     tags: [...(tags ?? [])],
-    implicit_output_name: null,
-    implicit_input_collections: [],
-    copied_from_history_dataset_collection_association_id_chain: [],
+    history_encoded_id: record.history,
+    ...jobs.mappingOf(record),
+    copied_from_history_dataset_collection_association_id_chain: jobs.originalsOf(record),
     collection: treeOf(view, record, 0),
   };
 }
@@ -214,50 +267,24 @@ function treeOf(view: AccountView, record: CollectionRecord, depth: number): Jso
     model_class: 'DatasetCollection',
     encoded_id: record.id,
     type: record.collectionType,
+    column_definitions: (record.sheet?.columns ?? null) as JsonObject[] | null,
     populated_state: 'ok',
     populated_state_message: null,
     elements: placesIn(view, record).map((place): JsonObject => {
       const { index, identifier, dataset, collection } = place;
-      const base = { encoded_id: place.id, element_index: index, element_identifier: identifier };
+      const rows = record.sheet?.rows ?? {};
+      const columns = (Object.hasOwn(rows, identifier) && rows[identifier]) || null;
+      // Jobs name an inner collection by its own id, where Galaxy's name the element that holds it.
+      const base = {
+        encoded_id: collection?.id ?? place.id,
+        columns,
+        element_index: index,
+        element_identifier: identifier,
+      };
       if (dataset) return { ...base, hda: { model_class: 'HistoryDatasetAssociation', encoded_id: dataset.id } };
       return collection && depth < NESTING_MAX
         ? { ...base, child_collection: treeOf(view, collection, depth + 1) }
         : base;
     }),
-  };
-}
-
-function jobLine(job: JobRecord, known: ReadonlySet<string>): JsonObject {
-  const mapping = (named: [string, string[]][]) =>
-    Object.fromEntries(named.map(([name, ids]) => [name, ids.filter((id) => known.has(id))]));
-  const inputs = (wanted: 'dataset' | 'collection') =>
-    Object.entries(job.inputs).flatMap(([name, list]): [string, string[]][] => {
-      const ids = list.flatMap(({ kind, id }) => (kind === wanted ? [id] : []));
-      return ids.length > 0 || wanted === 'dataset' ? [[name, ids]] : [];
-    });
-  const outputs = (made: { [name: string]: string }) =>
-    Object.entries(made).map(([name, id]): [string, string[]] => [name, [id]]);
-  return {
-    model_class: 'Job',
-    encoded_id: job.id,
-    tool_id: job.tool,
-    tool_version: job.toolVersion,
-    state: job.outcome?.state ?? 'new',
-    info: null,
-    traceback: null,
-    command_line: withoutNodePaths(job.outcome?.commandLine ?? ''),
-    stdout: job.outcome?.stdout ?? '',
-    stderr: job.outcome?.stderr ?? '',
-    tool_stdout: job.outcome?.stdout ?? '',
-    tool_stderr: job.outcome?.stderr ?? '',
-    exit_code: job.outcome?.exitCode ?? null,
-    create_time: storeTime(job.createdAt),
-    update_time: storeTime(job.outcome?.endedAt ?? job.createdAt),
-    params: Object.fromEntries(Object.entries(job.params).map(([name, value]) => [name, JSON.stringify(value)])),
-    input_dataset_mapping: mapping(inputs('dataset')),
-    output_dataset_mapping: mapping(outputs(job.outputs)),
-    input_dataset_collection_mapping: mapping(inputs('collection')),
-    input_dataset_collection_element_mapping: {},
-    output_dataset_collection_mapping: mapping(outputs(job.outputCollections ?? {})),
   };
 }

@@ -35,7 +35,7 @@ export class HistoryImports {
       *steps(before) {
         const access = before.get('account', account)?.newAccess;
         for (const draft of lazyStoreDrafts(store, { ...said, history: id, now, nextId: () => ids.next() })) {
-          yield withDefaultAccess(draft, access);
+          yield draft && withDefaultAccess(draft, access);
         }
         yield* importJob(job, id, now, said.node);
       },

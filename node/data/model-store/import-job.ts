@@ -1,10 +1,19 @@
-/** An import is done when it is answered; clients that wait for it as for a job find one that has ended. */
-import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
+/** An import or export is done when it is answered; clients that wait for it as for a job find one that has ended. */
+import { draftOf, type EntryPayload, type JobOutcome } from '../../../protocol/account/entries.js';
 import type { Draft } from '../../../protocol/account/entry.js';
 
 export const IMPORT_TOOL = '__IMPORT_HISTORY__';
+export const EXPORT_TOOL = '__EXPORT_HISTORY__';
 
 export function importJob(id: string, history: string, now: number, executor: string): Draft[] {
+  return finishedJob({ id, tool: IMPORT_TOOL, history, params: {}, createdAt: now }, executor);
+}
+
+export function finishedJob(
+  job: Pick<EntryPayload<'job.submitted'>, 'id' | 'tool' | 'history' | 'params' | 'createdAt'>,
+  executor: string,
+): Draft[] {
+  const { id, createdAt: now } = job;
   const outcome: JobOutcome = {
     id,
     epoch: 0,
@@ -19,6 +28,8 @@ export function importJob(id: string, history: string, now: number, executor: st
     endedAt: now,
     outputs: {},
   };
-  const submitted = { id, tool: IMPORT_TOOL, toolVersion: '1', history, params: {}, inputs: {}, outputs: {} };
-  return [draftOf('job.submitted', { ...submitted, createdAt: now }), draftOf('job.outcome', outcome)];
+  return [
+    draftOf('job.submitted', { ...job, toolVersion: '1', inputs: {}, outputs: {} }),
+    draftOf('job.outcome', outcome),
+  ];
 }

@@ -9,17 +9,19 @@ import {
 } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import { uuidOf } from '../../formats/uuid.js';
-import { type Level, levelDrafts } from '../collections/collection-drafts.js';
 import { withFileDrafts } from '../datasets/content-files.js';
 import { lastingUri } from '../datasets/origin-uri.js';
 import { parseTime } from '../histories/query.js';
-import { type CollectionTree, type DatasetAttributes, FILES, type HistoryAttributes } from './attributes.js';
-import { type Importing, type KeptJobs, keptJobs } from './kept-jobs.js';
+import { archiveIds, collectionKeys, datasetKeys } from './archive-ids.js';
+import { type DatasetAttributes, FILES, type HistoryAttributes } from './attributes.js';
+import { collectionDrafts, mappedCollections } from './import-collections.js';
+import { type Importing, type KeptJobs, keptJobs, withMappings } from './kept-jobs.js';
 import { badArchive, type ReadStore } from './read.js';
 
 /** What becomes of a dataset whose bytes are nowhere: it stays, or is deleted. `force`: of all, whatever bytes there are. */
 export type Discarded = 'allow' | 'forbid' | 'force';
 
+const INDEXES_MAX = 10;
 const METADATA_BYTES_MAX = 16_384;
 
 export interface Into {
@@ -45,7 +47,7 @@ export interface ItemDrafts {
 }
 
 /** The history and all that is in it, made on demand so that it can be written in slices. Errors: `histories/bad-archive`. */
-export function* lazyStoreDrafts(store: ReadStore, into: Into): Generator<Draft> {
+export function* lazyStoreDrafts(store: ReadStore, into: Into): Generator<Draft | undefined> {
   const { history } = store;
   if (history === undefined) throw badArchive(`it has no ${FILES.history}`);
   const { name, annotation, genome_build: genomeBuild } = history;
@@ -67,44 +69,57 @@ export function itemDrafts(store: ReadStore, into: Into): ItemDrafts {
   const lazy = lazyItemDrafts(store, into);
   for (let next = lazy.next(); ; next = lazy.next()) {
     if (next.done) return { drafts, ...next.value };
-    drafts.push(next.value);
+    if (next.value) drafts.push(next.value);
   }
 }
 
-function* lazyItemDrafts(store: ReadStore, into: Into): Generator<Draft, Omit<ItemDrafts, 'drafts'>> {
+function* lazyItemDrafts(store: ReadStore, into: Into): Generator<Draft | undefined, Omit<ItemDrafts, 'drafts'>> {
   const { now, nextId, decided } = into;
   const { collections: lists, jobs, files } = store;
   const own = store.datasets.filter((one) => !isOfLibrary(one));
-  const hidOf = numbering(into, [...own, ...lists]);
+  const numbered = numbering(into, [...own, ...lists]);
+  // An element from another history must not take the number of an item of this one.
+  const hidOf = ({ hid, history_encoded_id: from }: Pick<DatasetAttributes, 'hid' | 'history_encoded_id'>) =>
+    numbered(from == null || from === (store.history?.encoded_id ?? from) ? hid : undefined);
   const made = own.map(() => nextId());
   const madeLists = lists.map(({ encoded_id: known }) => decided?.collections.get(String(known)) ?? nextId());
-  const ids = { datasets: byKey(own, made), collections: byKey(lists, madeLists) };
+  const datasets = new Map(own.map((one, index) => [made[index] as string, one]));
+  const collections = new Map(lists.map((one, index) => [madeLists[index] as string, one]));
+  const ids = yield* archiveIds(datasets, collections);
+  const mapped = yield* mappedCollections(store, collections);
   // Lists of jobs count on it that none was made later than its account last changed.
-  const importing: Importing = { ...into, ids, timeOf: (text) => Math.min(now, timeOf(text, now)) };
+  const importing: Importing = { ...into, ids, mapped, timeOf: (text) => Math.min(now, timeOf(text, now)) };
   const makers: KeptJobs['makers'] = new Map();
-  for (const job of jobs) yield* keptJobs([job], importing, makers).drafts;
-  const folders = extraFolders(files);
-  for (const [index, one] of own.entries()) {
-    const id = made[index] as string;
-    const place = { id, hid: hidOf(one.hid) };
-    yield* datasetDrafts(one, { files, folders }, place, into, makers.get(id));
+  const outputName = (key: string) => datasets.get(ids.datasets.get(key) ?? '')?.designation;
+  const failed = new Set<unknown>();
+  for (const job of jobs) {
+    const { drafts } = keptJobs([withMappings(job, outputName)], importing, makers);
+    if (job.state === 'error') failed.add(drafts[0]?.payload.id);
+    yield* drafts;
   }
-  for (const [index, one] of lists.entries()) {
+  // A copy has the job of its closest original.
+  const makerAmong = (keys: unknown[], known: ReadonlyMap<string, string>) =>
+    keys.map((key) => makers.get(known.get(String(key)) ?? '')).find((maker) => maker !== undefined);
+  const folders = extraFolders(files);
+  for (const [id, one] of datasets) {
+    const maker = one.encoded_id == null ? makers.get(id) : makerAmong(datasetKeys(one), ids.datasets);
+    // Older archives record a failure only with the job.
+    const state = one.state ?? (maker && failed.has(maker.job) ? 'error' : undefined);
+    yield* datasetDrafts({ ...one, state }, { files, folders }, { id, hid: hidOf(one) }, into, maker);
+  }
+  for (const [id, one] of collections) {
     if (!one.collection) continue;
-    const id = madeLists[index] as string;
-    const { type: collectionType } = one.collection;
-    const base = { history: into.history, hid: hidOf(one.hid), createdAt: now, collectionType };
-    const payload: JsonObject = {
-      ...base,
+    const fields = {
       id,
+      history: into.history,
+      hid: hidOf(one),
+      createdAt: now,
       name: (one.display_name || 'Unnamed collection').slice(0, 1024),
-      elements: [],
       ...(one.visible === false ? { visible: false } : {}),
       ...tagsOf(one.tags),
+      ...(mapped.has(id) ? { implicit: true } : makerAmong(collectionKeys(one), ids.collections)),
     };
-    const level = levelOf(one.collection, ids.datasets);
-    yield { type: 'collection.created', payload };
-    yield* levelDrafts(id, level, base);
+    yield* collectionDrafts(one.collection, fields, ids.datasets, makers);
     if (one.deleted) yield { type: 'collection.updated', payload: { id, deleted: true } };
   }
   return { datasets: made, collections: madeLists.filter((_, index) => lists[index]?.collection), ids };
@@ -112,14 +127,6 @@ function* lazyItemDrafts(store: ReadStore, into: Into): Generator<Draft, Omit<It
 
 export function isOfLibrary({ model_class: model }: Pick<DatasetAttributes, 'model_class'>): boolean {
   return model === 'LibraryDatasetDatasetAssociation';
-}
-
-function byKey(given: readonly { encoded_id?: string | number | null | undefined }[], ids: readonly string[]) {
-  const found = new Map<string, string>();
-  for (const [index, { encoded_id: known }] of given.entries()) {
-    if (known != null) found.set(String(known), ids[index] as string);
-  }
-  return found;
 }
 
 /** In a new history its own; a second one with the same gets one after all. */
@@ -147,12 +154,18 @@ export function datasetDrafts(
   { files, folders }: HeldFiles,
   { id, hid }: { id: string; hid: number },
   into: Pick<Into, 'history' | 'now' | 'discarded'>,
-  maker?: { job: string; output: string },
+  maker?: { job: string; output?: string },
 ): Draft[] {
   const held = heldFiles(one, into.discarded === 'force' ? new Map() : files, folders);
   const payload = datasetPayload(one, held, { id, hid, into });
   const isLost = into.discarded === 'forbid' && payload.content?.state === 'discarded';
-  return withFileDrafts([draftOf('dataset.created', { ...payload, ...maker, ...(isLost ? { deleted: true } : {}) })]);
+  const drafts = withFileDrafts([
+    draftOf('dataset.created', { ...payload, ...maker, ...(isLost ? { deleted: true } : {}) }),
+  ]);
+  // A deleted dataset without its file keeps its number, but there is nothing to restore.
+  return one.deleted && payload.content?.state === 'discarded'
+    ? [...drafts, draftOf('dataset.purged', { id })]
+    : drafts;
 }
 
 function datasetPayload(
@@ -248,31 +261,24 @@ function heldFiles(
   // It is one dataset's: an archive cannot have each of its datasets name all files.
   folders.delete(folder);
   const state = said === 'ok' && primary.size === 0 ? 'empty' : said;
+  const indexes = Object.entries(one.metadata_files ?? {}).flatMap(([name, path]): ContentFile[] => {
+    const file = files.get(path);
+    return file ? [{ role: 'metadata', path: name, ...file }] : [];
+  });
   return {
-    files: [{ role: 'primary', path: '', ...primary }, ...extra],
+    files: [{ role: 'primary', path: '', ...primary }, ...indexes.slice(0, INDEXES_MAX), ...extra],
     size: primary.size,
     state,
   };
 }
 
-/** What stands in a file of its own, an index for one, is made anew where it is needed. */
+/** Leaves out Galaxy's references to metadata files, which its archives do not contain. */
 function plainMetadata(given: Record<string, unknown>): JsonObject {
   const plain = Object.entries(given).filter(
     ([, value]) => value !== null && value !== undefined && (typeof value !== 'object' || Array.isArray(value)),
   );
   const metadata = Object.fromEntries(plain) as JsonObject;
   return JSON.stringify(metadata).length > METADATA_BYTES_MAX ? {} : metadata;
-}
-
-/** An element whose dataset is not in the archive is left out. */
-function levelOf({ elements }: CollectionTree, ids: ReadonlyMap<string, string>): Level {
-  const ordered = [...(elements ?? [])].sort((a, b) => (a.element_index ?? 0) - (b.element_index ?? 0));
-  return ordered.flatMap((one): Level => {
-    const { element_identifier: identifier, hda, child_collection: inner } = one;
-    if (inner) return [{ identifier, inner: levelOf(inner, ids) }];
-    const id = hda?.encoded_id == null ? undefined : ids.get(String(hda.encoded_id));
-    return id === undefined ? [] : [{ identifier, kind: 'dataset', id }];
-  });
 }
 
 function tagsOf(given: HistoryAttributes['tags']): { tags?: string[] } {

@@ -4,23 +4,24 @@
  */
 
 import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
-import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import { parseNestedJson } from '../../../protocol/runtime/input/json.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../protocol/wire/limits.js';
 import { clip, fitOutcome, jsonBytes } from '../datasets/outcome-size.js';
-import type { JobAttributes } from './attributes.js';
+import { mapReferences, UNAVAILABLE } from '../provenance/job-references.js';
+import type { ArchiveIds } from './archive-ids.js';
+import { DISCOVERED_OUTPUT, type JobAttributes } from './attributes.js';
 
 /** Room for ids and the tool's name beside what it made and was given. */
 const JOB_BYTES_MAX = ENTRY_PAYLOAD_BYTES_MAX - 4 * 1024;
 const OUTPUTS_BYTES_MAX = JOB_BYTES_MAX / 2;
-const NAMES_MAX = 1000;
-const DEPTH_MAX = 20;
+const IDENTIFIER = '|__identifier__';
 const KEPT_STATES = ['ok', 'deleted', 'skipped'] as const;
 
 export interface KeptJobs {
   drafts: Draft[];
-  /** By the new id of a dataset. */
-  makers: Map<string, { job: string; output: string }>;
+  /** By the new id of a dataset or collection. A discovered dataset has no output name. */
+  makers: Map<string, { job: string; output?: string }>;
 }
 
 export interface Importing {
@@ -30,7 +31,9 @@ export interface Importing {
   node: string;
   nextId(): string;
   /** Ids of the archive → new ones. */
-  ids: { datasets: ReadonlyMap<string, string>; collections: ReadonlyMap<string, string> };
+  ids: ArchiveIds;
+  /** The new ids of the collections that several jobs filled together. */
+  mapped?: ReadonlySet<string>;
   /** Ids that some have to have, by those of the archive. */
   decided?: { jobs: ReadonlyMap<string, string> };
   timeOf(text: string | null | undefined): number;
@@ -50,8 +53,12 @@ export function keptJobs(
     let left = JOB_BYTES_MAX;
     for (const [output, [dataset]] of renamed(one.output_dataset_mapping, into.ids.datasets)) {
       if (dataset === undefined || kept.makers.has(dataset)) continue;
-      left -= jsonBytes({ [output]: dataset });
-      if (left < OUTPUTS_BYTES_MAX) break;
+      const bytes = jsonBytes({ [output]: dataset });
+      if (output.startsWith(DISCOVERED_OUTPUT) || left - bytes < OUTPUTS_BYTES_MAX) {
+        kept.makers.set(dataset, { job: id });
+        continue;
+      }
+      left -= bytes;
       outputs[output] = dataset;
       kept.makers.set(dataset, { job: id, output });
     }
@@ -62,23 +69,18 @@ export function keptJobs(
       left -= bytes;
       return value;
     };
-    const lists = renamed(one.output_dataset_collection_mapping, into.ids.collections);
-    const outputCollections = ifItFits(
-      Object.fromEntries(lists.flatMap(([name, [list]]) => (list === undefined ? [] : [[name, list]]))),
+    const lists = [
+      ...renamed(one.output_dataset_collection_mapping, into.ids.collections),
+      ...renamed(one.implicit_output_dataset_collection_mapping, into.ids.inner ?? new Map()),
+    ].flatMap(([name, [list]]): [string, string][] =>
+      list === undefined || into.mapped?.has(list) ? [] : [[name, list]],
     );
-    // Names are the archive's own: `constructor` is one like any other.
-    const inputs = new Map<string, JsonObject[]>();
-    for (const [kind, mapping] of [
-      ['dataset', one.input_dataset_mapping],
-      ['collection', one.input_dataset_collection_mapping],
-    ] as const) {
-      for (const [name, found] of renamed(mapping, into.ids[`${kind}s`])) {
-        inputs.set(name, [...(inputs.get(name) ?? []), ...found.map((given) => ({ kind, id: given }))]);
-      }
-    }
+    for (const [output, list] of lists) kept.makers.set(list, { job: id, output });
+    const outputCollections = ifItFits(Object.fromEntries(lists));
+    const { params: state, inputs } = stateOf(one, into.ids);
     const createdAt = into.timeOf(one.create_time);
     const endedAt = Math.max(createdAt, into.timeOf(one.update_time));
-    const params = ifItFits(paramsOf(one, into.ids));
+    const params = ifItFits(state);
     const job = {
       id,
       tool: one.tool_id,
@@ -107,6 +109,7 @@ function outcomeOf(
   const hadEnded = state !== 'error' || one.state === 'error';
   const outcome: JobOutcome = {
     ...{ id, epoch: 0, attempt: 1, state, executor: node, exitCode: one.exit_code ?? null },
+    ...(state === 'error' && one.info ? { message: clip(one.info, 4096) } : {}),
     ...(hadEnded ? {} : { message: 'The job had not ended when its history was exported.' }),
     commandLine: clip(one.command_line ?? '', 16_384),
     stdout: clip(one.tool_stdout ?? one.stdout ?? '', 8192),
@@ -121,29 +124,102 @@ function renamed(
   mapping: JobAttributes['input_dataset_mapping'],
   ids: ReadonlyMap<string, string>,
 ): [name: string, datasets: string[]][] {
-  return Object.entries(mapping ?? {})
-    .slice(0, NAMES_MAX)
-    .map(([name, list]) => [name.slice(0, 255), (list ?? []).flatMap((id) => ids.get(String(id)) ?? [])]);
+  return Object.entries(mapping ?? {}).map(([name, list]) => [
+    name.slice(0, 255),
+    (list ?? []).flatMap((id) => ids.get(String(id)) ?? []),
+  ]);
 }
 
-/** Each value is JSON in a text of its own. */
-function paramsOf({ params }: JobAttributes, ids: Importing['ids']): JsonObject {
-  const read = Object.entries(params ?? {}).map(([name, value]): [string, JsonValue] => {
-    if (typeof value !== 'string') return [name, withNewIds(value as JsonValue, ids, 0)];
-    const parsed = parseNestedJson(value, 'A parameter of a job in the archive') as JsonValue | undefined;
-    return [name, parsed === undefined ? value : withNewIds(parsed, ids, 0)];
+/**
+ * The job's parameters and inputs with the new ids. The parameters decide what the inputs are, because Galaxy's mappings also
+ * list each dataset of a collection or a multiple input, under names that are no parameters.
+ */
+function stateOf(job: JobAttributes, ids: ArchiveIds): { params: JsonObject; inputs: Map<string, JsonObject[]> } {
+  const values = decodedParams(job);
+  const inputs = new Map<string, JsonObject[]>();
+  const listAt = (path: string) => {
+    const list = inputs.get(path) ?? [];
+    inputs.set(path, list);
+    return list;
+  };
+  const own = Object.entries(values).filter(([name]) => !name.endsWith(IDENTIFIER));
+  const params = mapReferences(Object.fromEntries(own), (reference, path) => {
+    const list = listAt(path);
+    const found = resolved(reference, ids) ?? mappedDataset(job, reference, path, ids);
+    if (found === undefined) return UNAVAILABLE;
+    const { kind, id } = found;
+    list.push({ kind, id });
+    const identifier = reference.element_identifier ?? found.identifier ?? values[path + IDENTIFIER];
+    const src = kind === 'dataset' ? 'hda' : String(reference.src);
+    return { src, id, ...(typeof identifier === 'string' && { element_identifier: identifier }) };
   });
-  return Object.fromEntries(read);
+  if (inputs.size > 0) return { params, inputs };
+  for (const [kind, mapping] of [
+    ['dataset', job.input_dataset_mapping],
+    ['collection', job.input_dataset_collection_mapping],
+  ] as const) {
+    for (const [name, found] of renamed(mapping, ids[`${kind}s`]))
+      listAt(name).push(...found.map((id) => ({ kind, id })));
+  }
+  return { params, inputs };
 }
 
-/** A dataset that is not in the archive is nobody's here. */
-function withNewIds(value: JsonValue, ids: Importing['ids'], depth: number): JsonValue {
-  if (typeof value !== 'object' || value === null) return value;
-  if (depth > DEPTH_MAX) return null;
-  if (Array.isArray(value)) return value.map((one) => withNewIds(one, ids, depth + 1));
-  if (typeof value.src === 'string' && value.id !== undefined) {
-    const id = ids[value.src === 'hdca' ? 'collections' : 'datasets'].get(String(value.id));
-    return id === undefined ? null : { ...value, id };
+type Resolved = { kind: 'dataset' | 'collection'; id: string; identifier?: string } | undefined;
+
+function resolved(reference: JsonObject, ids: ArchiveIds): Resolved {
+  const named = reference.id ?? reference.uuid ?? reference.hid;
+  if (typeof named !== 'string' && typeof named !== 'number') return undefined;
+  const key = String(named);
+  const among = (kind: 'dataset' | 'collection', known: ArchiveIds['inner']): Resolved => {
+    const id = known?.get(key);
+    return id === undefined ? undefined : { kind, id };
+  };
+  switch (reference.src ?? 'hda') {
+    case 'hda':
+      return among('dataset', ids.datasets);
+    case 'hdca':
+      return among('collection', ids.collections);
+    case 'dce':
+      // Version 0.2.0 named the inner collection itself, and always with its identifier.
+      return ids.elements?.get(key) ?? ('element_identifier' in reference ? among('collection', ids.inner) : undefined);
+    default:
+      return undefined;
   }
-  return Object.fromEntries(Object.entries(value).map(([name, one]) => [name, withNewIds(one, ids, depth + 1)]));
+}
+
+/** In the export of a copied history, a job names an element of the absent original. Its mapping still has the dataset. */
+function mappedDataset(job: JobAttributes, { src }: JsonObject, path: string, ids: ArchiveIds): Resolved {
+  const mapping = job.input_dataset_mapping ?? {};
+  if (src !== 'dce' || !Object.hasOwn(mapping, path) || Object.hasOwn(mapping, `${path}1`)) return undefined;
+  return resolved({ id: mapping[path]?.[0] ?? null }, ids);
+}
+
+/** Galaxy writes plain values, so the text "1.10" must stay a text. Version 0.2.0 wrote every value as JSON in a text. */
+function decodedParams({ params, galaxy_version: version }: JobAttributes): JsonObject {
+  const plain = (params ?? {}) as JsonObject;
+  if (version != null) return plain;
+  const decoded = Object.entries(plain).map(([name, value]) => [
+    name,
+    typeof value === 'string' ? parseNestedJson(value, 'A parameter of a job in the archive') : undefined,
+  ]);
+  return decoded.every(([, value]) => value !== undefined) ? Object.fromEntries(decoded) : plain;
+}
+
+/** Gives a job of Galaxy 19.01 the mappings of later versions. `outputName` looks up a dataset by its number. */
+export function withMappings(
+  job: JobAttributes,
+  outputName: (key: string) => string | null | undefined,
+): JobAttributes {
+  if (job.output_dataset_mapping || !job.output_datasets) return job;
+  const outputs = new Map<string, (string | number | null)[]>();
+  for (const [index, key] of job.output_datasets.entries()) {
+    const name = outputName(String(key));
+    outputs.set(name && !outputs.has(name) ? name : `output${index}`, [key]);
+  }
+  const inputs = Object.entries(job.input_mapping ?? {}).map(([name, key]) => [name, [key]]);
+  return {
+    ...job,
+    input_dataset_mapping: Object.fromEntries(inputs),
+    output_dataset_mapping: Object.fromEntries(outputs),
+  };
 }

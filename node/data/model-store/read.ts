@@ -89,16 +89,22 @@ export async function readStore(
   const found: Partial<ReadStore> = {};
   const budget = new Budget('import', 'The archive, apart from its datasets,');
   const workflowBudget = new Budget('workflow', 'The text of the workflows in the archive', budget);
+  // Both lists of datasets share one limit.
+  const datasetBudget = new Budget('import', FILES.datasets);
+  let withoutFiles: DatasetAttributes[] = [];
   let bytesLeft = bytesMax;
   try {
     for await (const { path, content } of await filesInArchive(file)) {
       budget.spend('bytes', path.length);
       const name = path.split('/').at(-1) ?? '';
-      const list = LIST_BY_FILE.get(name);
+      const list = name === FILES.provenance ? 'datasets' : LIST_BY_FILE.get(name);
       const dataset = DATASET_FILE.exec(path)?.[1];
       const workflow = WORKFLOW_FILE.exec(path)?.[1];
       if (list !== undefined) {
-        Object.assign(found, { [list]: await readList(list, counted(content, budget), budget, options) });
+        const listBudget = list === 'datasets' ? datasetBudget : new Budget('import', name);
+        const items = await readList(list, counted(content, budget), { budget, listBudget }, options);
+        if (name === FILES.provenance) withoutFiles = items as DatasetAttributes[];
+        else Object.assign(found, { [list]: items });
       } else if (name === FILES.history) {
         const own = new Budget('importItem', name, budget);
         const history = parsed(name, await textOf(counted(content, own)), own);
@@ -122,18 +128,17 @@ export async function readStore(
       : error;
   }
   if (found.datasets === undefined) throw badArchive(`it has no ${FILES.datasets}`);
-  return { ...storeFrom({}), ...found, files, workflows };
+  return { ...storeFrom({}), ...found, datasets: found.datasets.concat(withoutFiles), files, workflows };
 }
 
 /** Parses and checks one item at a time, and lets other requests run in between. */
 async function readList(
   list: ListName,
   content: AsyncIterable<Buffer>,
-  budget: Budget,
+  { budget, listBudget }: { budget: Budget; listBudget: Budget },
   { isNewHistory, share = UNSHARED }: ReadStoreOptions,
 ): Promise<unknown[]> {
   const name = FILES[list];
-  const listBudget = new Budget('import', name);
   const itemBudget = () => new Budget('importItem', `An item of ${name}`, budget);
   const slices = new Slices('reading an archive');
   const items: unknown[] = [];

@@ -10,10 +10,14 @@ import {
   type DatasetRecord,
   isPurged,
   isVisitor,
+  type JobRecord,
   type LibraryRecord,
   type Shown,
 } from '../../../protocol/account/records.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
+import { datasetsIn } from '../collections/places.js';
+import { isUpload } from '../datasets/job-state.js';
+import type { MayRead } from '../provenance/lineage.js';
 import { referencedIds } from './references.js';
 import { isGrant, restrictionOf } from './restrictions.js';
 
@@ -129,15 +133,54 @@ export function mayReadItem(
       return isOpen(id);
     case 'collection':
       return isReadable(record.history) || isReadable(record.history, id);
-    case 'job': {
-      // A job's parameters and console output can reveal any of its outputs.
-      const outputs = Object.values(view.get('job', id)?.outputs ?? {});
-      return outputs.length > 0 && outputs.every(isOpen);
-    }
+    case 'job':
+      return areOutputsOpen(view, record as JobRecord, {
+        dataset: isOpen,
+        collection: (collection) => mayReadItem(reader, view, 'collection', collection, community),
+      });
     case 'invocation':
       // An invocation reveals its workflow, which is shared separately.
       return false;
   }
+}
+
+/** A job's parameters can reveal any of its outputs, so the reader needs each of them, or the owner's copy of it. */
+function areOutputsOpen(
+  view: AccountView,
+  job: JobRecord,
+  isOpen: Record<'dataset' | 'collection', (id: string) => boolean>,
+): boolean {
+  const kind = Object.keys(job.outputs).length > 0 ? 'dataset' : 'collection';
+  const outputs = Object.entries(kind === 'dataset' ? job.outputs : (job.outputCollections ?? {}));
+  // The record of a copied or imported job may have discovered datasets only.
+  if (outputs.length === 0) return !isUpload(job) && view.madeBy(job.id).some(isOpen.dataset);
+  const isWhollyOpen = (id: string) => {
+    if (!isOpen[kind](id)) return false;
+    const record = kind === 'collection' ? view.get(kind, id) : undefined;
+    return record === undefined || [...datasetsIn(view, record)].every((one) => isOpen.dataset(one.id));
+  };
+  const closed = new Map(outputs.filter(([, id]) => !isWhollyOpen(id)));
+  if (closed.size === 0) return true;
+  for (const id of kind === 'dataset' ? view.madeBy(job.id) : (view.changes?.collectionsMadeBy?.(job.id) ?? [])) {
+    const output = view.get(kind, id)?.output;
+    if (output !== undefined && closed.has(output) && isWhollyOpen(id)) closed.delete(output);
+  }
+  // The copy of a history leaves deleted outputs behind. An upload's parameters would still name them.
+  const isLeftBehind = (id: string) => {
+    const record = view.get(kind, id);
+    return record?.deleted && !isUpload(job) && restrictionOf(view, record).length === 0;
+  };
+  return closed.size < outputs.length && [...closed.values()].every(isLeftBehind);
+}
+
+/** `mayReadItem` for one request. It remembers its answers, because deciding on a job reads all of the job's outputs. */
+export function readableBy(reader: Reader, view: AccountView, community: Community): MayRead {
+  const decided = new Map<string, boolean>();
+  return (kind, id) => {
+    const answer = decided.get(kind + id) ?? mayReadItem(reader, view, kind, id, community);
+    decided.set(kind + id, answer);
+    return answer;
+  };
 }
 
 export function mayReadDataset(

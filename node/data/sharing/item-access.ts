@@ -1,8 +1,19 @@
 /** Finds the owner of a dataset, collection, job or invocation, and refuses a reader whom `mayReadItem` does not admit. */
-import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
+import type { AccountView, DatasetRecord, JobRecord, Records } from '../../../protocol/account/records.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
-import { type Community, type ItemKind, mayReadDataset, mayReadItem, mayReadShown, type Reader } from './access.js';
+import { redactedJob, renamedJob } from '../provenance/job-references.js';
+import { jobForReader, readableName } from '../provenance/job-views.js';
+import { counterpartsIn, type MayRead } from '../provenance/lineage.js';
+import {
+  type Community,
+  type ItemKind,
+  mayReadDataset,
+  mayReadItem,
+  mayReadShown,
+  type Reader,
+  readableBy,
+} from './access.js';
 import { jobAccessErrors } from './job-access-error.js';
 import { noteRead, type Owners } from './owners.js';
 
@@ -50,19 +61,39 @@ export class ItemAccess {
 
   /** The owner's records that the reader may read, for answers that follow references to inputs or originals. */
   visibleTo(reader: Reader, view: AccountView): Pick<AccountView, 'account' | 'get'> {
-    if (reader.admin || reader.view?.account === view.account) return view;
-    const decide = (kind: string, id: string) =>
+    if (readsAll(reader, view)) return view;
+    const mayRead = this.readableBy(reader, view);
+    const isVisible = (kind: string, id: string) =>
       kind === 'dataset' || kind === 'collection' || kind === 'job'
-        ? mayReadItem(reader, view, kind, id, this.community)
+        ? mayRead(kind, id)
         : kind === 'history' && this.mayReadAround(reader, view, { history: id });
-    // Many inputs can come from one job, and deciding on a job reads all of its outputs.
-    const decided = new Map<string, boolean>();
-    const isVisible = (kind: string, id: string) => {
-      const answer = decided.get(kind + id) ?? decide(kind, id);
-      decided.set(kind + id, answer);
-      return answer;
-    };
     return { account: view.account, get: (kind, id) => (isVisible(kind, id) ? view.get(kind, id) : undefined) };
+  }
+
+  readableBy(reader: Reader, view: AccountView): MayRead {
+    return readableBy(reader, view, this.community);
+  }
+
+  /** A readable job without what the reader may not see. */
+  async shownJob(reader: Reader, view: AccountView, job: JobRecord): Promise<JobRecord> {
+    return readsAll(reader, view) ? job : jobForReader(view, job, this.readableBy(reader, view));
+  }
+
+  /** As `visibleTo`. In addition, jobs name the copies in the dataset's history in place of unreadable items. */
+  async provenanceFor(reader: Reader, view: AccountView, dataset: DatasetRecord): Promise<Pick<AccountView, 'get'>> {
+    if (readsAll(reader, view) && dataset.copiedFrom === undefined) return view;
+    const mayRead = this.readableBy(reader, view);
+    const copies = await counterpartsIn(view, dataset.history, mayRead);
+    const rename = readableName(mayRead, copies);
+    const rewritten = (job: JobRecord) =>
+      readsAll(reader, view) ? renamedJob(job, rename) : redactedJob(job, rename, mayRead, copies.identifiers);
+    const visible = this.visibleTo(reader, view);
+    return {
+      get(kind, id) {
+        const job = kind === 'job' ? visible.get('job', id) : undefined;
+        return job ? (rewritten(job) as Records[typeof kind]) : visible.get(kind, id);
+      },
+    };
   }
 
   private async holder(reader: Reader, kind: ItemKind, id: string, refusal?: () => Error) {
@@ -76,4 +107,8 @@ export class ItemAccess {
     noteRead(this.community, reader, view, kind, id);
     return view;
   }
+}
+
+function readsAll(reader: Reader, view: AccountView): boolean {
+  return reader.admin || reader.view?.account === view.account;
 }

@@ -22,7 +22,7 @@ export function planReplacement(
   now: number,
 ): PlannedJob {
   const failed = before.get('job', replaced);
-  const reason = whyNot(failed, submission);
+  const reason = whyNot(before, failed, submission);
   if (failed === undefined || reason !== undefined) throw jobErrors('not-replaceable', { job: replaced, reason });
   // The new job takes the failed one's place in its workflow, so the step's actions apply to it too.
   const { outputChanges } = failed;
@@ -57,10 +57,19 @@ export function planReplacement(
   return { ...planned, drafts, hids: next - hid };
 }
 
-function whyNot(failed: JobRecord | undefined, { tool }: Submission): string | undefined {
+/** The outputs of a copied or imported job carry their own content, which a new run would not replace. */
+function hasFixedOutputs(view: AccountView, job: JobRecord): boolean {
+  return Object.values(job.outputs).some((id) => {
+    const record = view.get('dataset', id);
+    return record?.content !== undefined && record.made === undefined;
+  });
+}
+
+function whyNot(view: AccountView, failed: JobRecord | undefined, { tool }: Submission): string | undefined {
   if (failed === undefined) return 'there is no such job.';
   if (failed.tool !== tool) return `it was a run of ${failed.tool}, and this is one of ${tool}.`;
   if (failed.outcome === undefined && !failed.cancelled) return 'it has not ended.';
+  if (hasFixedOutputs(view, failed)) return 'it was copied or imported, and did not run in this history.';
   return failed.outcome?.state === 'ok' ? 'it succeeded.' : undefined;
 }
 
@@ -83,6 +92,7 @@ function takingOver(before: AccountView, failed: JobRecord, identity: Identity):
  */
 export function replacementOffered(view: AccountView, job: JobRecord): boolean | 'job_produced_collection_elements' {
   if (job.outcome?.state !== 'error') return false;
+  if (hasFixedOutputs(view, job)) return false;
   const made = new Set(Object.values(job.outputs).filter((id) => view.get('dataset', id)?.job === job.id));
   for (const { inputs } of view.openJobs()) {
     if (Object.values(inputs).some((list) => list.some(({ id }) => made.has(id)))) return true;

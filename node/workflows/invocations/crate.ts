@@ -67,6 +67,8 @@ export function describeRun(crate: Crate, invocation: Invocation, run: RunInCrat
 
 class RunWriter {
   readonly controls: Reference[] = [];
+  /** Many jobs can read one collection, which is described only once. */
+  private readonly described = new Set<string>();
   private jobsLeft = JOBS_MAX;
 
   constructor(
@@ -179,9 +181,9 @@ class RunWriter {
       error: isFailure(job) ? outcome?.message || undefined : undefined,
     });
     const id = action['@id'];
-    for (const { id: dataset } of Object.values(job.inputs).flat()) crate.link(id, 'object', this.dataset(dataset));
+    for (const input of Object.values(job.inputs).flat()) crate.link(id, 'object', this[input.kind](input.id));
     for (const dataset of Object.values(job.outputs)) crate.link(id, 'result', this.dataset(dataset));
-    crate.say('mentions', action);
+    for (const made of Object.values(job.outputCollections ?? {})) crate.link(id, 'result', this.collection(made));
     return action;
   }
 
@@ -241,6 +243,7 @@ class RunWriter {
     const said = this.said(given, `${action}-${parameter.split('#').at(-1)}`, name);
     crate.link(said['@id'], 'exampleOfWork', { '@id': parameter });
     crate.link(action, word, said);
+    if (given.kind === 'collection') crate.say('mentions', said);
   }
 
   private said(given: InvocationInput, id: string, name: string): Reference {
@@ -258,8 +261,9 @@ class RunWriter {
     const { crate, view } = this;
     const record = view.get('collection', id);
     const said = crate.add(`#collection-${id}`, 'Collection', { name: record?.name ?? id });
+    if (this.described.has(id)) return said;
+    this.described.add(id);
     for (const one of record ? datasetsIn(view, record) : []) crate.link(said['@id'], 'hasPart', this.dataset(one.id));
-    crate.say('mentions', said);
     return said;
   }
 }

@@ -58,6 +58,7 @@ const created = z.object({
   elements: z.array(collectionElement).max(10_000),
   job: entityId.optional(),
   output: z.string().max(255).optional(),
+  copiedFrom: entityId.optional(),
   createdAt: time,
   visible: z.boolean().optional(),
   tags: tags.optional(),

@@ -52,7 +52,7 @@ const created = z.object({
   hid: z.number().int().positive(),
   uuid: z.string().max(64),
   createdAt: time,
-  /** The job whose outcome decides the content, and the name of that job's output. */
+  /** The job that made it or its original, and the name of that output. Without `content`, the job's outcome decides. */
   job: entityId.optional(),
   output: z.string().max(255).optional(),
   copiedFrom: entityId.optional(),

@@ -159,13 +159,12 @@ it('a job is looked at by an administrator, and by who may read what it made; it
   await ana.put(`/api/histories/${history}/publish`);
   expect((await bob.get(url)).body).toMatchObject({ state: 'ok', command_line: null, user_email: null });
   expect((await bob.get(`${url}/stdout`)).text).toBe('said this');
-  for (const refused of [
-    await bob.delete(url),
-    await bob.put(`${url}/resume`),
-    await bob.get(`${url}/build_for_rerun`),
-  ]) {
+  for (const refused of [await bob.delete(url), await bob.put(`${url}/resume`)]) {
     expect(refused).toMatchObject({ status: 403, body: { err_code: 403003 } });
   }
+  // A reader runs the job again in a history of her own.
+  const form = (await bob.get(`${url}/build_for_rerun`)).body;
+  expect(form).toMatchObject({ history_id: (await bob.get('/api/histories')).body[0].id });
   const secret = { action: 'make_private' };
   expect((await ana.put(`/api/datasets/${made.outputs[0].id}/permissions`, secret)).status).toBe(200);
   expect(await bob.get(url)).toMatchObject({ status: 403, body: { err_code: 403002 } });

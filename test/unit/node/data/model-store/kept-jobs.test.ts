@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { keptJobs } from '../../../../../node/data/model-store/kept-jobs.js';
+import { UNAVAILABLE } from '../../../../../node/data/provenance/job-references.js';
 import { checkDraft } from '../../../../../protocol/log/draft-check.js';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../../../../../protocol/wire/limits.js';
 
@@ -34,7 +35,7 @@ it('names its datasets by their new ids, and leaves out those that did not come 
     output_dataset_mapping: { out: ['old table'] },
   });
   expect(drafts[0]?.payload).toMatchObject({
-    params: { input: { src: 'hda', id: READS }, other: [null], columns: 'c1' },
+    params: { input: { src: 'hda', id: READS }, other: [UNAVAILABLE], columns: 'c1' },
     inputs: { input: [{ kind: 'dataset', id: READS }], other: [] },
     outputs: { out: TABLE },
   });

@@ -1,0 +1,74 @@
+/** Resolves the keys by which an archive's jobs name datasets, collections and elements. Pure. */
+import { innerCollectionId } from '../collections/collection-drafts.js';
+import type { ItemKind } from '../provenance/lineage.js';
+import type { CollectionAttributes, CollectionTree, DatasetAttributes } from './attributes.js';
+
+type Key = string | number | null | undefined;
+
+export interface ArchiveElement {
+  kind: ItemKind;
+  id: string;
+  identifier: string;
+}
+
+/** New ids by the archive's keys. Galaxy numbers each table separately, so the same key can occur in all of these maps. */
+export interface ArchiveIds {
+  datasets: ReadonlyMap<string, string>;
+  collections: ReadonlyMap<string, string>;
+  /** The collections inside other collections. */
+  inner?: ReadonlyMap<string, string>;
+  elements?: ReadonlyMap<string, ArchiveElement>;
+}
+
+/** The dataset's own key, followed by those of its originals. Galaxy 19.01 names a dataset by its number. */
+export function datasetKeys(one: DatasetAttributes): Key[] {
+  if (one.encoded_id == null) return [one.hid, one.uuid];
+  return [one.encoded_id, ...(one.copied_from_history_dataset_association_id_chain ?? [])];
+}
+
+export function collectionKeys(one: CollectionAttributes): Key[] {
+  return [one.encoded_id, ...(one.copied_from_history_dataset_collection_association_id_chain ?? [])];
+}
+
+/** Both maps hold the archive's items by their new ids. Yields after each item, so that the caller can pause. */
+export function* archiveIds(
+  datasets: ReadonlyMap<string, DatasetAttributes>,
+  collections: ReadonlyMap<string, CollectionAttributes>,
+): Generator<undefined, Required<ArchiveIds>> {
+  const ids = {
+    datasets: yield* byKey(datasets, datasetKeys),
+    collections: yield* byKey(collections, collectionKeys),
+    inner: new Map<string, string>(),
+    elements: new Map<string, ArchiveElement>(),
+  };
+  function* visit({ elements }: CollectionTree, parent: string): Generator<undefined> {
+    for (const { encoded_id: key, element_identifier: identifier, hda, child_collection: child } of elements ?? []) {
+      const id = child ? innerCollectionId(parent, identifier) : ids.datasets.get(String(hda?.encoded_id));
+      if (id === undefined) continue;
+      if (key != null) ids.elements.set(String(key), { kind: child ? 'collection' : 'dataset', id, identifier });
+      if (child?.encoded_id != null) ids.inner.set(String(child.encoded_id), id);
+      if (child) yield* visit(child, id);
+      yield;
+    }
+  }
+  for (const [id, { collection }] of collections) if (collection) yield* visit(collection, id);
+  return ids;
+}
+
+/** An original that is not in the archive resolves to its closest copy. */
+function* byKey<T>(
+  items: ReadonlyMap<string, T>,
+  keysOf: (item: T) => Key[],
+): Generator<undefined, Map<string, string>> {
+  const ids = new Map<string, string>();
+  const distances = new Map<string, number>();
+  for (const [id, item] of items) {
+    for (const [distance, key] of keysOf(item).entries()) {
+      if (key == null || distance >= (distances.get(String(key)) ?? Infinity)) continue;
+      ids.set(String(key), id);
+      distances.set(String(key), distance);
+    }
+    yield;
+  }
+  return ids;
+}

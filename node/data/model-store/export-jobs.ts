@@ -1,0 +1,167 @@
+/** The jobs of an exported archive. They name only items of the archive, with copies in place of absent originals. Pure. */
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import {
+  type AccountView,
+  type CollectionRecord,
+  type DatasetRecord,
+  type JobRecord,
+  lastChange,
+} from '../../../protocol/account/records.js';
+import { GALAXY_VERSION } from '../../version.js';
+import { collectionsIn, madeParts } from '../collections/places.js';
+import { withoutNodePaths } from '../datasets/command-line.js';
+import { isUpload } from '../datasets/job-state.js';
+import { type Rename, redactedJob, renamedJob } from '../provenance/job-references.js';
+import { Counterparts, type Item, itemOf, lineageOf, type MayRead, makerOf } from '../provenance/lineage.js';
+import { DISCOVERED_OUTPUT } from './attributes.js';
+
+interface ExportedJob {
+  record: JobRecord;
+  /** The exported datasets that came from it, each with the name of its output unless it was discovered. */
+  datasets: { id: string; output: string | undefined }[];
+  /** Output name → the collection that it filled together with other jobs. */
+  mapped: Map<string, string>;
+}
+
+export class ExportedJobs {
+  private readonly items: Counterparts;
+  private readonly jobs = new Map<string, ExportedJob>();
+  /** The jobs of each run over a collection, by the first of them. */
+  private readonly runs = new Map<string, string[]>();
+  private readonly mapped = new Map<string, { output: string; job: JobRecord }>();
+  /** The collection of the history that contains an element. */
+  private readonly outer = new Map<string, string>();
+
+  /** `mayRead` is given if the archive is for somebody other than the owner. */
+  constructor(
+    private readonly view: AccountView,
+    private readonly mayRead?: MayRead,
+  ) {
+    this.items = new Counterparts(view);
+  }
+
+  addJob(id: string): ExportedJob | undefined {
+    const record = this.jobs.has(id) || this.mayRead?.('job', id) === false ? undefined : this.view.get('job', id);
+    if (record) this.jobs.set(id, { record, datasets: [], mapped: new Map() });
+    return this.jobs.get(id);
+  }
+
+  addDataset(record: DatasetRecord): void {
+    this.items.add(record.id);
+    const maker = makerOf(this.view, record);
+    const job = maker && this.addJob(maker.job);
+    job?.datasets.push({ id: record.id, output: maker?.output });
+  }
+
+  *addCollection(record: CollectionRecord): Generator<void> {
+    for (const { id, job, elements } of collectionsIn(this.view, record)) {
+      this.items.add(id);
+      if (job !== undefined) this.addJob(job);
+      for (const element of elements) this.outer.set(element.id, record.id);
+      yield;
+    }
+    if (!record.implicit) return;
+    const parts = [...madeParts(this.view, record)];
+    const jobs = parts.flatMap(({ job }) => this.addJob(job ?? '') ?? []);
+    const output = parts[0]?.output;
+    if (jobs[0] === undefined || output === undefined || jobs.length < parts.length) return;
+    for (const { mapped } of jobs) if (!mapped.has(output)) mapped.set(output, record.id);
+    this.mapped.set(record.id, { output, job: jobs[0].record });
+    this.runs.set(
+      jobs[0].record.id,
+      jobs.map((job) => job.record.id),
+    );
+  }
+
+  /** The other items of the archive of which this one is a copy. */
+  originalsOf(item: Item): string[] {
+    const ancestors = new Set([item.id]);
+    // Unlike a lineage, this continues through the copies that collection operations made.
+    for (const id of ancestors) {
+      const original = itemOf(this.view, id)?.copiedFrom;
+      for (const one of original && itemOf(this.view, original) ? [original] : lineageOf(this.view, id))
+        ancestors.add(one);
+    }
+    return [...new Set([...ancestors].flatMap((id) => this.items.find(id) ?? []))].filter((id) => id !== item.id);
+  }
+
+  /** The attributes that mark a collection as the result of a run over other collections. */
+  mappingOf({ id }: CollectionRecord): JsonObject {
+    const { output = null, job } = this.mapped.get(id) ?? {};
+    const inputs = Object.entries(job?.inputs ?? {}).flatMap(([name, [first]]) => {
+      const over = first && this.outer.get(this.items.find(first.id) ?? '');
+      return over ? [{ name, input_dataset_collection: over }] : [];
+    });
+    return { implicit_output_name: output, implicit_input_collections: inputs };
+  }
+
+  /** `listed` are the runs that an invocation has described already. */
+  implicitLines(listed: readonly JsonObject[]): JsonObject[] {
+    const known = new Set(listed.flatMap(({ jobs }) => (Array.isArray(jobs) ? jobs : [])));
+    const others = [...this.runs].filter(([first]) => !known.has(first));
+    const common = { model_class: 'ImplicitCollectionJobs', populated_state: 'ok' };
+    return [...listed, ...others.map(([first, jobs]) => ({ ...common, encoded_id: first, jobs }))];
+  }
+
+  /** The oldest job comes first, so that the imported jobs are listed in the same order. */
+  *lines(): Iterable<JsonObject> {
+    const rename: Rename = (_, id) => this.items.find(id);
+    const ordered = Array.from(this.jobs.values(), (job) => ({ job, at: lastChange(job.record) }));
+    for (const { job } of ordered.sort((a, b) => a.at - b.at)) {
+      const record = this.mayRead
+        ? redactedJob(job.record, rename, this.mayRead, this.items.identifiers)
+        : renamedJob(job.record, rename);
+      yield this.line({ ...job, record: this.mayRead && isUpload(record) ? { ...record, params: {} } : record });
+    }
+  }
+
+  private line({ record: job, datasets, mapped }: ExportedJob): JsonObject {
+    const { outcome } = job;
+    const inputs = (wanted: 'dataset' | 'collection' | 'element') =>
+      Object.fromEntries(
+        Object.entries(job.inputs).flatMap(([name, list]) => {
+          const ids = list
+            .filter(({ kind, id }) => (kind === 'collection' && this.outer.has(id) ? 'element' : kind) === wanted)
+            .map(({ id }) => id);
+          return ids.length > 0 || wanted === 'dataset' ? [[name, ids]] : [];
+        }),
+      );
+    const outputs = (made: [string, string][]) => Object.fromEntries(made.map(([name, id]) => [name, [id]]));
+    const collections = Object.entries(job.outputCollections ?? {});
+    return {
+      model_class: 'Job',
+      encoded_id: job.id,
+      tool_id: job.tool,
+      tool_version: job.toolVersion,
+      galaxy_version: GALAXY_VERSION.major,
+      state: outcome?.state ?? 'new',
+      info: outcome?.message ?? null,
+      traceback: null,
+      command_line: withoutNodePaths(outcome?.commandLine ?? ''),
+      stdout: outcome?.stdout ?? '',
+      stderr: outcome?.stderr ?? '',
+      tool_stdout: outcome?.stdout ?? '',
+      tool_stderr: outcome?.stderr ?? '',
+      exit_code: outcome?.exitCode ?? null,
+      create_time: storeTime(job.createdAt),
+      update_time: storeTime(outcome?.endedAt ?? job.createdAt),
+      params: job.params,
+      input_dataset_mapping: inputs('dataset'),
+      input_dataset_collection_mapping: inputs('collection'),
+      input_dataset_collection_element_mapping: inputs('element'),
+      output_dataset_mapping: outputs([
+        ...datasets.map(({ id, output }, index): [string, string] => [
+          output ?? `${DISCOVERED_OUTPUT}output|${index}__`,
+          id,
+        ]),
+        ...Object.entries(job.outputs),
+      ]),
+      output_dataset_collection_mapping: outputs([...collections.filter(([, id]) => !this.outer.has(id)), ...mapped]),
+      implicit_output_dataset_collection_mapping: outputs(collections.filter(([, id]) => this.outer.has(id))),
+    };
+  }
+}
+
+export function storeTime(milliseconds: number): string {
+  return new Date(milliseconds).toISOString().replace('T', ' ').replace('Z', '000');
+}

@@ -1,0 +1,35 @@
+/**
+ * Remembers the last export of a history as a finished job, because Galaxy's clients wait for one. The archive itself is made
+ * when it is downloaded.
+ */
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { derivedId } from '../../../protocol/wire/ids.js';
+import { EXPORT_TOOL, finishedJob } from './import-job.js';
+
+export class HistoryExports {
+  constructor(private readonly deps: { log: Pick<AccountLog, 'append'>; clock: Clock }) {}
+
+  /** `name` is that of `exportName`. An export is current until its history changes. */
+  last(view: AccountView, history: string): { job: string; name: string; isCurrent: boolean } | undefined {
+    const job = view.get('job', jobId(history));
+    return job && { job: job.id, name: String(job.params.export), isCurrent: view.changedAt(history) <= job.applied };
+  }
+
+  /** Returns the id of the job. A history has only one, so repeated exports do not fill the job list. */
+  async record(account: string, history: string, name: string, node: string): Promise<string> {
+    const id = jobId(history);
+    await this.deps.log.append(account, (now) => {
+      const last = this.last(now, history);
+      if (last?.name === name && last.isCurrent) return [];
+      const createdAt = now.get('job', id)?.createdAt ?? this.deps.clock.now();
+      return finishedJob({ id, tool: EXPORT_TOOL, history, params: { export: name }, createdAt }, node);
+    });
+    return id;
+  }
+}
+
+function jobId(history: string): string {
+  return derivedId(history, 'export');
+}

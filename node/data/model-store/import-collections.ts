@@ -1,0 +1,80 @@
+/** The collections of an imported archive, with their sample sheets and the jobs that made them. Pure. */
+import type { EntryPayload } from '../../../protocol/account/entries.js';
+import type { Draft } from '../../../protocol/account/entry.js';
+import { creationDrafts, innerCollectionId, type Level, levelSteps } from '../collections/collection-drafts.js';
+import { checkSheetSize } from '../collections/sample-sheet.js';
+import { isUpload } from '../datasets/job-state.js';
+import { collectionKeys } from './archive-ids.js';
+import type { CollectionAttributes, CollectionTree } from './attributes.js';
+import type { KeptJobs } from './kept-jobs.js';
+import type { ReadStore } from './read.js';
+
+/** Finds the results of runs over collections among `collections`, which are given by their new ids. */
+export function* mappedCollections(
+  store: Pick<ReadStore, 'jobs' | 'implicit' | 'datasets'>,
+  collections: ReadonlyMap<string, CollectionAttributes>,
+): Generator<undefined, Set<string>> {
+  const mapped = new Set<string>();
+  if (collections.size === 0) return mapped;
+  const mappedJobs = new Set(store.implicit.flatMap(({ jobs }) => jobs ?? []));
+  const hidden = new Set(store.datasets.filter(({ visible }) => visible === false).map((one) => one.encoded_id));
+  const filled = new Set<unknown>();
+  const steps = new Map<unknown, string>();
+  for (const job of store.jobs) {
+    yield;
+    if (job.encoded_id != null && mappedJobs.has(job.encoded_id)) {
+      for (const key of Object.values(job.output_dataset_collection_mapping ?? {}).flat()) filled.add(key);
+    }
+    // Version 0.2.0 did not mark these runs. Their jobs got named elements, and each made one hidden dataset of the result.
+    const gotElement = Object.values(job.params ?? {}).some(
+      (one) => typeof one === 'string' && one.includes('"element_identifier":'),
+    );
+    if (job.galaxy_version != null || !gotElement || isUpload({ tool: job.tool_id ?? '' })) continue;
+    for (const [output, keys] of Object.entries(job.output_dataset_mapping ?? {})) {
+      if (hidden.has(keys?.[0]) && !output.includes('|__part__|')) steps.set(keys?.[0], `${job.tool_id} ${output}`);
+    }
+  }
+  for (const [id, one] of collections) {
+    yield;
+    const made = new Set(leafKeys(one.collection).map((key) => steps.get(key)));
+    const isMarked = one.implicit_output_name || collectionKeys(one).some((key) => key != null && filled.has(key));
+    if (isMarked || (made.size === 1 && !made.has(undefined))) mapped.add(id);
+  }
+  return mapped;
+}
+
+function leafKeys(tree: CollectionTree | null | undefined): unknown[] {
+  return (tree?.elements ?? []).flatMap(({ hda, child_collection: inner }) =>
+    inner ? leafKeys(inner) : [hda?.encoded_id],
+  );
+}
+
+/** An element whose dataset is not in the archive is left out. Errors: `datasets/bad-collection`. */
+export function* collectionDrafts(
+  tree: CollectionTree,
+  fields: Omit<EntryPayload<'collection.created'>, 'elements' | 'collectionType'>,
+  datasets: ReadonlyMap<string, string>,
+  makers: KeptJobs['makers'],
+): Iterable<Draft> {
+  const levelOf = ({ elements }: CollectionTree, parent: string): Level =>
+    [...(elements ?? [])]
+      .sort((a, b) => (a.element_index ?? 0) - (b.element_index ?? 0))
+      .flatMap(({ element_identifier: identifier, hda, child_collection: inner }): Level => {
+        const id = inner ? innerCollectionId(parent, identifier) : datasets.get(String(hda?.encoded_id));
+        if (id === undefined) return [];
+        return [
+          inner
+            ? { identifier, inner: levelOf(inner, id), fields: makers.get(id) ?? {} }
+            : { identifier, kind: 'dataset', id },
+        ];
+      });
+  const { type: collectionType, column_definitions: columns } = tree;
+  const rows = (tree.elements ?? []).flatMap((one) => (one.columns ? [[one.element_identifier, one.columns]] : []));
+  const sheet =
+    columns?.length || rows.length > 0 ? { columns: columns ?? [], rows: Object.fromEntries(rows) } : undefined;
+  // The values are a record of what was done, so the columns' validators do not run again.
+  if (sheet) checkSheetSize(sheet);
+  const { id, history, hid, createdAt } = fields;
+  yield* creationDrafts({ ...fields, collectionType, elements: [], sheet });
+  yield* levelSteps(id, levelOf(tree, id), { history, hid, createdAt, collectionType });
+}

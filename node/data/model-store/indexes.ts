@@ -1,0 +1,43 @@
+/** Galaxy's archives contain no indexes, and tools expect every BAM dataset to have one. */
+import { Readable } from 'node:stream';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { type Share, UNSHARED } from '../../../protocol/runtime/input/shares.js';
+import { bamIndex } from '../../formats/datatypes/bam-index.js';
+import type { ReadStore } from './read.js';
+
+const SPARE_BYTES = 512 * 1024 ** 2;
+const NO_INDEX = 'No index could be made for this file at its import. Sort it with a tool to get one.';
+
+/** Adds the missing BAM indexes. Errors: those of the blob store and of the share, and the signal's reason. */
+export async function withIndexes(
+  store: ReadStore,
+  blobs: Pick<BlobStore, 'put' | 'read'>,
+  signal: AbortSignal,
+  share: Share = UNSHARED,
+): Promise<ReadStore> {
+  async function* inTurns(blob: string): AsyncIterable<Uint8Array> {
+    for await (const chunk of blobs.read(blob)) {
+      signal.throwIfAborted();
+      await share.turn();
+      yield chunk;
+    }
+  }
+  const files = new Map(store.files);
+  const datasets = [...store.datasets];
+  const tried = new Set<string>();
+  let bytesLeft = SPARE_BYTES;
+  for (const [position, one] of datasets.entries()) {
+    const file = one.extension === 'bam' ? files.get(one.file_name ?? '') : undefined;
+    if (!file?.size || files.has(one.metadata_files?.bam_index ?? '')) continue;
+    const path = `indexes/${file.blob}`;
+    const index = tried.has(path) || bytesLeft < 0 ? undefined : await bamIndex(inTurns(file.blob));
+    tried.add(path);
+    // A small file can be made to need a large index, so the indexes together are bounded by their files.
+    if (index) bytesLeft += file.size - index.length;
+    if (index && bytesLeft >= 0) files.set(path, await blobs.put(Readable.from([index]), { signal }));
+    datasets[position] = files.has(path)
+      ? { ...one, metadata_files: { bam_index: path } }
+      : { ...one, info: `${NO_INDEX}\n${one.info ?? ''}`.trim() };
+  }
+  return { ...store, files, datasets };
+}

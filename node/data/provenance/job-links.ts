@@ -1,0 +1,130 @@
+/**
+ * Gives copies their jobs. Within an account a copy names its original's job. Another account gets its own record of the job,
+ * so that the provenance outlives the original, its sharing and its node.
+ */
+import { draftOf } from '../../../protocol/account/entries.js';
+import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView, CollectionRecord, JobRecord } from '../../../protocol/account/records.js';
+import { derivedId } from '../../../protocol/wire/ids.js';
+import { innerCollectionId, type Level } from '../collections/collection-drafts.js';
+import { jobsMaking } from '../collections/places.js';
+import { isUpload } from '../datasets/job-state.js';
+import { redactedJob, renamedJob } from './job-references.js';
+import { Counterparts, type Item, type MayRead, makerOf } from './lineage.js';
+
+export interface CopyTarget {
+  account: string;
+  /** A history or a library folder. */
+  history: string;
+  /** What the user who copies may read of another account. Without it, no job leaves its account. */
+  mayRead?: MayRead | undefined;
+}
+
+/** Collects the copies of one change. Pass each through `dataset` or `collection`, then write `jobDrafts`. */
+export class JobLinks {
+  private readonly originals: Counterparts;
+  private readonly copies = new Map<string, string>();
+  private readonly jobs = new Set<string>();
+  private readonly isSameAccount: boolean;
+
+  constructor(
+    private readonly source: AccountView,
+    private readonly target: CopyTarget,
+  ) {
+    this.originals = new Counterparts(source);
+    this.isSameAccount = source.account === target.account;
+  }
+
+  /** Adds the job to the entry that creates a copy of `original`. */
+  dataset(original: Item, { type, payload }: Draft): Draft {
+    return { type, payload: { ...payload, ...this.link(original, String(payload.id)) } };
+  }
+
+  /** Returns the provenance fields of the copy, and its elements with those of the inner collections. */
+  collection(original: CollectionRecord, copy: string, level: Level): { fields: JsonObject; level: Level } {
+    const ids = new Map(original.elements.map(({ identifier, id }) => [identifier, id]));
+    const isMapped = original.implicit && [...jobsMaking(this.source, original)].every((job) => this.isKept(job));
+    return {
+      fields: { copiedFrom: original.id, ...this.link(original, copy), ...(isMapped && { implicit: true }) },
+      level: level.map((element) => {
+        if (!('inner' in element)) return element;
+        const { identifier } = element;
+        const record = this.source.get('collection', ids.get(identifier) ?? '');
+        const inner = record && this.collection(record, innerCollectionId(copy, identifier), element.inner);
+        return inner ? { identifier, inner: inner.level, fields: inner.fields } : element;
+      }),
+    };
+  }
+
+  /** `now` is the target account, which may already hold a job because another of its outputs was copied earlier. */
+  *jobDrafts(now?: AccountView): Iterable<Draft> {
+    const { history, mayRead = () => false } = this.target;
+    const copied = new Set(this.copies.values());
+    for (const original of this.jobs) {
+      // A readable input that is not copied keeps its id, so that a separate copy of it is recognised later.
+      const redacted = redactedJob(
+        this.source.get('job', original) as JobRecord,
+        (kind, id) => this.copies.get(this.originals.find(id) ?? '') ?? (mayRead(kind, id) ? id : undefined),
+        mayRead,
+        this.originals.identifiers,
+      );
+      const job = renamedJob(
+        redacted,
+        (_, id) => id,
+        (_, id) => (copied.has(id) ? id : undefined),
+      );
+      const id = this.jobId(original);
+      const known = now?.get('job', id);
+      const { tool, toolVersion, params, inputs, createdAt, outcome } = known ?? job;
+      yield draftOf('job.submitted', {
+        id,
+        tool,
+        toolVersion,
+        history,
+        params: isUpload(job) ? {} : params,
+        inputs,
+        outputs: { ...job.outputs, ...known?.outputs },
+        outputCollections: { ...job.outputCollections, ...known?.outputCollections },
+        createdAt,
+      });
+      if (known || outcome === undefined) continue;
+      // The outcome has the shape of an imported one, so usage reports and the job cache ignore it.
+      yield draftOf('job.outcome', {
+        id,
+        epoch: 0,
+        attempt: 1,
+        state: outcome.state,
+        executor: outcome.executor,
+        exitCode: outcome.exitCode,
+        message: outcome.message,
+        toolVersion: outcome.toolVersion,
+        commandLine: '',
+        stdout: outcome.stdout,
+        stderr: outcome.stderr,
+        startedAt: createdAt,
+        endedAt: outcome.endedAt,
+        outputs: {},
+      });
+    }
+  }
+
+  private link(original: Item, copy: string): JsonObject {
+    const maker = makerOf(this.source, original);
+    if (this.isSameAccount) return maker ?? {};
+    this.originals.add(original.id);
+    this.copies.set(original.id, copy);
+    if (maker === undefined || !this.isKept(maker.job)) return {};
+    this.jobs.add(maker.job);
+    return { ...maker, job: this.jobId(maker.job) };
+  }
+
+  /** A job without an outcome stays behind, because the other account would run it. */
+  private isKept(job: string): boolean {
+    if (this.isSameAccount) return true;
+    return this.source.get('job', job)?.outcome !== undefined && (this.target.mayRead?.('job', job) ?? false);
+  }
+
+  private jobId(original: string): string {
+    return derivedId(original, 'copied into', this.target.history);
+  }
+}

@@ -1,0 +1,50 @@
+/** Shows a job in terms of the copies that a reader has or may read. */
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import { type Rename, redactedJob, renamedJob } from './job-references.js';
+import { type Counterparts, counterpartsIn, itemOf, type MayRead } from './lineage.js';
+
+/** Names an item itself if it is readable, and otherwise its counterpart. */
+export function readableName(mayRead: MayRead, counterparts: Counterparts | undefined): Rename {
+  return (kind, id) => (mayRead(kind, id) ? id : counterparts?.find(id));
+}
+
+/** A job for a reader other than its owner. She may have reached it through a shared copy of its history. */
+export async function jobForReader(view: AccountView, job: JobRecord, mayRead: MayRead): Promise<JobRecord> {
+  const isOpen = Object.values(job.inputs).every((list) => list.every(({ kind, id }) => mayRead(kind, id)));
+  const history = view.changes?.itemsBehind(job.id).find(({ kind, id }) => mayRead(kind, id))?.history;
+  const isDirect = history === undefined || (isOpen && history === job.history);
+  const copies = isDirect ? undefined : await counterpartsIn(view, history, mayRead);
+  return redactedJob(job, readableName(mayRead, copies), mayRead, copies?.identifiers);
+}
+
+/**
+ * The history in which a job of `view` runs again: the user's current one if it holds a result of the job, else the job's own,
+ * else, once the results there are deleted, one that holds a copy.
+ */
+export function rerunHistory(view: AccountView, job: JobRecord, current: string | undefined): string {
+  const histories = new Set<string>();
+  for (const { kind, id, history } of view.changes?.itemsBehind(job.id) ?? []) {
+    if (!histories.has(history) && isLive(view.get('history', history)) && isLive(view.get(kind, id))) {
+      histories.add(history);
+    }
+  }
+  return [current, job.history, ...histories].find((id) => id !== undefined && histories.has(id)) ?? job.history;
+}
+
+/** The parameters of a job of `owner`, with its inputs replaced by their copies in a history of `view`. */
+export async function rerunState(
+  owner: AccountView,
+  job: JobRecord,
+  view: AccountView,
+  history: string,
+): Promise<JsonObject> {
+  const isHere = (id: string) => itemOf(view, id)?.history === history;
+  if (Object.values(job.inputs).every((list) => list.every(({ id }) => isHere(id)))) return job.params;
+  const copies = await counterpartsIn(view, history);
+  return renamedJob(job, (_, id) => (isHere(id) ? id : (copies.find(id, owner) ?? id))).params;
+}
+
+function isLive(record: { deleted?: boolean | undefined; purged?: boolean } | undefined): boolean {
+  return record !== undefined && !record.deleted && !record.purged;
+}
