@@ -19,7 +19,7 @@ import type {
   ToolElement,
 } from './tool.js';
 
-/** The names that converters give their parameter and their output. */
+/** The names in the record of every implicit conversion. former-names.ts maps them for converters that use others. */
 export const CONVERTER_INPUT = 'input1';
 export const CONVERTER_OUTPUT = 'output1';
 
@@ -38,8 +38,15 @@ const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'aske
   ['csv', 'tabular', 'csv_to_tabular'],
   ['tabular', 'csv', 'tabular_to_csv', 'asked'],
   ['fasta', 'tabular', 'CONVERTER_fasta_to_tabular'],
+  ['fasta', 'len', 'CONVERTER_fasta_to_len'],
+  ['fasta', 'fai', 'CONVERTER_fasta_to_fai'],
   ['interval', 'bed', 'CONVERTER_interval_to_bed_0'],
+  ['interval', 'bedstrict', 'CONVERTER_interval_to_bedstrict_0'],
+  ['interval', 'bed6', 'CONVERTER_interval_to_bed6_0'],
+  ['interval', 'bed12', 'CONVERTER_interval_to_bed12_0'],
+  ['bed', 'gff', 'CONVERTER_bed_to_gff_0'],
   ['gff', 'bed', 'CONVERTER_gff_to_bed_0'],
+  ['sam', 'unsorted.bam', 'CONVERTER_sam_to_unsorted_bam'],
   ['sam', 'bam', SORT],
   ['unsorted.bam', 'bam', SORT],
   ['qname_sorted.bam', 'bam', SORT],
@@ -50,9 +57,13 @@ const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'aske
   ['bam', 'sam', 'CONVERTER_bam_to_sam', 'asked'],
   ['unsorted.bam', 'sam', 'CONVERTER_bam_to_sam', 'asked'],
   ['qname_sorted.bam', 'sam', 'CONVERTER_bam_to_sam', 'asked'],
+  ['bam', 'bai', 'CONVERTER_Bam_Bai_0'],
   ['vcf', 'vcf_bgzip', BLOCKS],
-  ['vcf.gz', 'vcf_bgzip', BLOCKS],
+  ['vcf.gz', 'vcf_bgzip', PACK],
   ['vcf_bgzip', 'vcf', UNPACK],
+  ['interval', 'bgzip', 'CONVERTER_interval_to_bgzip_0', 'asked'],
+  ['gff', 'bgzip', 'CONVERTER_interval_to_bgzip_0', 'asked'],
+  ['vcf', 'bgzip', 'CONVERTER_interval_to_bgzip_0', 'asked'],
 ];
 
 type Accepts = Pick<Datatypes, 'accepts' | 'get'>;
@@ -109,6 +120,7 @@ function candidates(datatypes: Accepts, extension: string): Candidate[] {
         only: when === 'asked' ? isItself : undefined,
       })),
     ),
+    // Compressing a `vcf` gives `vcf_bgzip`, which also serves as `vcf.gz`.
     ...(datatypes.get(packed) ? [{ to: packed, tool: PACK, only: isPackedToo }] : []),
   ];
 }

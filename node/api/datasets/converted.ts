@@ -57,9 +57,12 @@ async function conversions(
 ): Promise<DatasetFacts[]> {
   const tools = (toolbox.convertersOf?.(extension) ?? []).map(({ tool }) => tool);
   const isOfIt = ({ inputs, cancelled }: JobRecord) =>
-    !cancelled && (inputs[CONVERTER_INPUT] ?? []).some((one) => one.id === id);
+    !cancelled &&
+    Object.values(inputs)
+      .flat()
+      .some((one) => one.id === id);
   return (await jobsOfTools(view, tools, isOfIt)).reverse().flatMap(({ outputs }) => {
-    const made = datasets.find(view, outputs[CONVERTER_OUTPUT] ?? '');
+    const made = datasets.find(view, Object.values(outputs)[0] ?? '');
     return made && !made.deleted && made.state !== 'error' ? [made] : [];
   });
 }

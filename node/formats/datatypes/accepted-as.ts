@@ -27,6 +27,7 @@ const ALSO_TAKES: Readonly<Record<string, readonly string[]>> = {
   qual: ['qual454'],
   triples: ['hdt', 'jsonld', 'n3', 'nt', 'rdf', 'sbol', 'ttl'],
   txt: ['prj'],
+  'vcf.gz': ['vcf_bgzip'],
   yaml: ['param'],
   // Each of these shares its class with the other datatype.
   allegro_descent: ['tabular'],

@@ -15,6 +15,11 @@ export interface FormerNames {
   outputs?: Readonly<Record<string, string>>;
 }
 
+/** Implicit conversions are still recorded with `input1` and `output1`, which nodes of every release look for. */
+function converter(input: string, output: string): FormerNames {
+  return { paths: { input1: input }, outputs: { output1: output } };
+}
+
 export const FORMER_NAMES: Readonly<Record<string, FormerNames>> = {
   // Text and table tools
   Add_a_column1: { versions: ['2.0', '2.1+galaxy0'] },
@@ -48,6 +53,16 @@ export const FORMER_NAMES: Readonly<Record<string, FormerNames>> = {
   },
 
   // Converters
+  CONVERTER_bz2_to_uncompressed: { versions: ['1.0.0'] },
+  CONVERTER_fasta_to_fai: converter('input', 'output'),
+  CONVERTER_fasta_to_len: converter('input', 'output'),
+  CONVERTER_fasta_to_tabular: { versions: ['1.0.0'], ...converter('input', 'output') },
+  CONVERTER_gff_to_bed_0: { versions: ['1.0.0'] },
+  CONVERTER_sam_to_unsorted_bam: converter('input', 'output'),
+  CONVERTER_uncompressed_to_gz: { versions: ['1.0.0'] },
+  CONVERTER_vcf_to_vcf_bgzip_0: { versions: ['1.16'] },
+  csv_to_tabular: converter('csv', 'tabular'),
+  tabular_to_csv: converter('tabular', 'csv'),
 
   // Collection operations
 };

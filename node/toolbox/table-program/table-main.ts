@@ -3,10 +3,12 @@
  * (decision 065). It runs as the job's own process: `table-main.js COMMAND INPUT OUTPUT ARGUMENT...`.
  */
 import { readFileSync } from 'node:fs';
+import { bgzip } from './bgzf.js';
 import { convertDelimiters, trim } from './characters.js';
 import { compute } from './compute.js';
 import { filter } from './filter.js';
 import { group } from './group.js';
+import { bedToGff, intervalToBed } from './intervals.js';
 import { join } from './join.js';
 import { LineWriter } from './lines.js';
 import { randomLines } from './random-lines.js';
@@ -19,6 +21,10 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
   const parameters = () => JSON.parse(readFileSync(first, 'utf8'));
   const columnTypes = second === '' || second === 'None' ? [] : second.split(',');
   switch (command) {
+    case 'bed-to-gff':
+      return bedToGff(input, out);
+    case 'bgzip':
+      return bgzip(input, out);
     case 'compute':
       return compute(input, out, parameters(), columnTypes);
     case 'convert':
@@ -27,6 +33,8 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
       return filter(input, out, parameters(), columnTypes);
     case 'group':
       return group(input, out, args);
+    case 'interval-to-bed':
+      return intervalToBed(input, out, first, second, rest.map(Number));
     case 'join':
       return join([input, second], out, parameters(), rest.map(Number));
     case 'random':

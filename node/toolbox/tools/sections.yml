@@ -117,6 +117,15 @@
       CONVERTER_to_qname_sorted_bam,
       CONVERTER_bam_to_sam,
       CONVERTER_vcf_to_vcf_bgzip_0,
+      CONVERTER_interval_to_bedstrict_0,
+      CONVERTER_interval_to_bed6_0,
+      CONVERTER_interval_to_bed12_0,
+      CONVERTER_bed_to_gff_0,
+      CONVERTER_fasta_to_len,
+      CONVERTER_fasta_to_fai,
+      CONVERTER_sam_to_unsorted_bam,
+      CONVERTER_Bam_Bai_0,
+      CONVERTER_interval_to_bgzip_0,
     ]
 - id: test
   name: Test Tools

@@ -1,4 +1,4 @@
-<tool id="CONVERTER_bz2_to_uncompressed" name="Convert bz2 file to uncompressed" version="1.0.0" profile="24.2" hidden="true">
+<tool id="CONVERTER_bz2_to_uncompressed" name="Convert bz2 file to uncompressed" version="1.0.1" profile="24.2" hidden="true">
   <description>of the same datatype</description>
   <edam_operations>
     <edam_operation>operation_0335</edam_operation>
@@ -20,7 +20,7 @@ echo 'The file was not compressed; it is taken as it is.' && cat '$input1' > '$o
     <param name="input1" type="data" format="data" label="Choose compressed file"/>
   </inputs>
   <outputs>
-    <data name="output1" format="auto" label="${input1.name} uncompressed"/>
+    <data name="output1" format="auto" label="${input1.name[:-4] if $input1.name.endswith('.bz2') else $input1.name} uncompressed"/>
   </outputs>
   <tests>
     <test expect_num_outputs="1">

@@ -10,22 +10,22 @@
     <include path="csv_to_tabular.awk"/>
   </required_files>
   <command detect_errors="exit_code"><![CDATA[
-LC_ALL=C awk -f '$__tool_directory__/csv_to_tabular.awk' '$input1' > '$output1'
+LC_ALL=C awk -f '$__tool_directory__/csv_to_tabular.awk' '$csv' > '$tabular'
   ]]></command>
   <inputs>
-    <param name="input1" type="data" format="csv" label="Choose file with comma-separated values"/>
+    <param name="csv" type="data" format="csv" label="Choose file with comma-separated values"/>
   </inputs>
   <outputs>
-    <data name="output1" format="tabular" label="${input1.name} as table"/>
+    <data name="tabular" format="tabular" label="${csv.name} as table"/>
   </outputs>
   <tests>
     <test expect_num_outputs="1">
-      <param name="input1" value="quoted.csv" ftype="csv"/>
-      <output name="output1" ftype="tabular" file="expected/quoted.tabular"/>
+      <param name="csv" value="quoted.csv" ftype="csv"/>
+      <output name="tabular" ftype="tabular" file="expected/quoted.tabular"/>
     </test>
     <test expect_num_outputs="1">
-      <param name="input1" value="semicolons.csv" ftype="csv"/>
-      <output name="output1" ftype="tabular">
+      <param name="csv" value="semicolons.csv" ftype="csv"/>
+      <output name="tabular" ftype="tabular">
         <assert_contents>
           <has_line line="gene&#9;length"/>
           <has_line line="nu1&#9;1,5"/>

@@ -1,4 +1,4 @@
-<tool id="CONVERTER_fasta_to_tabular" name="Convert FASTA to Tabular" version="1.0.0" profile="24.2" hidden="true">
+<tool id="CONVERTER_fasta_to_tabular" name="Convert FASTA to Tabular" version="1.0.1" profile="24.2" hidden="true">
   <description>one line for each sequence</description>
   <macros>
     <import>../shared/citations.xml</import>
@@ -18,18 +18,18 @@ LC_ALL=C awk '
 }
 inside { gsub(/[ \t]/, ""); printf "%s", \$0 }
 END { if (inside) printf "\n" }
-' '$input1' > '$output1'
+' '$input' > '$output'
   ]]></command>
   <inputs>
-    <param name="input1" type="data" format="fasta" label="FASTA file"/>
+    <param name="input" type="data" format="fasta" label="FASTA file"/>
   </inputs>
   <outputs>
-    <data name="output1" format="tabular" label="${input1.name} as table"/>
+    <data name="output" format="tabular" label="${input.name} as table"/>
   </outputs>
   <tests>
     <test expect_num_outputs="1">
-      <param name="input1" value="sequences.fa" ftype="fasta"/>
-      <output name="output1" ftype="tabular" file="expected/sequences.tabular"/>
+      <param name="input" value="sequences.fa" ftype="fasta"/>
+      <output name="output" ftype="tabular" file="expected/sequences.tabular"/>
     </test>
   </tests>
   <help format="markdown"><![CDATA[

@@ -1,4 +1,4 @@
-<tool id="CONVERTER_gff_to_bed_0" name="Convert GFF To BED" version="1.0.0" profile="24.2" hidden="true">
+<tool id="CONVERTER_gff_to_bed_0" name="Convert GFF To BED" version="1.0.1" profile="24.2" hidden="true">
   <description>one line for each feature</description>
   <macros>
     <import>../shared/citations.xml</import>
@@ -11,8 +11,8 @@ LC_ALL=C awk '
 BEGIN { FS = OFS = "\t" }
 { sub(/\r\$/, "") }
 /^>/ || /^\#\#FASTA/ { exit }
-/^[ \t]*\$/ || /^\#/ || \$4 !~ /^[0-9]+\$/ || \$5 !~ /^[0-9]+\$/ { next }
-{ gsub(/ /, "_", \$3); print \$1, \$4 - 1, \$5, \$3, 0, (\$7 == "-" ? "-" : "+") }
+/^[ \t]*\$/ || /^\#/ || NF < 7 || \$4 !~ /^ *[-+]?[0-9]+ *\$/ { next }
+{ gsub(/ /, "_", \$3); print \$1, sprintf("%.0f", \$4 - 1), \$5, \$3, 0, (\$7 == "-" ? "-" : "+") }
 ' '$input1' > '$output1'
   ]]></command>
   <inputs>

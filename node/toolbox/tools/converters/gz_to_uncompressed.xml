@@ -8,6 +8,10 @@
 #set $name = str($input1.ext)
 #if $name.endswith('.gz')
 printf '{"output1": {"ext": "%s"}}' '${name[:-3]}' > galaxy.json &&
+#elif $name == 'vcf_bgzip'
+printf '{"output1": {"ext": "vcf"}}' > galaxy.json &&
+#elif $input1.is_of_type('txt')
+printf '{"output1": {"ext": "%s"}}' '$name' > galaxy.json &&
 #end if
 if [ "\$(od -An -tx1 -N2 '$input1' | tr -d ' ')" = 1f8b ]; then gzip -dc < '$input1' > '$output1'; else
 echo 'The file was not compressed; it is taken as it is.' && cat '$input1' > '$output1'; fi
@@ -16,7 +20,7 @@ echo 'The file was not compressed; it is taken as it is.' && cat '$input1' > '$o
     <param name="input1" type="data" format="data" label="Choose compressed file"/>
   </inputs>
   <outputs>
-    <data name="output1" format="auto" label="${input1.name} uncompressed"/>
+    <data name="output1" format="auto" label="${input1.name[:-3] if $input1.name.endswith('.gz') else $input1.name} uncompressed"/>
   </outputs>
   <tests>
     <test expect_num_outputs="1">

@@ -8,29 +8,30 @@
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
 LC_ALL=C awk '
-BEGIN { FS = "\t"; OFS = "," }
-{ sub(/\r\$/, "") }
+BEGIN { FS = "\t"; OFS = ","; ORS = "\r\n" }
+{ sub(/^ +/, ""); sub(/[ \t\r]+\$/, "") }
+\$0 == "" { print "\"\""; next }
 {
   for (i = 1; i <= NF; i++) if (\$i ~ /[",]/) { gsub(/"/, "\"\"", \$i); \$i = "\"" \$i "\"" }
   \$1 = \$1;
   print
 }
-' '$input1' > '$output1'
+' '$tabular' > '$csv'
   ]]></command>
   <inputs>
-    <param name="input1" type="data" format="tabular" label="Choose tabular file"/>
+    <param name="tabular" type="data" format="tsv,tabular" label="Choose tabular file"/>
   </inputs>
   <outputs>
-    <data name="output1" format="csv" label="${input1.name} as CSV"/>
+    <data name="csv" format="csv" label="${tabular.name} as CSV"/>
   </outputs>
   <tests>
     <test expect_num_outputs="1">
-      <param name="input1" value="expected/quoted.tabular" ftype="tabular"/>
-      <output name="output1" ftype="csv">
+      <param name="tabular" value="expected/quoted.tabular" ftype="tabular"/>
+      <output name="csv" ftype="csv">
         <assert_contents>
-          <has_line line="name,note,count"/>
-          <has_line line="B,&quot;one, two&quot;,2"/>
-          <has_line line="C,&quot;a &quot;&quot;third&quot;&quot; one&quot;,"/>
+          <has_line_matching expression="name,note,count\r?"/>
+          <has_line_matching expression="B,&quot;one, two&quot;,2\r?"/>
+          <has_line_matching expression="C,&quot;a &quot;&quot;third&quot;&quot; one&quot;\r?"/>
         </assert_contents>
       </output>
     </test>
@@ -39,6 +40,7 @@ BEGIN { FS = "\t"; OFS = "," }
 **What it does**
 
 Writes columns separated by tabs as comma-separated values. Fields with commas or quotes are quoted.
+Lines end with CR LF. Empty cells at the end of a line are left out.
   ]]></help>
   <expand macro="cite_awk"/>
 </tool>

@@ -12,7 +12,7 @@
 @ADDTHREADS@
 @SORT_MEMORY@
 ln -s '$input1' alignments &&
-samtools sort -@ \$addthreads -m \${sort_memory}M -T sort -O bam -n -o sorted.bam alignments &&
+samtools sort -@ \$addthreads -m \${sort_memory}M --no-PG -T sort -O bam -n -o sorted.bam alignments &&
 mv sorted.bam '$output1'
   ]]></command>
   <inputs>

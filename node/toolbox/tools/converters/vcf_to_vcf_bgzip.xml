@@ -1,17 +1,16 @@
-<tool id="CONVERTER_vcf_to_vcf_bgzip_0" name="Convert VCF to VCF_BGZIP" version="1.16" profile="24.2" hidden="true">
+<tool id="CONVERTER_vcf_to_vcf_bgzip_0" name="Convert VCF to VCF_BGZIP" version="1.0.3" profile="24.2" hidden="true">
   <description>with its index</description>
   <macros>
     <import>../shared/macros.xml</import>
   </macros>
+  <!-- The index is made with bcftools. -->
   <expand macro="bcftools_facts">
     <edam_operations>
       <edam_operation>operation_0335</edam_operation>
     </edam_operations>
   </expand>
   <command detect_errors="exit_code"><![CDATA[
-ln -s '$input1' calls.vcf &&
-bcftools view --no-version -O z -o result.vcf.gz calls.vcf &&
-mv result.vcf.gz '$output1'
+$__table_program__ bgzip '$input1' '$output1'
   ]]></command>
   <inputs>
     <param name="input1" type="data" format="vcf" label="Choose VCF file"/>

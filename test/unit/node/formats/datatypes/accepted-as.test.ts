@@ -21,6 +21,10 @@ it.each([
 it.each([
   ['bam', 'sam,unsorted.bam,cram', undefined],
   ['qname_sorted.bam', 'bam', 'bam'],
+  ['sam', 'unsorted.bam', 'unsorted.bam'],
+  ['sam', 'bam', 'bam'],
+  ['bed', 'bed12', 'bed12'],
+  ['fasta.gz', 'len', 'len'],
   ['vcf_bgzip', 'tabular', 'vcf'],
 ])('converts %s at an input for %s to %s', (extension, formats, to) => {
   expect(converters(datatypes, () => true)(formats.split(','), extension)?.to).toBe(to);

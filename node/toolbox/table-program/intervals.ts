@@ -1,0 +1,113 @@
+/** Converts between the text formats of genomic intervals: interval, BED and GFF. */
+import { eachLine, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
+import { floatIn, integerIn } from './numbers.js';
+
+type Row = (string | number)[];
+
+const isInteger = (cell: string) => integerIn(cell) !== undefined;
+const isIntegerList = (cell: string) => cell === ',' || cell.replace(/,$/, '').split(',').every(isInteger);
+const isAnything = () => true;
+/** NaN stands for a cell that is missing or holds no integer. */
+const position = (cell = '') => Number(integerIn(cell));
+const strandOf = (cell: string | undefined) => (cell === '-' ? '-' : '+');
+
+/** What each of BED's twelve columns may hold in a strict file. */
+const STRICT_COLUMNS: readonly ((cell: string) => boolean)[] = [
+  isAnything,
+  isAnything,
+  isAnything,
+  isAnything,
+  (score) => floatIn(score) !== undefined,
+  (strand) => strand === '+' || strand === '-',
+  isInteger,
+  isInteger,
+  (colour) => colour === '0' || (colour.split(',').length === 3 && colour.split(',').every(isInteger)),
+  isInteger,
+  isIntegerList,
+  isIntegerList,
+];
+
+/** Writes the rows that `convert` makes of each data line, and returns the report. A line without rows is invalid. */
+function convertLines(
+  input: string,
+  out: LineWriter,
+  convert: (cells: string[], lineNumber: number, converted: number) => Row[],
+): string {
+  const invalid = new InvalidLines();
+  let converted = 0;
+  eachLine(input, (line, number) => {
+    if (isBlankOrComment(line) || /^(?:track|browser) /.test(line)) return;
+    const rows = convert(line.split('\t'), number, converted);
+    if (rows.length === 0) invalid.add(number, line, 'it is not an interval');
+    else converted += 1;
+    for (const row of rows) out.write(row.join('\t'));
+  });
+  if (converted === 0 && invalid.count > 0) {
+    throw new Error(`No line has a start and an end. Check the datatype and its column settings.${invalid.report()}`);
+  }
+  return `${converted} lines converted.${invalid.report()}`;
+}
+
+/** `columns`: those of chromosome, start, end, strand and name, counted from 1. 0 or NaN means that none is set. */
+export function intervalToBed(input: string, out: LineWriter, from: string, to: string, columns: number[]): string {
+  const [chrom = 0, start = 0, end = 0, strand = 0, name = 0] = [1, 2, 3, 0, 0].map(
+    (usual, at) => columns[at] || usual,
+  );
+  const width = { bed6: 6, bed12: 12 }[to];
+  const hasBedOrder = chrom === 1 && start === 2 && end === 3 && [0, 6].includes(strand) && [0, 4].includes(name);
+  if (to !== 'bed' && /^bed(?:strict|6|12)?$/.test(from) && hasBedOrder && isStrictBed(input)) {
+    return convertLines(input, out, (cells, lineNumber) => [resized(cells, width, lineNumber - 1)]);
+  }
+  return convertLines(input, out, (cells, _, index) => {
+    const sequence = cells[chrom - 1]?.replace(/^ +| +$/g, '');
+    const [first, last] = [position(cells[start - 1]), position(cells[end - 1])];
+    if (sequence === undefined || !(first <= last)) return [];
+    const row = [sequence, first, last, cells[name - 1] ?? `region_${index}`, 0, strandOf(cells[strand - 1])];
+    return [resized(row, width, index)];
+  });
+}
+
+function isStrictBed(input: string): boolean {
+  let isStrict = true;
+  eachLine(input, (line) => {
+    if (!isStrict || isBlankOrComment(line)) return;
+    const cells = line.split('\t');
+    isStrict = cells.length >= 3 && cells.every((cell, at) => STRICT_COLUMNS[at]?.(cell));
+  });
+  return isStrict;
+}
+
+function resized(row: Row, width: number | undefined, index: number): Row {
+  const [chrom = '', start = 0, end = 0] = row;
+  const defaults = [chrom, start, end, `region_${index}`, 0, '+', start, end, 0, 0, ',', ','];
+  return defaults.slice(0, width ?? row.length).map((value, at) => row[at] ?? value);
+}
+
+export function bedToGff(input: string, out: LineWriter): string {
+  // Galaxy's output has these three lines, and workflows count on them when they remove the header.
+  out.write('##gff-version 2\n##bed_to_gff_converter.py\n');
+  return convertLines(input, out, (cells, lineNumber) => {
+    const [chrom = '', , , name, score = 0, strand = '+'] = cells;
+    const [start, end] = [position(cells[1]), position(cells[2])];
+    if (Number.isNaN(start + end)) return [];
+    const feature = (type: string, from: number, to: number, group: string): Row => {
+      return [chrom, 'bed2gff', type, from + 1, to, score, strand, '.', `${group};`];
+    };
+    if (cells.length !== 12) return [feature(name ?? `feature${lineNumber}`, start, end, name ?? `group${lineNumber}`)];
+    const exons = blocksOf(cells).map(([from, to]) => feature('exon', start + from, start + to, `exon ${name}`));
+    return [feature('mRNA', start, end, `mRNA ${name}`), ...exons];
+  });
+}
+
+/** The blocks of a BED12 line, relative to its start, up to the first one that cannot be read. */
+function blocksOf(cells: string[]): [from: number, to: number][] {
+  const [sizes = [], offsets = []] = cells.slice(10).map((list) => list.split(','));
+  const blocks: [number, number][] = [];
+  while (blocks.length < position(cells[9])) {
+    const from = position(offsets[blocks.length]);
+    const to = from + position(sizes[blocks.length]);
+    if (Number.isNaN(to)) break;
+    blocks.push([from, to]);
+  }
+  return blocks;
+}
