@@ -46,6 +46,8 @@ const CONVERTERS: readonly [from: string, to: string, tool: string, when?: 'aske
   ['interval', 'bed12', 'CONVERTER_interval_to_bed12_0'],
   ['bed', 'gff', 'CONVERTER_bed_to_gff_0'],
   ['gff', 'bed', 'CONVERTER_gff_to_bed_0'],
+  ['wig', 'bigwig', 'CONVERTER_wig_to_bigwig', 'asked'],
+  ['bedgraph', 'bigwig', 'CONVERTER_bedgraph_to_bigwig', 'asked'],
   ['sam', 'unsorted.bam', 'CONVERTER_sam_to_unsorted_bam'],
   ['sam', 'bam', SORT],
   ['unsorted.bam', 'bam', SORT],

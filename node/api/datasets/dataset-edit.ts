@@ -38,7 +38,7 @@ interface Said {
   status: 'success' | 'info' | 'danger';
 }
 
-type Uses = 'histories' | 'datasets' | 'datatypes' | 'accounts';
+type Uses = 'histories' | 'datasets' | 'datatypes' | 'accounts' | 'tables';
 type Form = z.output<typeof editBody>;
 
 export const datasetEditRoutes: Routes<Uses> = (app, deps) => {
@@ -49,7 +49,7 @@ export const datasetEditRoutes: Routes<Uses> = (app, deps) => {
     const facts = editable(datasets.get(view, parse(editQuery, request.query).dataset_id));
     const current = deps.histories.sharing.permissions(request.caller, view, facts.record);
     const permissions = permissionInputs(deps.accounts, view, current);
-    return datasetForms(facts, datatypes, genomeBuilds(view), permissions);
+    return datasetForms(facts, datatypes, genomeBuilds(view, deps.tables), permissions);
   });
 
   app.put('/dataset/set_edit', async (request): Promise<Said> => {

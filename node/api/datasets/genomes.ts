@@ -1,42 +1,31 @@
 /**
- * /api/genomes: names of genome builds to mark data with: UCSC's common assemblies, and what the user added; a dataset may
+ * /api/genomes: names of genome builds to mark data with: those that the node knows, and what the user added; a dataset may
  * be marked with any other by the API. Sequences are there of what the administrator has installed.
  */
+
 import type { FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AccountView } from '../../../protocol/account/records.js';
 import { buildsOf } from '../../data/datasets/genome-builds.js';
 import { BASES_MAX, indexOfFasta, installedFasta, readSequence } from '../../toolbox/data-tables/genome-sequence.js';
+import { knownBuilds } from '../../toolbox/data-tables/known-builds.js';
+import type { ToolContext } from '../../toolbox/tool.js';
 import { requireAccount } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parse, whole } from '../http/validation.js';
 import { closedSignal } from './display.js';
 
-const BUILDS: readonly (readonly [string, string])[] = [
-  ['hs1', 'Human Jan. 2022 (T2T CHM13v2.0/hs1)'],
-  ['hg38', 'Human Dec. 2013 (GRCh38/hg38)'],
-  ['hg19', 'Human Feb. 2009 (GRCh37/hg19)'],
-  ['mm39', 'Mouse June 2020 (GRCm39/mm39)'],
-  ['mm10', 'Mouse Dec. 2011 (GRCm38/mm10)'],
-  ['rn7', 'Rat Nov. 2020 (mRatBN7.2/rn7)'],
-  ['rn6', 'Rat Jul. 2014 (RGSC 6.0/rn6)'],
-  ['danRer11', 'Zebrafish May 2017 (GRCz11/danRer11)'],
-  ['galGal6', 'Chicken Mar. 2018 (GRCg6a/galGal6)'],
-  ['xenTro10', 'X. tropicalis Nov. 2019 (UCB_Xtro_10.0/xenTro10)'],
-  ['dm6', 'D. melanogaster Aug. 2014 (BDGP Release 6 + ISO1 MT/dm6)'],
-  ['ce11', 'C. elegans Feb. 2013 (WBcel235/ce11)'],
-  ['sacCer3', 'S. cerevisiae Apr. 2011 (SacCer_Apr2011/sacCer3)'],
-  ['wuhCor1', 'SARS-CoV-2 Jan. 2020 (NC_045512.2/wuhCor1)'],
-];
-
 /** What a person reads, and the name; her own first. */
-export function genomeBuilds(view: AccountView | undefined): [label: string, build: string][] {
+export function genomeBuilds(
+  view: AccountView | undefined,
+  tables?: ToolContext['tables'],
+): [label: string, build: string][] {
   const own = view ? buildsOf(view) : [];
   return [
     ['unspecified (?)', '?'],
     ...own.map(({ key, name }): [string, string] => [`${name} (${key}) [Custom]`, key]),
-    ...BUILDS.map(([build, name]): [string, string] => [`${name} (${build})`, build]),
+    ...[...knownBuilds(tables)].map(([build, label]): [string, string] => [label, build]),
   ];
 }
 
@@ -84,7 +73,7 @@ export const genomeRoutes: Routes<'genomeBuilds' | 'tables'> = (app, { genomeBui
     return reply.type(PLAIN).send(sequence);
   });
 
-  app.get('/api/genomes', async ({ caller }) => genomeBuilds(caller.view));
+  app.get('/api/genomes', async ({ caller }) => genomeBuilds(caller.view, tables));
 
   // What a genome browser asks: chromosomes from one on, so many at a time.
   app.get('/api/genomes/:id', async ({ caller: { view }, params, query }, reply) => {

@@ -53,6 +53,7 @@ export const FORMER_NAMES: Readonly<Record<string, FormerNames>> = {
   },
 
   // Converters
+  CONVERTER_bedgraph_to_bigwig: converter('input', 'output'),
   CONVERTER_bz2_to_uncompressed: { versions: ['1.0.0'] },
   CONVERTER_fasta_to_fai: converter('input', 'output'),
   CONVERTER_fasta_to_len: converter('input', 'output'),
@@ -61,6 +62,7 @@ export const FORMER_NAMES: Readonly<Record<string, FormerNames>> = {
   CONVERTER_sam_to_unsorted_bam: converter('input', 'output'),
   CONVERTER_uncompressed_to_gz: { versions: ['1.0.0'] },
   CONVERTER_vcf_to_vcf_bgzip_0: { versions: ['1.16'] },
+  CONVERTER_wig_to_bigwig: converter('input', 'output'),
   csv_to_tabular: converter('csv', 'tabular'),
   tabular_to_csv: converter('tabular', 'csv'),
 

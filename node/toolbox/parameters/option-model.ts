@@ -1,5 +1,7 @@
 /** What the client draws for a parameter of choices: `[label, value, selected]`, or choices within choices. */
+
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import { knownBuilds } from '../data-tables/known-builds.js';
 import type { LoadedParameter } from '../loaded.js';
 import type { ToolDataset, ToolOption, ToolOptionNode } from '../tool.js';
 import { flag } from '../wrapper/wrapper-xml.js';
@@ -43,13 +45,11 @@ function listed(options: readonly ToolOption[], value: JsonValue, dynamic: boole
     .map((option): JsonValue => [option.label, option.value, dynamic ? chosen.has(option.value) : option.selected]);
 }
 
-/** The user's own builds and those that this node has a table of, "?" first; what was chosen is always among them. */
+/** The user's own builds and those that this node knows, "?" first; what was chosen is always among them. */
 function genomeBuilds(value: JsonValue, { context }: OptionSource): ToolOption[] {
   const builds = new Map([['?', 'unspecified (?)']]);
   for (const { key, name } of context?.ownBuilds?.() ?? []) builds.set(key, `${name} (${key}) [Custom]`);
-  const table = context?.tables?.table('__dbkeys__');
-  const [place, label] = [table?.columns.get('value') ?? 0, table?.columns.get('name') ?? 1];
-  for (const row of table?.rows ?? []) if (row[place]) builds.set(row[place], row[label] || row[place]);
+  for (const [key, label] of knownBuilds(context?.tables)) if (!builds.has(key)) builds.set(key, label);
   const chosen = new Set((Array.isArray(value) ? value : [value]).map(String));
   for (const one of chosen) if (one !== 'null' && one !== '' && !builds.has(one)) builds.set(one, one);
   return [...builds].map(([build, name]) => ({ value: build, label: name, selected: chosen.has(build) }));

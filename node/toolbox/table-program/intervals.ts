@@ -27,23 +27,23 @@ const STRICT_COLUMNS: readonly ((cell: string) => boolean)[] = [
   isIntegerList,
 ];
 
-/** Writes the rows that `convert` makes of each data line, and returns the report. A line without rows is invalid. */
+/** Writes the rows that `convert` makes of each data line, and returns the report. Undefined marks an invalid line. */
 function convertLines(
   input: string,
   out: LineWriter,
-  convert: (cells: string[], lineNumber: number, converted: number) => Row[],
+  convert: (cells: string[], lineNumber: number, converted: number) => Row[] | undefined,
 ): string {
   const invalid = new InvalidLines();
   let converted = 0;
   eachLine(input, (line, number) => {
     if (isBlankOrComment(line) || /^(?:track|browser) /.test(line)) return;
     const rows = convert(line.split('\t'), number, converted);
-    if (rows.length === 0) invalid.add(number, line, 'it is not an interval');
+    if (rows === undefined) invalid.add(number, line, 'it is not an interval');
     else converted += 1;
-    for (const row of rows) out.write(row.join('\t'));
+    for (const row of rows ?? []) out.write(row.join('\t'));
   });
   if (converted === 0 && invalid.count > 0) {
-    throw new Error(`No line has a start and an end. Check the datatype and its column settings.${invalid.report()}`);
+    throw new Error(`No line is a complete interval. Check the datatype and its column settings.${invalid.report()}`);
   }
   return `${converted} lines converted.${invalid.report()}`;
 }
@@ -61,7 +61,7 @@ export function intervalToBed(input: string, out: LineWriter, from: string, to: 
   return convertLines(input, out, (cells, _, index) => {
     const sequence = cells[chrom - 1]?.replace(/^ +| +$/g, '');
     const [first, last] = [position(cells[start - 1]), position(cells[end - 1])];
-    if (sequence === undefined || !(first <= last)) return [];
+    if (sequence === undefined || !(first <= last)) return undefined;
     const row = [sequence, first, last, cells[name - 1] ?? `region_${index}`, 0, strandOf(cells[strand - 1])];
     return [resized(row, width, index)];
   });
@@ -89,7 +89,7 @@ export function bedToGff(input: string, out: LineWriter): string {
   return convertLines(input, out, (cells, lineNumber) => {
     const [chrom = '', , , name, score = 0, strand = '+'] = cells;
     const [start, end] = [position(cells[1]), position(cells[2])];
-    if (Number.isNaN(start + end)) return [];
+    if (Number.isNaN(start + end)) return undefined;
     const feature = (type: string, from: number, to: number, group: string): Row => {
       return [chrom, 'bed2gff', type, from + 1, to, score, strand, '.', `${group};`];
     };
@@ -110,4 +110,50 @@ function blocksOf(cells: string[]): [from: number, to: number][] {
     blocks.push([from, to]);
   }
   return blocks;
+}
+
+interface Feature {
+  chrom: string;
+  name: string;
+  strand: string;
+  blocks: [start: number, end: number][];
+}
+
+/** Neighbouring lines with the same `transcript_id` become the blocks of one BED line. */
+export function gffToBed(input: string, out: LineWriter): string {
+  let transcript: Feature | undefined;
+  const report = convertLines(input, out, (cells) => {
+    const [chrom = '', , type = '', start, end, , strand, , attributes] = cells;
+    const block: [number, number] = [position(start) - 1, position(end)];
+    if (attributes === undefined || block.some(Number.isNaN)) return undefined;
+    const id = transcriptId(attributes);
+    if (transcript?.name === id) {
+      transcript.blocks.push(block);
+      return [];
+    }
+    const feature = { chrom, name: id || type.replaceAll(' ', '_'), strand: strandOf(strand), blocks: [block] };
+    const previous = transcript ? [bedRow(transcript)] : [];
+    // As in Galaxy, a line without an id does not end the transcript, which is therefore written again later.
+    if (id === '') return [...previous, bedRow(feature)];
+    transcript = feature;
+    return previous;
+  });
+  if (transcript) out.write(bedRow(transcript).join('\t'));
+  return report;
+}
+
+/** Reads GFF3's `name=value` and GTF's `name "value"`. */
+function transcriptId(attributes: string): string {
+  const pairs = attributes.split(';').map((pair) => pair.split(pair.includes('=') ? '=' : '"'));
+  const found = pairs.findLast(([name, value]) => value !== undefined && name?.trim() === 'transcript_id');
+  return found?.[1]?.replace(/^[ "]+|[ "]+$/g, '') ?? '';
+}
+
+function bedRow({ chrom, name, strand, blocks }: Feature): Row {
+  const [start, end] = blocks.reduce((a, b) => [Math.min(a[0], b[0]), Math.max(a[1], b[1])]);
+  const row = [chrom, start, end, name, 0, strand];
+  if (blocks.length === 1) return row;
+  const sizes = blocks.map(([from, to]) => to - from);
+  const offsets = blocks.map(([from]) => from - start);
+  return [...row, start, end, 0, blocks.length, sizes.join(), offsets.join()];
 }

@@ -1,18 +1,21 @@
 /**
- * The program behind the bundled tools that need Python's numbers, text or random sequence, which awk cannot give
- * (decision 065). It runs as the job's own process: `table-main.js COMMAND INPUT OUTPUT ARGUMENT...`.
+ * The program behind the bundled tools that need Python's numbers, text or random sequence, or write binary formats,
+ * which awk cannot do (decision 065). It runs as the job's own process:
+ * `table-main.js COMMAND INPUT OUTPUT ARGUMENT...`.
  */
 import { readFileSync } from 'node:fs';
 import { bgzip } from './bgzf.js';
+import { writeBigWig } from './bigwig.js';
 import { convertDelimiters, trim } from './characters.js';
 import { compute } from './compute.js';
 import { filter } from './filter.js';
 import { group } from './group.js';
-import { bedToGff, intervalToBed } from './intervals.js';
+import { bedToGff, gffToBed, intervalToBed } from './intervals.js';
 import { join } from './join.js';
 import { LineWriter } from './lines.js';
 import { randomLines } from './random-lines.js';
 import { summarize } from './summary.js';
+import { readLengths, wiggleToBedGraph } from './wiggle.js';
 
 /** Returns the report for the user. */
 function run(command: string, input: string, out: LineWriter, args: string[]): string {
@@ -25,12 +28,20 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
       return bedToGff(input, out);
     case 'bgzip':
       return bgzip(input, out);
+    case 'bigwig':
+      return writeBigWig(input, out, readLengths(first), {
+        blockSize: Number(second),
+        itemsPerSlot: Number(rest[0]),
+        compresses: !rest.includes('-unc'),
+      });
     case 'compute':
       return compute(input, out, parameters(), columnTypes);
     case 'convert':
       return convertDelimiters(input, out, parameters());
     case 'filter':
       return filter(input, out, parameters(), columnTypes);
+    case 'gff-to-bed':
+      return gffToBed(input, out);
     case 'group':
       return group(input, out, args);
     case 'interval-to-bed':
@@ -43,6 +54,8 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
       return summarize(input, out, parameters());
     case 'trim':
       return trim(input, out, parameters());
+    case 'wiggle':
+      return wiggleToBedGraph(input, out, readLengths(first), second === '-clip');
     default:
       throw new Error(`There is no command "${command}".`);
   }

@@ -105,6 +105,8 @@
   name: Convert Formats
   tools:
     [
+      gff2bed1,
+      wig_to_bigWig,
       CONVERTER_gz_to_uncompressed,
       CONVERTER_bz2_to_uncompressed,
       CONVERTER_uncompressed_to_gz,
@@ -120,6 +122,8 @@
       CONVERTER_interval_to_bedstrict_0,
       CONVERTER_interval_to_bed6_0,
       CONVERTER_interval_to_bed12_0,
+      CONVERTER_wig_to_bigwig,
+      CONVERTER_bedgraph_to_bigwig,
       CONVERTER_bed_to_gff_0,
       CONVERTER_fasta_to_len,
       CONVERTER_fasta_to_fai,

@@ -72,7 +72,7 @@ const PARAMETERS: Record<ToolParameter['type'], string> = {
   section: 'a group with a title',
   baseurl: 'a text',
   hidden_data: 'a dataset that the form does not show',
-  genomebuild: 'a genome build of the table `__dbkeys__`',
+  genomebuild: 'a public or custom genome build, or one of the table `__dbkeys__`',
   drill_down: 'choices within choices',
   group_tag: 'a `group:` tag of the collection in `data_ref`',
   rules: 'rules of the Rule Builder over the collection in `data_ref`',

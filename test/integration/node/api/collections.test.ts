@@ -582,7 +582,8 @@ describe('the form', () => {
     expect(of(form, 'leaves').options).toMatchObject([
       { name: 'Plants', value: 'plants', options: [{ name: 'Rice', value: 'rice' }] },
     ]);
-    expect(of(form, 'build').options).toEqual([
+    expect(of(form, 'build').options).toContainEqual(['Escherichia coli K12 (eschColi_K12)', 'eschColi_K12', false]);
+    expect((of(form, 'build').options as unknown[]).slice(0, 2)).toEqual([
       ['unspecified (?)', '?', expect.any(Boolean)],
       ['Phage lambda', 'lambda', expect.any(Boolean)],
     ]);

@@ -99,6 +99,7 @@ describe('the tools that this product brings', () => {
       'Mapping',
       'Variant calling',
       'BED',
+      'Convert Formats',
       'Test Tools',
     ]);
     expect(sections.filter(({ hidden }) => hidden).map(({ name }) => name)).toEqual(['Test Tools']);

@@ -1,0 +1,133 @@
+/** The levels of a bigWig file: the items themselves, and summaries of them for each zoom factor. */
+import { deflateSync } from 'node:zlib';
+import { type Block, type Region, uints } from './bigwig-trees.js';
+import { LineWriter } from './lines.js';
+
+export interface Item extends Region {
+  value: number;
+}
+
+export interface BigWigSettings {
+  blockSize: number;
+  itemsPerSlot: number;
+  compresses: boolean;
+}
+
+const BEDGRAPH_SECTION = 1;
+const ITEM_BYTES = 12;
+const SUMMARY_BYTES = 32;
+
+export class Statistics {
+  bases = 0;
+  private min = Number.POSITIVE_INFINITY;
+  private max = Number.NEGATIVE_INFINITY;
+  private sum = 0;
+  private squares = 0;
+
+  add(value: number, bases: number): void {
+    this.bases += bases;
+    if (value < this.min) this.min = value;
+    if (value > this.max) this.max = value;
+    this.sum += value * bases;
+    this.squares += value * value * bases;
+  }
+
+  /** In the order in which the file stores them. */
+  figures(): number[] {
+    return [this.min, this.max, this.sum, this.squares];
+  }
+}
+
+/** Packs records into blocks, which go to a temporary file. Only the list of blocks stays in memory. */
+export abstract class Level<T extends Region> {
+  readonly blocks: Block[] = [];
+  recordCount = 0;
+  bytes = 0;
+  /** Before compression. Readers size their buffer by it. */
+  blockBytesMax = 0;
+  private pending: T[] = [];
+  private readonly out: LineWriter;
+
+  constructor(
+    readonly path: string,
+    private readonly settings: BigWigSettings,
+  ) {
+    this.out = new LineWriter(path);
+  }
+
+  push(record: T): void {
+    if (this.pending.length === this.settings.itemsPerSlot || this.pending[0]?.chrom !== record.chrom) this.flush();
+    this.pending.push(record);
+    this.recordCount += 1;
+  }
+
+  close(): void {
+    this.flush();
+    this.out.close();
+  }
+
+  protected abstract encode(records: T[], region: Region): Buffer;
+
+  private flush(): void {
+    const [first, last] = [this.pending[0], this.pending.at(-1)];
+    if (first === undefined || last === undefined) return;
+    const region = { chrom: first.chrom, start: first.start, end: last.end };
+    const plain = this.encode(this.pending, region);
+    const stored = this.settings.compresses ? deflateSync(plain) : plain;
+    this.out.write(stored.toString('latin1'), '');
+    this.blocks.push({ ...region, offset: this.bytes, size: stored.length });
+    this.bytes += stored.length;
+    this.blockBytesMax = Math.max(this.blockBytesMax, plain.length);
+    this.pending = [];
+  }
+}
+
+export class ItemLevel extends Level<Item> {
+  protected encode(items: Item[], { chrom, start, end }: Region): Buffer {
+    const body = Buffer.alloc(items.length * ITEM_BYTES);
+    let at = 0;
+    for (const item of items) {
+      at = body.writeUInt32LE(item.start, at);
+      at = body.writeUInt32LE(item.end, at);
+      at = body.writeFloatLE(item.value, at);
+    }
+    return Buffer.concat([uints(4, chrom, start, end, 0, 0), uints(2, BEDGRAPH_SECTION, items.length), body]);
+  }
+}
+
+type Summary = Region & { statistics: Statistics };
+
+export class ZoomLevel extends Level<Summary> {
+  private current: Summary | undefined;
+
+  /** One summary covers at most `reduction` bases. */
+  constructor(
+    path: string,
+    settings: BigWigSettings,
+    readonly reduction: number,
+  ) {
+    super(path, settings);
+  }
+
+  add({ chrom, start, end, value }: Item): void {
+    for (let from = start; from < end; ) {
+      if (this.current?.chrom !== chrom || from >= this.current.start + this.reduction) {
+        this.current = { chrom, start: from, end: from, statistics: new Statistics() };
+        this.push(this.current);
+      }
+      this.current.end = Math.min(end, this.current.start + this.reduction);
+      this.current.statistics.add(value, this.current.end - from);
+      from = this.current.end;
+    }
+  }
+
+  protected encode(summaries: Summary[]): Buffer {
+    const body = Buffer.alloc(summaries.length * SUMMARY_BYTES);
+    let at = 0;
+    for (const { chrom, start, end, statistics } of summaries) {
+      for (const integer of [chrom, start, end, statistics.bases]) at = body.writeUInt32LE(integer, at);
+      for (const figure of statistics.figures()) at = body.writeFloatLE(figure, at);
+    }
+    return body;
+  }
+}

@@ -1,0 +1,80 @@
+/** The two indexes of a bigWig file: a B+ tree of chromosome names and an R tree of data blocks. Pure. */
+
+const CHROMOSOME_TREE_MAGIC = 0x78ca8c91;
+const BLOCK_TREE_MAGIC = 0x2468ace0;
+const NODE_HEADER_BYTES = 4;
+
+/** `chrom` is the chromosome's rank by name. */
+export interface Region {
+  chrom: number;
+  start: number;
+  end: number;
+}
+
+export interface Block extends Region {
+  offset: number;
+  size: number;
+}
+
+/** Unsigned little-endian integers of `bytes` bytes each. */
+export function uints(bytes: 2 | 4 | 8, ...values: number[]): Buffer {
+  const buffer = Buffer.alloc(bytes * values.length);
+  for (const [index, value] of values.entries()) buffer.writeUIntLE(value, index * bytes, Math.min(bytes, 6));
+  return buffer;
+}
+
+/** `chromosomes` are sorted by name; `offset` is where the tree will stand in the file. */
+export function chromosomeTree(
+  chromosomes: { name: string; length: number }[],
+  blockSize: number,
+  offset: number,
+): Buffer {
+  const keyBytes = chromosomes.reduce((longest, { name }) => Math.max(longest, name.length), 1);
+  const fanOut = Math.min(blockSize, chromosomes.length);
+  const header = Buffer.concat([uints(4, CHROMOSOME_TREE_MAGIC, fanOut, keyBytes, 8), uints(8, chromosomes.length, 0)]);
+  const key = (first: number) => Buffer.from((chromosomes[first]?.name ?? '').padEnd(keyBytes, '\0'), 'latin1');
+  const values = chromosomes.map(({ length }, id) => uints(4, id, length));
+  return Buffer.concat([header, nodes(values, key, fanOut, offset + header.length)]);
+}
+
+/** `blocks` are sorted and do not overlap; `offset` is where they end and the tree will stand in the file. */
+export function blockTree(blocks: Block[], blockSize: number, offset: number): Buffer {
+  const key = (first: number, last: number) => {
+    const [from, to] = [blocks[first], blocks[last]] as [Block, Block];
+    return uints(4, from.chrom, from.start, to.chrom, to.end);
+  };
+  const header = Buffer.concat([
+    uints(4, BLOCK_TREE_MAGIC, blockSize),
+    uints(8, blocks.length),
+    key(0, blocks.length - 1),
+    uints(8, offset),
+    uints(4, 1, 0),
+  ]);
+  const values = blocks.map((block) => uints(8, block.offset, block.size));
+  return Buffer.concat([header, nodes(values, key, blockSize, offset + header.length)]);
+}
+
+/** The nodes of a tree, level by level from the root, each padded to `fanOut` slots. `key` describes a range of values. */
+function nodes(values: Buffer[], key: (first: number, last: number) => Buffer, fanOut: number, offset: number): Buffer {
+  const count = values.length;
+  // `width` is the number of values below one slot, so it is 1 in the leaves.
+  const nodeBytes = (width: number) =>
+    NODE_HEADER_BYTES + fanOut * (key(0, 0).length + (width === 1 ? (values[0]?.length ?? 0) : 8));
+  const widths = [1];
+  for (let width = fanOut; width < count; width *= fanOut) widths.unshift(width);
+  const written: Buffer[] = [];
+  let nextLevel = offset;
+  for (const width of widths) {
+    nextLevel += Math.ceil(count / (width * fanOut)) * nodeBytes(width);
+    const slot = (index: number) => [
+      key(index * width, Math.min((index + 1) * width, count) - 1),
+      width === 1 ? (values[index] as Buffer) : uints(8, nextLevel + index * nodeBytes(width / fanOut)),
+    ];
+    const slotCount = Math.ceil(count / width);
+    for (let first = 0; first < slotCount; first += fanOut) {
+      const slots = Array.from({ length: Math.min(fanOut, slotCount - first) }, (_, index) => slot(first + index));
+      written.push(Buffer.concat([uints(2, width === 1 ? 1 : 0, slots.length), ...slots.flat()], nodeBytes(width)));
+    }
+  }
+  return Buffer.concat(written);
+}

@@ -1,0 +1,104 @@
+/**
+ * Writes bigWig (Kent et al. 2010, doi:10.1093/bioinformatics/btq351) from a sorted bedGraph file in two passes, so that a
+ * node needs none of UCSC's programs. Temporary files are made beside the input, in the job's working folder.
+ */
+import { type BigWigSettings, type Item, ItemLevel, type Level, Statistics, ZoomLevel } from './bigwig-levels.js';
+import { blockTree, chromosomeTree, type Region, uints } from './bigwig-trees.js';
+import { chunksOf, eachLine, excerpt, type LineWriter } from './lines.js';
+
+const MAGIC = 0x888ffc26;
+const VERSION = 4;
+const HEADER_BYTES = 64;
+const ZOOM_HEADER_BYTES = 24;
+const TOTAL_BYTES = 40;
+const ZOOM_LEVELS_MAX = 10;
+const ZOOM_FACTOR = 4;
+const ITEMS_PER_FINEST_SUMMARY = 10;
+const REDUCTION_MAX = 1e9;
+
+export function writeBigWig(
+  sorted: string,
+  out: LineWriter,
+  lengths: ReadonlyMap<string, number>,
+  settings: BigWigSettings,
+): string {
+  const total = new Statistics();
+  const items = new ItemLevel(`${sorted}.items`, settings);
+  const names = eachItem(sorted, (item) => {
+    total.add(item.value, item.end - item.start);
+    items.push(item);
+  });
+  items.close();
+  if (names.length === 0)
+    throw new Error('There are no values within the chromosomes. Check the dataset and its genome build.');
+  const zooms = summarize(sorted, items.recordCount, total.bases, settings);
+
+  const totalOffset = HEADER_BYTES + zooms.length * ZOOM_HEADER_BYTES;
+  const treeOffset = totalOffset + TOTAL_BYTES;
+  const chromosomes = names.map((name) => ({ name, length: lengths.get(name) ?? 0 }));
+  const tree = chromosomeTree(chromosomes, settings.blockSize, treeOffset);
+  let end = treeOffset + tree.length;
+  // Each level is stored as a count, its blocks and their index.
+  const place = ({ path, blocks, bytes }: Level<Region>, count: Buffer) => {
+    const dataOffset = end;
+    const indexOffset = dataOffset + count.length + bytes;
+    const moved = blocks.map((block) => ({ ...block, offset: dataOffset + count.length + block.offset }));
+    const index = blockTree(moved, settings.blockSize, indexOffset);
+    end = indexOffset + index.length;
+    return { path, count, index, offsets: uints(8, dataOffset, indexOffset) };
+  };
+  const data = place(items, uints(8, items.blocks.length));
+  const summaries = zooms.map((zoom) => ({ ...place(zoom, uints(4, zoom.recordCount)), reduction: zoom.reduction }));
+  const bufferBytes = settings.compresses ? Math.max(...[items, ...zooms].map((level) => level.blockBytesMax)) : 0;
+  const figures = Buffer.alloc(TOTAL_BYTES - 8);
+  for (const [index, figure] of total.figures().entries()) figures.writeDoubleLE(figure, index * 8);
+
+  const write = (...parts: Buffer[]) => out.write(Buffer.concat(parts).toString('latin1'), '');
+  write(uints(4, MAGIC), uints(2, VERSION, zooms.length), uints(8, treeOffset), data.offsets);
+  // The zeros are fields that only bigBed uses.
+  write(uints(2, 0, 0), uints(8, 0, totalOffset), uints(4, bufferBytes), uints(8, 0));
+  for (const { reduction, offsets } of summaries) write(uints(4, reduction, 0), offsets);
+  write(uints(8, total.bases), figures, tree);
+  for (const { count, path, index } of [data, ...summaries]) {
+    write(count);
+    for (const chunk of chunksOf(path)) out.write(chunk, '');
+    write(index);
+  }
+  write(uints(4, MAGIC));
+  return '';
+}
+
+/** Returns the names of the chromosomes that have items. */
+function eachItem(sorted: string, visit: (item: Item) => void): string[] {
+  const names: string[] = [];
+  let previousEnd = 0;
+  eachLine(sorted, (line) => {
+    const [name = '', from, to, value] = line.split('\t');
+    const [start, end] = [Number(from), Number(to)];
+    if (start === end) return;
+    if (name !== names.at(-1)) names.push(name);
+    else if (start < previousEnd) {
+      throw new Error(`Base ${start + 1} of ${excerpt(name)} has more than one value. Remove or merge the overlaps.`);
+    }
+    previousEnd = end;
+    visit({ chrom: names.length - 1, start, end, value: Math.fround(Number(value)) });
+  });
+  return names;
+}
+
+/** The zoom levels that are worth their space. There is always one, because some readers need it. */
+function summarize(sorted: string, itemCount: number, bases: number, settings: BigWigSettings): ZoomLevel[] {
+  const finest = Math.min(Math.ceil(bases / itemCount) * ITEMS_PER_FINEST_SUMMARY, REDUCTION_MAX);
+  const levels = Array.from({ length: ZOOM_LEVELS_MAX }, (_, level) => finest * ZOOM_FACTOR ** level)
+    .filter((reduction) => reduction <= REDUCTION_MAX)
+    .map((reduction) => new ZoomLevel(`${sorted}.${reduction}`, settings, reduction));
+  eachItem(sorted, (item) => {
+    for (const level of levels) level.add(item);
+  });
+  const kept: ZoomLevel[] = [];
+  for (const level of levels) {
+    level.close();
+    if (2 * level.recordCount <= (kept.at(-1)?.recordCount ?? itemCount)) kept.push(level);
+  }
+  return kept.length > 0 ? kept : levels.slice(0, 1);
+}

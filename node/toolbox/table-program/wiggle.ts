@@ -1,0 +1,106 @@
+/** Reads wiggle and bedGraph text, and checks it against the lengths of the chromosomes. */
+import { existsSync } from 'node:fs';
+import { eachLine, excerpt, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
+import { floatIn } from './numbers.js';
+
+/** BigWig stores positions in 32 bits. */
+const POSITION_MAX = 2 ** 32 - 1;
+
+interface Section {
+  chrom: string;
+  span: number;
+  /** Only a `fixedStep` section has these. */
+  fixed?: { next: number; step: number };
+}
+
+export function readLengths(path: string): Map<string, number> {
+  const lengths = new Map<string, number>();
+  if (existsSync(path)) {
+    eachLine(path, (line) => {
+      const [, chrom, length] = /^([^\t ]+)[\t ]+(\d+)/.exec(line) ?? [];
+      if (chrom !== undefined) lengths.set(chrom, Number(length));
+    });
+  }
+  if (lengths.size > 0) return lengths;
+  throw new Error(
+    "This node has no chromosome lengths for the dataset's genome build. Add a build with its lengths under " +
+      'User > Preferences > Manage Custom Builds and set it on the dataset, or ask the administrator to add the build ' +
+      'to the data table __dbkeys__.',
+  );
+}
+
+/** With `clips`, an item that ends beyond its chromosome is left out whole, as by UCSC's wigToBigWig. */
+export function wiggleToBedGraph(
+  input: string,
+  out: LineWriter,
+  lengths: ReadonlyMap<string, number>,
+  clips: boolean,
+): string {
+  const clipped = new InvalidLines();
+  let section: Section | undefined;
+  const convert = (line: string, number: number) => {
+    const words = line.match(/[^\t ]+/g) ?? [];
+    const [first = ''] = words;
+    if (isBlankOrComment(first) || first === 'track' || first === 'browser') return;
+    if (first === 'fixedStep' || first === 'variableStep') {
+      section = sectionOf(words);
+      return;
+    }
+    const [chrom, start, end, value] = itemOf(words, section);
+    const length = lengths.get(chrom);
+    if (length === undefined)
+      throw new Error('The genome build has no such chromosome. Check the build of the dataset.');
+    if (floatIn(value) === undefined) throw new Error('The value is not a number.');
+    if (end <= length) out.write(`${chrom}\t${start}\t${end}\t${floatIn(value)}`);
+    else if (clips) clipped.add(number, line, `the chromosome ends at ${length}`);
+    else throw new Error(`The chromosome ends at ${length}. Check the build of the dataset, or turn clipping on.`);
+  };
+  eachLine(input, (line, number) => {
+    try {
+      convert(line, number);
+    } catch (cause) {
+      throw new Error(`Line ${number}, ${excerpt(line)}: ${(cause as Error).message}`, { cause });
+    }
+  });
+  return clipped.report().trim();
+}
+
+function sectionOf([kind, ...words]: string[]): Section {
+  const known = kind === 'fixedStep' ? ['chrom', 'span', 'start', 'step'] : ['chrom', 'span'];
+  const settings: Record<string, string> = {};
+  for (const word of words) {
+    const name = known.find((one) => word.startsWith(`${one}=`));
+    if (name === undefined) throw new Error(`${kind} has only the settings ${known.join(', ')}.`);
+    settings[name] = word.slice(name.length + 1);
+  }
+  // Without a span, wigToBigWig lets each value cover its whole step.
+  const { chrom, start, step = '1', span = step } = settings;
+  if (chrom === undefined) throw new Error('The setting chrom is missing.');
+  const section = { chrom, span: whole('span', span, 1) };
+  if (kind === 'variableStep') return section;
+  return { ...section, fixed: { next: whole('start', start, 1) - 1, step: whole('step', step, 1) } };
+}
+
+function itemOf(
+  words: string[],
+  section: Section | undefined,
+): [chrom: string, start: number, end: number, value: string] {
+  const [first = '', second = '', third, fourth] = words;
+  if (fourth !== undefined) {
+    const start = whole('start', second, 0);
+    return [first, start, whole('end', third, start), fourth];
+  }
+  if (section === undefined || words.length !== (section.fixed ? 1 : 2)) {
+    throw new Error('This is neither a bedGraph line nor a value of a fixedStep or variableStep section.');
+  }
+  const { chrom, span, fixed } = section;
+  const start = fixed ? fixed.next : whole('position', first, 1) - 1;
+  if (fixed) fixed.next += fixed.step;
+  return [chrom, start, start + span, fixed ? first : second];
+}
+
+function whole(name: string, word: string | undefined, min: number): number {
+  const value = /^\d+$/.test(word ?? '') ? Number(word) : -1;
+  if (value >= min && value <= POSITION_MAX) return value;
+  throw new Error(`The ${name} must be a whole number from ${min} to ${POSITION_MAX}.`);
+}
