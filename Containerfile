@@ -1,5 +1,6 @@
 # An image with both programs; it runs a node unless it is told otherwise. See docs/INSTALL.md.
 # It is the Debian package on a small Debian, so that there is one way to put the parts together.
+# The package's dependencies bring bubblewrap for jobs and Mercurial for Tool Sheds.
 ARG BUILDER=node:22-bookworm
 ARG BASE=debian:bookworm-slim
 

@@ -303,12 +303,13 @@ export const NODE_OPTIONS = {
         pull: z.enum(PULLING).optional(),
         readable: z.array(z.string()).default([]),
         network: z.boolean().default(false),
+        networkFor: z.array(z.string().max(255)).max(1000).optional(),
         limits: z.boolean().default(true),
         arguments: z.array(z.string().max(1000)).max(100).optional(),
       })
       .nullable(),
     null,
-    'A container program for tools whose packages are neither on PATH nor given by tools.environment:\n{engine: podman, images: {samtools: IMAGE}, readable: [/srv/references]}. A wrapper names its own image, else\n`images` does, by package, else it is that of BioContainers: in `folder` for apptainer, among their own for podman and\ndocker. `pull`: what may be fetched: never, named (by a wrapper or `images`; the default), all.\n`readable`: folders that every container may read. `network: true`: containers reach the\nnetwork. `limits: false`: no bounds on cores, memory and processes, where the machine cannot set them.\n`arguments`: further arguments for the engine, such as --nv for GPUs. null: none.',
+    'A container program for tools whose packages are neither on PATH nor given by tools.environment:\n{engine: podman, images: {samtools: IMAGE}, readable: [/srv/references]}. A wrapper names its own image, else\n`images` does, by package, else it is that of BioContainers: in `folder` for apptainer, among their own for podman and\ndocker. `pull`: what may be fetched: never, named (by a wrapper or `images`; the default), all.\n`readable`: folders that every container may read. `network: true`: containers reach the\nnetwork; `networkFor`: only those of the tools with these ids.\n`limits: false`: no bounds on cores, memory and processes, where the machine cannot set them.\n`arguments`: further arguments for the engine, such as --nv for GPUs. null: none.',
   ),
   'tools.conda': option(
     absolutePath.nullable(),

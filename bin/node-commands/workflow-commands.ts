@@ -123,7 +123,9 @@ Example:
     );
 
   dataFlags(workflow.command('check'))
-    .description('What a workflow takes and gives, and which of its tools the running node lacks.')
+    .description(
+      'What a workflow takes and gives, and which tools, programs and reference data the running node lacks.',
+    )
     .argument('<file>', 'a workflow as Galaxy exports it: .ga, or YAML of format 2')
     .addHelpText(
       'after',
@@ -131,11 +133,14 @@ Example:
     )
     .action((file: string, flags: CommonFlags) =>
       runCommand(async () => {
-        const { folder } = optionsOf(flags);
+        const place = optionsOf(flags);
         const definition = await read(file);
         const { needsOf, needsText } = await import('./workflow/needs.js');
-        const needs = { ...needsOf(definition), ...(await toolsThere(folder, definition)) };
-        printResult(flags, needs, () => needsText(needs).map(printableList));
+        const found = await toolsThere(place.folder, definition);
+        const { missingText, readinessOf } = await import('../../node/commands/tool-admin/workflow-install.js');
+        const { missingData } = await readinessOf(definition, place);
+        const needs = { ...needsOf(definition), ...found, missingData };
+        printResult(flags, needs, () => [...needsText(needs), ...missingText(needs)].map(printableList));
         return needs.missing.length > 0 ? 1 : 0;
       }, flags),
     );
@@ -168,13 +173,14 @@ async function toolsThere(folder: string, definition: WorkflowDefinition): Promi
     import('../../node/commands/workflows.js'),
   ]);
   const tools = toolsIn(definition);
-  const all: ToolsFound = { missing: [], changes: [] };
+  const all: Required<ToolsFound> = { missing: [], changes: [], missingPrograms: [] };
   // Also without any: that the node runs is known before anything else is done.
   for (let at = 0; at === 0 || at < tools.length; at += TOOLS_ASKED_MAX) {
     const asked = { tools: tools.slice(at, at + TOOLS_ASKED_MAX) };
-    const { missing, changes } = (await callControl(folder, 'tools-there', asked)) as ToolsFound;
+    const { missing, changes, missingPrograms = [] } = (await callControl(folder, 'tools-there', asked)) as ToolsFound;
     all.missing.push(...missing);
     all.changes.push(...changes);
+    all.missingPrograms.push(...missingPrograms);
   }
   return all;
 }

@@ -13,6 +13,7 @@ import { nodeAdminRoutes } from '../api/site/node-admin.js';
 import { nodeStatusRoutes } from '../api/site/node-status.js';
 import { preferredNodeRoutes } from '../api/site/preferred-node.js';
 import { reachabilityRoutes } from '../api/site/reachability.js';
+import { missingToolsOfUsers } from '../commands/workflows.js';
 import type { NodeStatus } from '../status/node-status.js';
 import type { Overview } from '../status/overview.js';
 import { createWeb } from '../web/web.js';
@@ -68,6 +69,7 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
           overview: deps.overview,
           canStop: (signal) => deps.canStop({}, () => {}, signal),
           users: () => userSummaries(accounts),
+          missingTools: () => missingToolsOfUsers(accounts, core.log, domain.toolbox),
           setOption: deps.setOption,
           clock,
         }),

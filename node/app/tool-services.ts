@@ -3,7 +3,7 @@
 import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../jobs/data-managers/data-managers.js';
 import { createDataTables } from '../toolbox/data-tables/data-tables.js';
-import { CondaCreator } from '../toolbox/requirements/conda-create.js';
+import { CondaCreator, needsEnvironment } from '../toolbox/requirements/conda-create.js';
 import { jobPath } from '../toolbox/requirements/job-path.js';
 import { condaFolder, createPrograms } from '../toolbox/requirements/programs.js';
 import { ShedService } from '../toolbox/shed/shed-service.js';
@@ -44,17 +44,17 @@ export async function createToolServices(core: NodeCore) {
   }));
   const tables = createDataTables(tablesPlace);
   const conda = new CondaCreator(
-    { clock },
+    { clock, random: core.runtime.random },
     { ...machine, folder: condaFolder(options, folder.path), channels: options['tools.condaChannels'] },
   );
   const createEnvironments = async (toolIds: readonly string[], signal: AbortSignal) => {
+    // Packages run scripts when they are installed, and `tools.sheds` is the operator's consent that the API installs code.
     const tools = toolIds
       .flatMap((id) => toolbox.tool(id) ?? [])
-      .filter((tool) => tool.repository && !programs.resolve(tool).container);
-    for (const { state, ...outcome } of await conda.provide(tools, { signal, say: () => {} })) {
-      if (state === 'failed') logger.warn(outcome, 'a conda environment could not be created');
-    }
+      .filter((tool) => (tool.repository || options['tools.sheds'].length > 0) && needsEnvironment(tool, programs));
+    const outcomes = await conda.provide(tools, { signal, say: () => {} });
     await stock.look();
+    return outcomes;
   };
   const sheds = lifecycle.add(
     'tool sheds',

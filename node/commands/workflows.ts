@@ -24,6 +24,7 @@ export interface ToolsFound {
   missing: string[];
   /** Sentences about other versions that take the place of those named. */
   changes: string[];
+  missingPrograms?: { tool: string; reason: string }[];
 }
 
 /** So many tools are asked about at once: a request to the control socket has a bound. */
@@ -71,6 +72,8 @@ export function workflowCommands(
         const there = toolOfStep({ tool }, { toolbox, ownTool: () => undefined });
         if (there.tool === undefined) found.missing.push(tool.id);
         if (there.change) found.changes.push(there.change);
+        const reason = there.tool && toolbox.lacks?.(there.tool);
+        if (reason) found.missingPrograms = [...(found.missingPrograms ?? []), { tool: tool.id, reason }];
       }
       return found;
     },

@@ -63,6 +63,15 @@ describe.skipIf(programPath('chromium') === undefined && process.env.CI !== 'tru
     await shows('#stop-more', 'galaxy-node away takes about');
   });
 
+  it("lists the tools that users' workflows lack, for administrators only", async () => {
+    await shows('#missing-say', 'No workflow lacks a tool.');
+    const steps = [{ id: 0, type: 'tool', tool_id: 'shed.example/repos/ada/sort/sort/2', tool_version: '2' }];
+    await bob.visitor.api('/api/workflows', { method: 'POST', json: { workflow: { name: 'Private', steps } } });
+    await browser.page.click('#missing-ask');
+    await shows('#missing-rows tr', 'shed.example/repos/ada/sort/sort/2');
+    await expect(bob.visitor.api('/api/node/admin/missing-tools')).rejects.toThrow('403');
+  });
+
   it('switches copying off by keyboard; then the machine has to stay on until it is switched on again', async () => {
     const { page } = browser;
     await page.focus('#copying-on');

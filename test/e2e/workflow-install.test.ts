@@ -1,13 +1,18 @@
 /** From a workflow file to its results: wrappers from a real `hg serve`, and conda-forge's programs through real micromamba. */
+
+import { once } from 'node:events';
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import type { Visitor } from '../../bin/demo/visitor.js';
-import { endAllPrograms, runToEnd, scratchFolder } from '../support/processes.js';
-import { newVisitor, startStandAlone } from '../support/stand-alone.js';
-import { ToolShed } from '../support/tool-shed.js';
+import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
+import { eventually, newVisitor, startStandAlone } from '../support/stand-alone.js';
+import { ToolShed, wrapperOf } from '../support/tool-shed.js';
 
 const PACKAGES = process.env.GALAXY_TEST_CONDA_PACKAGES ?? '';
+const MASTER_KEY = 'the-master-key-of-this-test';
 const scratch = scratchFolder('workflow-install-');
 const at = (name: string) => join(scratch.path, name);
 const ENVS = at('node/conda/envs');
@@ -45,6 +50,7 @@ const FILES = {
     '<param name="genome" type="select"><options from_data_table="genomes"/></param>',
   ),
   'several.xml': wrapper('several', { gawk: '5.3.1', grep: '3.11', datamash: '1.9' }),
+  'unknown-version.xml': wrapper('unknown-version', { sed: '0.1' }),
   'absent.xml': wrapper('absent', { 'no-such-package': '1' }),
   'tool_data_table_conf.xml.sample':
     '<tables><table name="genomes"><columns>value, name</columns><file path="tool-data/genomes.loc"/></table></tables>',
@@ -58,18 +64,17 @@ afterAll(async () => {
 describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workflow install', () => {
   let shed: ToolShed;
   let revision: string;
+  let url: string;
   let anna: Visitor;
 
-  const command = (...words: string[]) =>
-    runToEnd('galaxy-node', [
-      ...words,
-      '--data',
-      at('node'),
-      '--set',
-      `tools.sheds=["${shed.url}"]`,
-      '--set',
-      `tools.condaChannels=["${at('channel')}"]`,
-    ]);
+  const settings = () => ['--set', `tools.sheds=["${shed.url}"]`, '--set', `tools.condaChannels=["${at('channel')}"]`];
+  const command = (...words: string[]) => runToEnd('galaxy-node', [...words, '--data', at('node'), ...settings()]);
+  const toolId = (tool: string) => `${shed.host}/repos/ada/text/${tool}/1`;
+
+  async function postAsAdmin(path: string, json: object): Promise<unknown> {
+    const headers = { 'x-api-key': MASTER_KEY, 'content-type': 'application/json' };
+    return (await fetch(`${url}/api/${path}`, { method: 'POST', headers, body: JSON.stringify(json) })).json();
+  }
 
   function workflowFile(tools: string[], host = shed.host, changeset_revision = revision): string {
     const steps = tools.map((tool, id) => ({
@@ -91,7 +96,10 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     revision = await shed.publishByMercurial('ada/text', FILES, at('repository'));
     // A later revision with the same versions must not be chosen.
     shed.publish('ada/text', { files: FILES });
-    const node = await startStandAlone({ folder: at('node'), listen: '127.0.3.132' });
+    // Like the service's user, this node has no home that it could write to.
+    const environment = { HOME: '/dev/null', GALAXY_NODE_MASTER_API_KEY: MASTER_KEY };
+    const node = await startStandAlone({ folder: at('node'), listen: '127.0.3.132', more: settings(), environment });
+    url = node.url;
     ({ visitor: anna } = await newVisitor(node.url, 'anna'));
   });
 
@@ -138,6 +146,9 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
       missingData: [{ table: 'genomes', value: 'hg38' }],
     });
     expect((await command('workflow', 'run', at('workflow.ga'))).stderr).toContain('hg38');
+    expect((await command('workflow', 'check', at('workflow.ga'))).stdout).toContain(
+      'data add genomes --column value=hg38',
+    );
     expect(await anna.api('/api/jobs')).toEqual([]);
   });
 
@@ -171,8 +182,105 @@ describe.skipIf(PACKAGES === '' && process.env.CI !== 'true')('galaxy-node workf
     const { code, stdout } = await command('workflow', 'install', workflowFile(['absent']), '--yes');
     expect({ code, stdout }).toEqual({
       code: 1,
-      stdout: expect.stringContaining('No environment for no-such-package=1'),
+      stdout: expect.stringMatching(/No environment for no-such-package=1: .*does not exist/),
     });
     expect(existsSync(join(ENVS, '__no-such-package@1'))).toBe(false);
+    for (const action of ['check', 'run']) {
+      const said = await command('workflow', action, at('workflow.ga'));
+      expect(said.stdout + said.stderr).toContain('no-such-package 1');
+    }
+  });
+
+  it('does not call a workflow ready when only another version of a program is on PATH', async () => {
+    const { code, stdout } = await command('workflow', 'install', workflowFile(['unknown-version']), '--yes', '--json');
+    expect({ code, ...JSON.parse(stdout) }).toMatchObject({ code: 1, ready: false, fromPath: ['sed 0.1'] });
+  });
+
+  it('waits for the conda of a killed command, and two commands then build the environment once', async () => {
+    rmSync(join(ENVS, '__sed@4.8'), { recursive: true });
+    // This script holds the real micromamba back, so that the kill always comes during the creation.
+    const script = `#!/bin/sh\ntouch ../started; while [ -e ../hold ]; do sleep 0.1; done; exec micromamba "$@"\n`;
+    mkdirSync(at('node/conda/bin'));
+    writeFileSync(at('node/conda/bin/micromamba'), script, { mode: 0o755 });
+    writeFileSync(at('node/hold'), '');
+    const words = [
+      'workflow',
+      'install',
+      workflowFile(['one']),
+      '--yes',
+      '--json',
+      '--data',
+      at('node'),
+      ...settings(),
+    ];
+    const killed = runProgram('galaxy-node', words);
+    await eventually(
+      'conda has started',
+      () => existsSync(at('node/started')) && readFileSync(join(ENVS, '__sed@4.8.unfinished')).length > 0,
+    );
+    await killed.killAlone();
+    const both = [runProgram('galaxy-node', words), runProgram('galaxy-node', words)];
+    await eventually('both wait', () => both.every(({ errors }) => errors.join().includes('Waiting for process')));
+    rmSync(at('node/hold'));
+    expect(await Promise.all(both.map(({ exited }) => exited))).toMatchObject([{ code: 0 }, { code: 0 }]);
+    expect(both.map(({ output }) => JSON.parse(output.join('')).environments[0].state).sort()).toEqual([
+      'created',
+      'present',
+    ]);
+  });
+
+  it('creates the programs of an installed revision through the API, and says why one fails', async () => {
+    rmSync(join(ENVS, '__sed@4.8'), { recursive: true });
+    // After a reboot, an unrelated process may have the id that a marker holds.
+    writeFileSync(join(ENVS, '__sed@4.8.unfinished'), `${process.pid} 1`);
+    await postAsAdmin('tool_shed_repositories/install_repository_revision', {
+      tool_shed_url: shed.url,
+      owner: 'ada',
+      name: 'text',
+      changeset_revision: revision,
+      install_resolver_dependencies: true,
+    });
+    expect(existsSync(join(ENVS, '__sed@4.8/bin/sed'))).toBe(true);
+    const path = 'dependency_resolvers/toolbox/install';
+    const json = { tool_ids: [toolId('one')] };
+    expect(await postAsAdmin(path, json)).toMatchObject([{ status: [{ dependency_type: 'conda', exact: true }] }]);
+    await expect(anna.api(`/api/${path}`, { method: 'POST', json })).rejects.toThrow('403');
+    const reason = expect.stringContaining('No environment for no-such-package=1');
+    expect(await postAsAdmin(path, { tool_ids: [toolId('absent')] })).toMatchObject({ err_msg: reason });
+    expect(await postAsAdmin(`tools/${toolId('absent')}/install_dependencies`, {})).toMatchObject([
+      { error_message: reason },
+    ]);
+  });
+
+  it('takes Format 2 from an address, and finds the revision for a step of a subworkflow that records none', async () => {
+    const [wanted] = ['1', '2'].map((version) =>
+      shed.publish('ada/inner', { files: { 'inner.xml': wrapperOf('inner', version) } }),
+    );
+    const inner = `{class: GalaxyWorkflow, steps: {a: {tool_id: "${shed.host}/repos/ada/inner/inner/1"}}}`;
+    const server = createServer((_, answer) =>
+      answer.end(`class: GalaxyWorkflow\nsteps:\n  nested:\n    run: ${inner}\n`),
+    );
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const address = `http://127.0.0.1:${(server.address() as AddressInfo).port}/nested.yml`;
+    const { stdout } = await command('workflow', 'install', address, '--yes', '--json').finally(() => server.close());
+    expect(JSON.parse(stdout)).toMatchObject({ ready: true, outcomes: [{ repository: `ada/inner@${wanted}` }] });
+  });
+
+  it('installs the list for the tutorials with its programs', async () => {
+    for (const name of [
+      'devteam/fastqc',
+      'devteam/fastq_quality_filter',
+      'iuc/bedtools',
+      'iuc/datamash_ops',
+      'bgruening/text_processing',
+    ]) {
+      shed.publish(name, { files: { 'tool.xml': wrapper('tool', { sed: '4.8' }) } });
+    }
+    const { code, stdout } = await command('tool', 'install', 'tutorials', '--json');
+    expect({ code, ...JSON.parse(stdout) }).toMatchObject({
+      code: 0,
+      tools: { length: 5 },
+      environments: [{ name: '__sed@4.8' }],
+    });
   });
 });

@@ -31,7 +31,7 @@ export interface WorkflowInstallFlags extends CommonFlags {
   programs: boolean;
 }
 
-/** Returns the exit code: 1 if a tool or a program is still missing. */
+/** Returns the exit code: 1 if a tool or a program is still missing, or an environment could not be created. */
 export async function installWorkflow(
   definition: WorkflowDefinition,
   place: NodeFolder,
@@ -60,12 +60,13 @@ export async function installWorkflow(
   });
   const { outcomes, environments } = await install().finally(() => reload(folder));
   const readiness = await readinessOf(definition, place);
-  const isInstalled = readiness.missingTools.length + readiness.missingPrograms.length === 0;
+  const isExact = environments.every(({ state }) => state !== 'failed');
+  const isInstalled = isExact && readiness.missingTools.length + readiness.missingPrograms.length === 0;
   const ready = isInstalled && readiness.missingData.length === 0;
   const lines = [
     ...reportText({ outcomes, tools: [], lacking: [] }),
     ...environmentsText(environments),
-    ...readinessText(readiness),
+    ...readinessText(readiness, isExact),
   ];
   printResult(flags, { ready, outcomes, environments, ...readiness }, () => lines.map(printableList));
   return isInstalled ? 0 : 1;

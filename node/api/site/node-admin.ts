@@ -15,6 +15,8 @@ export interface NodeAdminDeps {
   canStop: (signal: AbortSignal) => Promise<unknown>;
   clock: Clock;
   users: () => Promise<UserSummary[]>;
+  /** The result of `galaxy-node workflow missing`. */
+  missingTools?: () => Promise<unknown>;
   /** Checks the value, keeps it in the configuration file and applies it. */
   setOption: (name: (typeof SWITCHES)[number], value: unknown, by: string) => Promise<Pick<OptionSet, 'overruledBy'>>;
 }
@@ -26,7 +28,14 @@ const switchBody = z.object({
 const CAN_STOP_MS = 60_000;
 const USERS_SHOWN = 25;
 
-export function nodeAdminRoutes({ overview, canStop, users, setOption, clock }: NodeAdminDeps): RouteFile {
+export function nodeAdminRoutes({
+  overview,
+  canStop,
+  users,
+  missingTools,
+  setOption,
+  clock,
+}: NodeAdminDeps): RouteFile {
   return (app) => {
     const answers = {
       '/api/node/admin': async () => overview.report(),
@@ -35,6 +44,7 @@ export function nodeAdminRoutes({ overview, canStop, users, setOption, clock }: 
         const all = (await users()).filter(({ state }) => state !== 'deleted');
         return { largest: all.slice(0, USERS_SHOWN), total: all.length };
       },
+      ...(missingTools && { '/api/node/admin/missing-tools': missingTools }),
     };
     for (const [path, answer] of Object.entries(answers)) {
       app.get(path, async (request, reply) => {

@@ -1,12 +1,14 @@
 /**
  * /api/dependency_resolvers: which programs the tools need and where they come from, for the administrator's page
- * "Manage dependencies" and BioBlend. Nothing is installed here: that is the administrator's, outside of the node.
+ * "Manage dependencies" and BioBlend.
  */
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import { shedErrors } from '../../toolbox/shed/errors.js';
 import type { Tool } from '../../toolbox/tool.js';
 import { requireAdmin } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
+import { existing } from '../http/errors.js';
 import { commaList } from '../http/queries.js';
 import { parse } from '../http/validation.js';
 import { packageStatus, toolRequirements } from '../serializers/requirement.js';
@@ -16,8 +18,9 @@ const summaryQuery = z.object({
   tool_ids: commaList.optional(),
   resolver_type: z.string().max(255).optional(),
 });
+const installBody = z.object({ tool_ids: z.array(z.string().max(1024)).min(1).max(1000) });
 
-export const toolDependencyRoutes: Routes<'toolbox'> = (app, { toolbox }) => {
+export const toolDependencyRoutes: Routes<'toolbox' | 'sheds'> = (app, { toolbox, sheds }) => {
   app.get('/api/dependency_resolvers/toolbox', async (request) => {
     requireAdmin(request);
     const { index_by: by, tool_ids: wanted, resolver_type: resolver } = parse(summaryQuery, request.query);
@@ -36,7 +39,15 @@ export const toolDependencyRoutes: Routes<'toolbox'> = (app, { toolbox }) => {
     return [...rows.values()];
   });
 
-  // Nothing was installed by the node, so nothing of it lies about unused.
+  app.post('/api/dependency_resolvers/toolbox/install', async (request) => {
+    requireAdmin(request);
+    const tools = parse(installBody, request.body).tool_ids.map((id) => existing(toolbox.tool(id), 'tool', id));
+    const reasons = await sheds.installPrograms?.(tools.map(({ id }) => id));
+    if (reasons !== undefined) throw shedErrors('no-programs', { reasons });
+    return tools.map((tool) => ({ tool_ids: [tool.id], status: toolbox.packages?.(tool).map(packageStatus) ?? [] }));
+  });
+
+  // No environment is offered for removal, because another Galaxy may share the conda installation.
   app.get('/api/dependency_resolvers/unused_paths', async (request) => {
     requireAdmin(request);
     return [];

@@ -18,7 +18,7 @@ const listQuery = z.object({
   uninstalled: flag.optional(),
 });
 const named = z.object({ tool_shed_url: shedAddress, name: namePart, owner: namePart, changeset_revision: revision });
-/** The node installs no programs, so the two flags that ask for them are not read. */
+/** `install_tool_dependencies` is not read: it asks for the Tool Shed's own package recipes, which conda has replaced. */
 const installBody = named.extend({
   install_repository_dependencies: flag.nullish(),
   install_resolver_dependencies: flag.nullish(),

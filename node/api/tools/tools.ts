@@ -218,8 +218,11 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
     if (part === 'install_dependencies') {
       requireAdmin(request);
       const tool = findTool(deps, request, id, undefined);
-      if (tool.repository) await deps.sheds.installPrograms?.([tool.id]);
-      return toolbox.packages?.(tool).map(packageStatus) ?? [];
+      const error = await deps.sheds.installPrograms?.([tool.id]);
+      return (toolbox.packages?.(tool) ?? []).map((one) => ({
+        ...packageStatus(one),
+        ...(error && !one.exact && { error_message: error }),
+      }));
     }
     if (part !== 'build') throw apiErrors('no-endpoint', { method: 'POST', path: '/api/tools/…' });
     const body = parse(buildBody, request.body);

@@ -26,7 +26,10 @@ export function lackingOf(
   for (const tool of tools) {
     const lacks = programs.lacks(tool);
     if (lacks !== undefined) {
-      const mend = 'Install it so that it is on PATH, or set tools.environment or tools.container (docs/TOOLS.md).';
+      const byHand = 'Install it so that it is on PATH, or set tools.environment or tools.container (docs/TOOLS.md).';
+      const mend = tool.repository
+        ? `${byHand} With --programs, \`galaxy-node tool install\` gets it from conda.`
+        : byHand;
       note('programs', lacks, mend, tool.id);
     }
     for (const name of tablesOf(loaded(tool).inputs)) {

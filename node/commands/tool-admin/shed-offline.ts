@@ -4,11 +4,12 @@ import { join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import { systemRandom } from '../../../protocol/runtime/random.js';
 import { counted } from '../../../protocol/runtime/text/amounts.js';
 import { createDatatypes } from '../../formats/datatypes/datatype-registry.js';
 import type { NodeOptions } from '../../options.js';
 import { createDataTables } from '../../toolbox/data-tables/data-tables.js';
-import { CondaCreator, type EnvironmentOutcome } from '../../toolbox/requirements/conda-create.js';
+import { CondaCreator, type EnvironmentOutcome, needsEnvironment } from '../../toolbox/requirements/conda-create.js';
 import { jobPath } from '../../toolbox/requirements/job-path.js';
 import { condaFolder } from '../../toolbox/requirements/programs.js';
 import { shedErrors } from '../../toolbox/shed/errors.js';
@@ -91,7 +92,7 @@ function failed(repository: string, error: unknown): Outcome {
   return { repository, state: 'failed', added: [], error: { code, message: describeError(error) } };
 }
 
-/** Creates the environments of the chosen tools, except those that run in a container or are bundled and can run already. */
+/** Creates the environments of the chosen tools that need one. */
 export async function installPrograms(
   clock: Clock,
   place: NodeFolder,
@@ -100,14 +101,12 @@ export async function installPrograms(
 ): Promise<EnvironmentOutcome[]> {
   const { options, folder } = place;
   const { toolbox, resolver } = await openToolbox(options, folder, silentLogger);
-  const tools = choose(toolbox).filter((tool) =>
-    tool.bundled ? resolver.lacks(tool) : !resolver.resolve(tool).container,
-  );
+  const tools = choose(toolbox).filter((tool) => needsEnvironment(tool, resolver));
   const settings = { folder: condaFolder(options, folder), channels: options['tools.condaChannels'] };
-  return new CondaCreator({ clock }, { ...settings, path: jobPath(), environment: process.env }).provide(
-    tools,
-    fetching,
-  );
+  return new CondaCreator(
+    { clock, random: systemRandom },
+    { ...settings, path: jobPath(), environment: process.env },
+  ).provide(tools, fetching);
 }
 
 export function environmentsText(environments: readonly EnvironmentOutcome[]): string[] {

@@ -141,22 +141,32 @@ function missingData(step: WorkflowStep, toolbox: Toolbox, tables: DataTables): 
   });
 }
 
-export function readinessText({
-  missingTools,
-  missingPrograms,
-  fromPath,
-  missingData: data,
-}: WorkflowReadiness): string[] {
-  const problems = [
+export function missingText(missing: Partial<WorkflowReadiness>): string[] {
+  const { missingTools = [], missingPrograms = [], missingData: data = [] } = missing;
+  return [
     ...missingTools.map((id) => `Still missing: the tool ${id}`),
     ...missingPrograms.map(({ tool, reason }) => `Still missing for ${tool}: ${reason}.`),
+    ...(missingPrograms.length > 0
+      ? [
+          '  `galaxy-node workflow install FILE` installs programs from tools.condaChannels; docs/TOOLS.md has other ways.',
+        ]
+      : []),
     ...data.flatMap(({ table, value, command }) => [
       `Reference data is still missing: ${value ? `"${value}" in the table ${table}` : `the table ${table} is empty`}. Run a data manager, or:`,
       `  ${command}`,
     ]),
   ];
+}
+
+/** `isExact` is false if an environment could not be created, so that another version of a program would run. */
+export function readinessText(readiness: WorkflowReadiness, isExact: boolean): string[] {
+  const { fromPath } = readiness;
+  const problems = missingText(readiness);
+  const verdict = isExact
+    ? 'The workflow is ready to run.'
+    : 'The workflow can run, but its exact programs were not installed. --no-programs accepts those that are here.';
   return [
     ...(fromPath.length > 0 ? [`These come from PATH, where their version may differ: ${fromPath.join(', ')}.`] : []),
-    ...(problems.length > 0 ? problems : ['The workflow is ready to run.']),
+    ...(problems.length > 0 ? problems : [verdict]),
   ];
 }

@@ -1,18 +1,30 @@
 /** Creates the conda environments of tools with micromamba, mamba or conda, under the names that Galaxy gives them. */
 
 import { execFile } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { delimiter, isAbsolute, join } from 'node:path';
+import { type Lock, takeLock } from '../../../protocol/ops/backup/lock.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
-import { reasonText } from '../../../protocol/runtime/errors.js';
+import { isAlive, processStart } from '../../../protocol/runtime/data-folder.js';
+import { isDomainError, reasonText } from '../../../protocol/runtime/errors.js';
 import { syncPath } from '../../../protocol/runtime/folders.js';
+import type { Random } from '../../../protocol/runtime/random.js';
 import { inTime } from '../../../protocol/runtime/text/amounts.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import type { Tool } from '../tool.js';
 import { environmentName, exactEnvironment, inLowerCase, UNFINISHED } from './conda.js';
 import type { Package } from './image-names.js';
-import { isLanguageLibrary, packagesOf } from './requirements.js';
+import { isLanguageLibrary, packagesOf, type RequirementResolver } from './requirements.js';
 
 export interface CondaSettings {
   /** The installation: the folder that has `envs`. */
@@ -44,9 +56,15 @@ const OUTPUT_BYTES_MAX = 64 * 2 ** 20;
 /** A wrapper must not name an option, a path or a channel of its own choice. */
 const SPECIFICATION = /^\w[\w.+-]*(?:=\w[\w.+*!=-]*)?$/;
 
+/** A bundled tool works with any version on PATH. The author of a confined tool must not make the node install anything. */
+export function needsEnvironment(tool: Tool, programs: Pick<RequirementResolver, 'lacks' | 'resolve'>): boolean {
+  if (tool.confine !== undefined) return false;
+  return tool.bundled ? programs.lacks(tool) !== undefined : programs.resolve(tool).container === undefined;
+}
+
 export class CondaCreator {
   constructor(
-    private readonly deps: { clock: Clock },
+    private readonly deps: { clock: Clock; random: Random },
     private readonly settings: CondaSettings,
   ) {}
 
@@ -89,11 +107,19 @@ export class CondaCreator {
       if (invalid !== undefined) throw new Error(`"${invalid}" is not a valid package for conda.`);
       const program = this.program();
       say(`${counter} Creating the environment for ${packages.join(', ')}.`);
-      await within(this.deps.clock, CREATE_MS, signal, async (limit) => {
-        await this.waitForOthers(name, { signal: limit, say });
-        if (!isPresent()) await this.create(program, name, packages, { signal: limit, say });
+      const state = await within(this.deps.clock, CREATE_MS, signal, async (limit) => {
+        const progress = { signal: limit, say };
+        const lock = await this.lock(progress);
+        try {
+          if (isPresent()) return 'present';
+          await this.waitForOrphan(name, progress);
+          await this.create(program, name, packages, progress);
+          return 'created';
+        } finally {
+          await lock.release();
+        }
       });
-      return { name, packages, state: 'created' };
+      return { name, packages, state };
     } catch (error) {
       signal.throwIfAborted();
       return { name, packages, state: 'failed', error: reasonText(error) };
@@ -108,14 +134,28 @@ export class CondaCreator {
     return found;
   }
 
-  /** The marker lists the processes that work on an environment. Conda goes on when the command that started it is killed. */
-  private async waitForOthers(name: string, { signal, say }: Progress): Promise<void> {
+  /** Commands and the running node take turns, because all environments share one package cache. */
+  private async lock({ signal, say }: Progress): Promise<Lock> {
+    mkdirSync(this.envs, { recursive: true, mode: 0o755 });
+    for (let tries = 0; ; tries++) {
+      try {
+        return await takeLock({ ...this.deps, signal }, this.settings.folder, 'write');
+      } catch (error) {
+        if (!isDomainError(error, 'backup/locked')) throw error;
+        if (tries === 0)
+          say(`  Waiting for process ${error.data.pid}${error.data.where}, which creates an environment.`);
+      }
+      await sleep(this.deps.clock, WAIT_MS, signal);
+    }
+  }
+
+  /** Conda continues when the command that started it is killed. The marker holds its process id and start time. */
+  private async waitForOrphan(name: string, { signal, say }: Progress): Promise<void> {
     const marker = join(this.envs, name + UNFINISHED);
-    const others = () =>
-      existsSync(marker) ? readFileSync(marker, 'utf8').split(' ').map(Number).filter(isOtherProcess) : [];
-    if (others().length > 0)
-      say(`  Waiting for process ${others().join(', ')}. If it is not creating ${name}, empty ${marker}.`);
-    while (others().length > 0) await sleep(this.deps.clock, WAIT_MS, signal);
+    const [, pid, started] = (existsSync(marker) && /^([1-9]\d*) (\d+)$/.exec(readFileSync(marker, 'utf8'))) || [];
+    const isRunning = () => started !== undefined && isAlive({ pid: Number(pid), started });
+    if (isRunning()) say(`  Waiting for process ${pid}, which an interrupted installation left running.`);
+    while (isRunning()) await sleep(this.deps.clock, WAIT_MS, signal);
   }
 
   private async create(program: string, name: string, packages: string[], progress: Progress): Promise<void> {
@@ -125,11 +165,11 @@ export class CondaCreator {
     const attempt = async (...more: string[]) => {
       await remove();
       const channels = this.settings.channels.flatMap((channel) => ['--channel', channel]);
-      const args = ['create', '--yes', '--quiet', ...more, '--override-channels', ...channels, '--prefix', prefix];
+      // With --quiet, micromamba does not say why it fails.
+      const args = ['create', '--yes', ...more, '--override-channels', ...channels, '--prefix', prefix];
       await this.run(program, [...args, ...packages], marker, progress);
     };
-    mkdirSync(this.envs, { recursive: true, mode: 0o755 });
-    writeFileSync(marker, String(process.pid));
+    writeFileSync(marker, '');
     await syncPath(this.envs);
     try {
       await attempt('--strict-channel-priority').catch((error: unknown) => {
@@ -137,9 +177,12 @@ export class CondaCreator {
         if (this.settings.channels.length === 1 || progress.signal.aborted) throw error;
         return attempt();
       });
+      // Conda does not flush its files. After a power cut, truncated ones must not count as a complete environment.
+      await this.run('sync', ['-f', prefix], marker, progress);
     } catch (error) {
       await remove();
-      rmSync(marker, { force: true });
+      // The scripts of packages can outlive an aborted conda and write into the folder again, so the marker then stays.
+      if (!progress.signal.aborted) rmSync(marker, { force: true });
       throw error;
     }
     rmSync(marker, { force: true });
@@ -152,6 +195,7 @@ export class CondaCreator {
     const env = {
       CONDA_PKGS_DIRS: join(folder, 'pkgs'),
       ...Object.fromEntries(inherited),
+      HOME: isWritableFolder(environment.HOME) ? environment.HOME : folder,
       MAMBA_ROOT_PREFIX: folder,
       XDG_CACHE_HOME: join(folder, 'cache'),
       PATH: path,
@@ -178,14 +222,17 @@ export class CondaCreator {
               : new Error(lines.join(' ').slice(-600) || `${program} ended with ${cause.code ?? cause.signal}.`),
           );
       });
-      writeFileSync(marker, `${process.pid} ${child.pid}`);
+      if (child.pid !== undefined) writeFileSync(marker, `${child.pid} ${processStart(child.pid)}`);
     }).finally(() => stopTicking());
   }
 }
 
-function isOtherProcess(pid: number): boolean {
+/** Micromamba fails if it cannot register an environment in ~/.conda, and the service's user has no home. */
+function isWritableFolder(path: string | undefined): boolean {
+  if (!path) return false;
   try {
-    return pid > 0 && pid !== process.pid && process.kill(pid, 0);
+    accessSync(`${path}/`, constants.W_OK);
+    return true;
   } catch {
     return false;
   }

@@ -21,6 +21,7 @@ import { delimiter, join } from 'node:path';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { toolErrors } from '../errors.js';
 import type { ResolvedPackage, Tool } from '../tool.js';
+import { lineageOf } from '../tool-address.js';
 import {
   activationText,
   environmentName,
@@ -60,6 +61,8 @@ export interface ContainerChoice extends ImageRules {
   readable: readonly string[];
   /** Whether what runs in a container reaches the network. */
   network: boolean;
+  /** The ids of tools that reach the network even if others do not. A Tool Shed id may leave out the version. */
+  networkFor?: readonly string[] | undefined;
   /** Whether the engine bounds cores, memory and processes. */
   limits: boolean;
   /** Further arguments for the engine. Confined tools do not get them. */
@@ -111,7 +114,7 @@ export interface Resolution {
   reasons?: string[];
 }
 
-export interface ContainerUse extends Omit<ContainerChoice, 'images' | 'folder' | 'pull'> {
+export interface ContainerUse extends Omit<ContainerChoice, 'images' | 'folder' | 'pull' | 'networkFor'> {
   image: string;
   /** Whether the engine may fetch the image. */
   pull: boolean;
@@ -291,7 +294,8 @@ export class RequirementResolver {
   private use(tool: NeedsPrograms, choice: ContainerChoice, { image, pull }: ChosenImage): ContainerUse {
     const { engine, readable, limits } = choice;
     const { engineEnvironment = {} } = this.options;
-    const network = tool.confine === undefined && choice.network;
+    const isListed = (choice.networkFor ?? []).some((id) => id === tool.id || id === lineageOf(tool.id));
+    const network = tool.confine === undefined && (choice.network || isListed);
     const use = { engine, readable, limits, image, pull, network, engineEnvironment };
     if (tool.confine !== undefined) return use;
     const references = (this.options.referenceFolders ?? []).filter((folder) => existsSync(folder));

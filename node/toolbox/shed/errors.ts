@@ -61,6 +61,12 @@ export const shedErrors = defineErrors('shed', {
     say: 'This node can use no tool of {repository}: {reason}',
     mend: 'Nothing was installed.',
   },
+  'no-programs': {
+    isList: true,
+    kind: 'bad-request',
+    say: 'Not all programs could be installed. {reasons}',
+    mend: 'Check tools.condaChannels, or provide the programs in a container.',
+  },
   'too-many': {
     kind: 'bad-request',
     say: '{repository} needs more than {max} other repositories.',

@@ -6,11 +6,12 @@ import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Turns } from '../../../protocol/runtime/waiting/turns.js';
+import type { EnvironmentOutcome } from '../requirements/conda-create.js';
 import type { Toolbox } from '../tool.js';
 import { shedErrors } from './errors.js';
 import { type InstalledRepository, idOf } from './installed.js';
 import { type Installation, Installer, type InstallerDeps, type InstallerOptions, type Wish } from './installer.js';
-import { labelOf, listedShed, type Revision } from './names.js';
+import { labelOf, listedShed, type Revision, shedHost } from './names.js';
 
 export interface RepositoryState extends Revision {
   id: string;
@@ -32,9 +33,9 @@ export class ShedService implements Part {
 
   constructor(
     private readonly deps: InstallerDeps & {
-      toolbox: Pick<Toolbox, 'reload'>;
+      toolbox: Pick<Toolbox, 'reload'> & Partial<Pick<Toolbox, 'tools'>>;
       log: Logger;
-      createPrograms?(tools: readonly string[], signal: AbortSignal): Promise<void>;
+      createPrograms?(tools: readonly string[], signal: AbortSignal): Promise<EnvironmentOutcome[]>;
     },
     private readonly options: InstallerOptions,
   ) {
@@ -68,8 +69,10 @@ export class ShedService implements Part {
     try {
       const { wanted, added } = await this.inTurn(() => this.run(wish));
       if (wanted.revision !== revision) this.remember(state.id, { ...wanted, id: idOf(wanted), status: 'Installed' });
-      if (withPrograms) await this.installPrograms(added.flatMap(({ tools }) => tools));
-      return added.map(stateOf);
+      if (!withPrograms) return added.map(stateOf);
+      // An installed revision counts too, because an earlier request may have been interrupted before its programs.
+      const error = await this.installPrograms([...this.toolsOf(wanted), ...added.flatMap(({ tools }) => tools)]);
+      return added.map((one) => ({ ...stateOf(one), ...(error && { error }) }));
     } catch (error) {
       this.remember(state.id, { ...state, status: 'Error', error: describeError(error) });
       throw error;
@@ -78,9 +81,15 @@ export class ShedService implements Part {
     }
   }
 
-  /** Creates the conda environments of tools from Tool Sheds. Failures go to the log, and show in the tools' dependencies. */
-  installPrograms(tools: readonly string[]): Promise<void> {
-    return this.inTurn(async () => this.deps.createPrograms?.(tools, this.stopping.signal));
+  /** Creates the conda environments of tools. Returns the reasons if some could not be created. */
+  async installPrograms(tools: readonly string[]): Promise<string | undefined> {
+    const outcomes = await this.inTurn(async () => this.deps.createPrograms?.(tools, this.stopping.signal) ?? []);
+    const failed = outcomes.filter(({ state }) => state === 'failed');
+    for (const { packages, error } of failed)
+      this.deps.log.warn({ packages, error }, 'a conda environment could not be created');
+    return (
+      failed.map(({ packages, error }) => `No environment for ${packages.join(', ')}: ${error}`).join(' ') || undefined
+    );
   }
 
   remove(one: Revision): Promise<void> {
@@ -109,6 +118,12 @@ export class ShedService implements Part {
       this.deps.log.info({ repository: labelOf(one), shed, notes }, 'a repository of a Tool Shed was installed');
     }
     return done;
+  }
+
+  private toolsOf(wanted: Revision): string[] {
+    return (this.deps.toolbox.tools?.() ?? [])
+      .filter(({ repository }) => repository?.shed === shedHost(wanted.shed) && labelOf(repository) === labelOf(wanted))
+      .map(({ id }) => id);
   }
 
   private inTurn<T>(work: () => Promise<T>): Promise<T> {

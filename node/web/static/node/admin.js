@@ -21,6 +21,7 @@ const FIELDS = [
 const OVERRULERS = { flag: 'A flag of the start command', environment: 'An environment variable' };
 /** The node itself gives up after a minute. */
 const SLOW_MS = 90_000;
+const TOOLS_SHOWN = 25;
 
 /** Option → its input, and the text that the node's value gave it last. */
 const inputs = new Map();
@@ -65,7 +66,9 @@ function begin() {
   });
   byId('stop-ask').addEventListener('click', drawLeaving);
   byId('users-ask').addEventListener('click', drawUsers);
+  byId('missing-ask').addEventListener('click', drawMissingTools);
   drawUsers();
+  drawMissingTools();
 }
 
 /** What is no number goes to the node as it was typed, and the node says what is wrong with it. */
@@ -127,6 +130,27 @@ async function drawUsers() {
   } catch (error) {
     say('users-say', `They could not be counted: ${error.message}`);
   }
+}
+
+/** The node reads every stored workflow for this list, so the page does not poll it. */
+async function drawMissingTools() {
+  say('missing-say', 'Checking…');
+  try {
+    const { tools, total } = await ask('/api/node/admin/missing-tools', undefined, SLOW_MS);
+    const more = total > TOOLS_SHOWN ? ' `galaxy-node workflow missing` lists more.' : '';
+    const advice = `Install one with \`galaxy-node tool install --programs TOOL\`.${more}`;
+    const text = total === 0 ? 'No workflow lacks a tool.' : `Workflows lack ${counted(total, 'tool')}. ${advice}`;
+    fill('missing-say', text, () => withCode(text));
+    fill('missing-rows', tools, () => tools.slice(0, TOOLS_SHOWN).map(missingToolRow));
+    show('missing-table', total > 0);
+  } catch (error) {
+    say('missing-say', `The workflows could not be checked: ${error.message}`);
+  }
+}
+
+function missingToolRow({ id, users, workflows }) {
+  const counts = [users, workflows].map((count) => make('td', String(count), { className: 'number' }));
+  return make('tr', [make('td', id, { className: 'name' }), ...counts]);
 }
 
 function userRow(user, most) {

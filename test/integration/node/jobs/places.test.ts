@@ -341,7 +341,7 @@ describe('a tool in the sandbox', () => {
 
 describe('a tool whose package is in a folder of images', () => {
   /** The highest build is a link to an unpacked folder, as CVMFS may have it. */
-  async function inApptainer(wrapper: Wrapper): Promise<void> {
+  async function inApptainer(wrapper: Wrapper, choice: Partial<ContainerChoice> = {}): Promise<void> {
     const [folder, root] = [join(world.folder, 'all'), join(world.folder, 'unpacked')];
     unpackImage(root);
     program(join(root, 'bin', 'galaxy-test-aligner'), 'tr a-z A-Z');
@@ -355,8 +355,12 @@ describe('a tool whose package is in a folder of images', () => {
       readable: [],
       network: false,
       limits: true,
+      ...choice,
     };
-    await open({ requirements: PACKAGE, ...wrapper }, { container });
+    await open(
+      { requirements: PACKAGE, ...wrapper },
+      { container, referenceFolders: [join(world.folder, 'tool-data')] },
+    );
   }
 
   itWith('apptainer', 'busybox')('runs in the highest build, with no word of the engine in its log', async () => {
@@ -365,6 +369,39 @@ describe('a tool whose package is in a folder of images', () => {
     expect(outcome).toMatchObject({ state: 'ok', stderr: '' });
     expect(text).toBe('ACGT\n');
   });
+
+  itWith('apptainer', 'busybox')(
+    "has its packages' variables, the reference data and the engine's arguments",
+    async () => {
+      const genome = join(world.folder, 'tool-data/managed/genome');
+      program(genome, 'echo ACGT');
+      const command = `(echo "\\$CONFIG \\$GIVEN"; sh ${genome}) > '$out'`;
+      await inApptainer({ command }, { arguments: ['--env=GIVEN=yes'] });
+      const scripts = join(world.folder, 'unpacked/usr/local/etc/conda/activate.d');
+      program(join(scripts, 'aligner.sh'), 'export CONFIG=$CONDA_PREFIX/config');
+      program(join(scripts, 'activate-gcc.sh'), 'exit 1');
+      expect((await run()).text).toBe('/usr/local/config yes\nACGT\n');
+    },
+  );
+
+  for (const [listed, confined, connections] of [
+    ['it', false, 1],
+    ['other', false, 0],
+    ['it', true, 0],
+  ] as const) {
+    itWith('apptainer', 'busybox')(
+      `makes ${connections} connections with networkFor ${listed}, confined: ${confined}`,
+      async () => {
+        const { server, port, came } = await listener();
+        await inApptainer(
+          { confined, command: `nc 127.0.0.1 ${port} </dev/null > '$out' 2>&1 || true` },
+          { networkFor: [listed] },
+        );
+        const { outcome } = await run().finally(() => server.close());
+        expect([outcome.state, came()]).toEqual(['ok', connections]);
+      },
+    );
+  }
 
   itWith('apptainer', 'busybox')('stays confined there when it must be', async () => {
     const other = join(world.folder, 'other');
