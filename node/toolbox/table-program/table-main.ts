@@ -22,7 +22,8 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
   const [first = '', second = '', ...rest] = args;
   // The wrapper's <inputs> file holds the job's parameters, which the node has validated.
   const parameters = () => JSON.parse(readFileSync(first, 'utf8'));
-  const columnTypes = second === '' || second === 'None' ? [] : second.split(',');
+  // The types of a wide table would not fit into one argument.
+  const columnTypes = () => readFileSync(second, 'utf8').match(/[^,\s]+/g) ?? [];
   switch (command) {
     case 'bed-to-gff':
       return bedToGff(input, out);
@@ -35,11 +36,11 @@ function run(command: string, input: string, out: LineWriter, args: string[]): s
         compresses: !rest.includes('-unc'),
       });
     case 'compute':
-      return compute(input, out, parameters(), columnTypes);
+      return compute(input, out, parameters(), columnTypes());
     case 'convert':
       return convertDelimiters(input, out, parameters());
     case 'filter':
-      return filter(input, out, parameters(), columnTypes);
+      return filter(input, out, parameters(), columnTypes());
     case 'gff-to-bed':
       return gffToBed(input, out);
     case 'group':

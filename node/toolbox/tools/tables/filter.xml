@@ -7,10 +7,11 @@
     <edam_operation>operation_3695</edam_operation>
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
-$__table_program__ filter '$input' '$out_file1' '$parameters' '$input.metadata.column_types'
+$__table_program__ filter '$input' '$out_file1' '$parameters' '$column_types'
   ]]></command>
   <configfiles>
     <inputs name="parameters"/>
+    <configfile name="column_types">$input.metadata.column_types</configfile>
   </configfiles>
   <inputs>
     <param name="input" type="data" format="tabular" label="Filter" help="A dataset with columns separated by tabs."/>

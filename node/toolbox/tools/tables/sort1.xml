@@ -17,6 +17,7 @@
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
 #set $flags = {'num': 'n', 'gennum': 'g', 'alpha': '', 'DESC': 'r', 'ASC': ''}
+: > '$out_file1' &&
 ## A plain sh does not report a failure within a pipeline, so the file "complete" does.
 {
   LC_ALL=C awk -v header='$header_lines' 'NR <= header || /^\#/ { print >> top; next } \$0 != ""' top='$out_file1' '$input' &&
