@@ -2,6 +2,7 @@
  * What the history shows of a file: its first lines, a few words, and the datatype's metadata. Counts stream through the
  * file once, with constant memory; what they cost is bounded, and past the bound the words give the size instead.
  */
+
 import { createReadStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import type { JsonObject } from '../../../protocol/account/entry.js';
@@ -12,6 +13,7 @@ import { type Packing, unpack } from '../archives/unpack.js';
 import { BAM_HEADER_BYTES, bamMetadata } from './bam-header.js';
 import { columnMetadata, type TableForm } from './columns.js';
 import type { Inspection, InspectLimits } from './datatypes.js';
+import { intervalColumns } from './interval-columns.js';
 import { LineCounter, type LineCounts } from './line-counts.js';
 import { COMPRESSION_HEAD_BYTES, compressionOf, type Prefix, readPackedPrefix, readPrefix } from './prefix.js';
 import { csvDelimiter } from './sniffing/csv.js';
@@ -75,6 +77,7 @@ export async function inspectFile(file: string, kind: Kind, options: InspectLimi
   }
   if (is('vcf')) Object.assign(metadata, vcfMetadata(text));
   if (is('bed')) Object.assign(metadata, bedColumns(Number(metadata.columns ?? 3)));
+  else if (is('interval')) Object.assign(metadata, intervalColumns(text));
   const blurb = counts ? blurbOf(base, is, counts) : niceSize(size);
   return { extension, state: 'ok', peek: peekOf(text), blurb, metadata, ...(fault ? { fault } : {}) };
 }

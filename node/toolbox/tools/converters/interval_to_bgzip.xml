@@ -8,7 +8,8 @@
   </edam_operations>
   <command detect_errors="exit_code"><![CDATA[
 #if $input1.is_of_type('interval')
-#set $columns = [int(str($input1.metadata.chromCol)), int(str($input1.metadata.startCol)), int(str($input1.metadata.endCol))]
+#set $known = [str($input1.metadata.chromCol), str($input1.metadata.startCol), str($input1.metadata.endCol)]
+#set $columns = [$column if $column.isdigit() else $index + 1 for $index, $column in enumerate($known)]
 #set $keys = '-k{0},{0} -k{1},{1}n -k{2},{2}n'.format($columns[0], $columns[1], $columns[2])
 #else
 #set $keys = '-s -k1,1 -k4,4n' if $input1.is_of_type('gff') else '-k1,1 -k2,2n'

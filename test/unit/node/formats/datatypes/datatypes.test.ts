@@ -180,6 +180,16 @@ describe('inspecting gives', () => {
     expect(new Set(widths)).toEqual(new Set([types.length]));
   });
 
+  it.each([
+    ['c\t1\t2\tn\t0\t-\n', { chromCol: 1, startCol: 2, endCol: 3, strandCol: 6 }],
+    [
+      '#name\tchrom\tstrand\ttxStart\ttxEnd\nn\tc\t-\t1\t2\n',
+      { nameCol: 1, chromCol: 2, strandCol: 3, startCol: 4, endCol: 5 },
+    ],
+  ])('which column of the intervals %j holds what', async (text, columns) => {
+    expect((await datatypes.inspect(await file(text), 'interval')).metadata).toMatchObject(columns);
+  });
+
   it('lines of blanks as blank', async () => {
     expect((await datatypes.inspect(await file(`${BED}  \n\t\n \r\n`), 'bed')).blurb).toBe('2 regions');
   });
