@@ -5,6 +5,7 @@ import { limitFault, PythonError, typeError, unsupported } from './errors.js';
 import { call, define, textOf, wholeOf } from './functions.js';
 import { parseInteger } from './numbers.js';
 import {
+  Callable,
   Dict,
   Float,
   isSequence,
@@ -236,7 +237,18 @@ const loads = define('loads', 's encoding?', ([given], meter) => {
   return new Reader(text, meter).all();
 });
 
+const dump = new Callable('dump', ({ positional, named }, meter) => {
+  const options = new Map(named);
+  const file = positional[1] ?? options.get('fp');
+  if (file === undefined) throw typeError("dump() missing 1 required positional argument: 'fp'");
+  options.delete('fp');
+  const text = dumps.call({ positional: positional.filter((_, index) => index !== 1), named: options }, meter);
+  call(meter.attribute(file, 'write') ?? null, [text], meter);
+  return null;
+});
+
 export const JSON_MEMBERS: readonly [string, Value][] = [
+  ['dump', dump],
   ['dumps', dumps],
   ['loads', loads],
   [

@@ -1,4 +1,4 @@
-/** `open()` for templates: it reads the job's own inputs as text, a piece at a time, and writes only the template's temporary files. */
+/** `open()` for templates: it reads the job's own files as text, a piece at a time, and writes only temporary and configuration files. */
 
 import { PythonError, unsupported } from './errors.js';
 import { define, textOf, wholeOf } from './functions.js';

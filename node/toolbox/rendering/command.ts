@@ -11,7 +11,7 @@ import { tableProgramCommand } from '../table-program/launch.js';
 import type { ExpandedJob, OutputPlan, PreparedCommand } from '../tool.js';
 import { templateAt } from '../wrapper/source-template.js';
 import { dataManagerJson } from './data-manager-json.js';
-import { inputFacts, quotesIn, watchQuotes } from './input-files.js';
+import { inputFacts, quotesIn, watchQuotes, withoutQuotes, withWritten } from './input-files.js';
 import { inputsJson } from './inputs-json.js';
 import { namesOf } from './names.js';
 import { OutputCollectionValue, type OutputNode } from './output-values.js';
@@ -73,22 +73,24 @@ export function prepareCommand(
   const newScratch = () => new Scratch(files.workFolder, temporary, files.workFolder, files.now);
   const scratch = newScratch();
   const inputFiles = inputFacts(job, deps.context, files, metadataFiles);
-  const around: RenderOptions = { scratch, includes: Object.values(tool.templates), files: inputFiles };
+  const readable = withWritten(inputFiles, scratch.files);
+  const around: RenderOptions = { scratch, includes: Object.values(tool.templates), files: readable };
   const configs = tool.configFiles.map((file) => {
     const { name, filename } = file;
     const path = safePath(filename ? join(files.workFolder, filename) : join(files.workFolder, CONFIG_FOLDER, name));
     return { file, path };
   });
   for (const { file, path } of configs) names.set(file.name, path);
-  const configFiles = configs.map(({ file, path }) => ({
-    path,
-    text:
+  // As in Galaxy, later templates can read a configuration file and rewrite it.
+  for (const { file, path } of configs) {
+    const text =
       file.kind === 'template'
         ? render(file.template, names, around)
-        : inputsJson(tool, job, file, deps.context, paths),
-  }));
+        : inputsJson(tool, job, file, deps.context, paths);
+    scratch.files.set(path, text);
+  }
   const { dataManager } = tool;
-  if (dataManager) configFiles.push(...dataManagerJson(tool, names, plan, files));
+  const managerFiles = dataManager ? dataManagerJson(tool, names, plan, files) : [];
   const environment: Record<string, string> = {};
   for (const { name, template, strip } of tool.environment) {
     const value = render(template, names, around);
@@ -99,13 +101,12 @@ export function prepareCommand(
       render(templateAt(text, point.spot, { check: false, python: tool.rules.python }), names, around).trim();
     return { ...point, name: filled(point.name), url: filled(point.url) };
   });
-  const { facts, quoteFree } = watchQuotes(inputFiles);
+  const trial = newScratch();
+  for (const [path, text] of scratch.files) trial.files.set(path, text);
+  const { facts, sawQuotes } = watchQuotes(readable);
   const line = oneLine(render(command.template, names, { ...around, files: facts }));
-  const harmless = quoteFree();
-  if (
-    harmless &&
-    quotesIn(line) !== quotesIn(render(command.template, names, { ...around, scratch: newScratch(), files: harmless }))
-  ) {
+  const harmless = { ...around, scratch: trial, files: withoutQuotes(withWritten(inputFiles, trial.files)) };
+  if (sawQuotes() && quotesIn(line) !== quotesIn(render(command.template, names, harmless))) {
     const reason = "it would copy one of the characters ' ` $ from an input file into the command";
     throw toolErrors('template', { file: command.spot.file, line: command.spot.line, reason });
   }
@@ -114,7 +115,7 @@ export function prepareCommand(
   return {
     script: `#!/bin/sh\n${PREFER_BASH}\n${folders}${command.strict ? 'set -e\n' : ''}${full}\n`,
     commandLine: full,
-    configFiles: [...configFiles, ...Array.from(scratch.files, ([path, text]) => ({ path, text }))],
+    configFiles: [...Array.from(scratch.files, ([path, text]) => ({ path, text })), ...managerFiles],
     environment,
     failureRules: tool.failureRules,
     home: tool.home,

@@ -1,4 +1,4 @@
-/** The files that a template can see and read: the inputs of its job, and no others. */
+/** The files that a template can see and read: the inputs of its job and the files that its templates wrote. */
 
 import { closeSync, openSync, readSync } from 'node:fs';
 import { mainFile } from '../../../protocol/account/entries.js';
@@ -49,23 +49,36 @@ export function inputFacts(
   return { exists, isFile: exists, isFolder: () => false, size, read };
 }
 
+/** Also reads `written`: the configuration and temporary files by path, which are not on disk while templates are rendered. */
+export function withWritten(files: FileFacts, written: ReadonlyMap<string, string>): FileFacts {
+  const encoded = new Map<string, { text: string; bytes: Buffer }>();
+  const read: FileFacts['read'] = (path, position, length) => {
+    const text = written.get(path);
+    if (text === undefined) return files.read?.(path, position, length);
+    if (encoded.get(path)?.text !== text) encoded.set(path, { text, bytes: Buffer.from(text) });
+    return encoded.get(path)?.bytes.subarray(position, position + length);
+  };
+  return { ...files, read };
+}
+
 /**
- * No sanitizer sees the content of a file. If a template has read quotes, `quoteFree` gives the same files without them:
- * a second rendering then shows whether any reached the command.
+ * No sanitizer sees the content of a file. If a template has read quotes, a second rendering with `withoutQuotes`
+ * shows whether any reached the command.
  */
-export function watchQuotes(files: FileFacts): { facts: FileFacts; quoteFree(): FileFacts | undefined } {
+export function watchQuotes(files: FileFacts): { facts: FileFacts; sawQuotes(): boolean } {
   let hasQuotes = false;
   const watched: FileFacts['read'] = (...part) => {
     const bytes = files.read?.(...part);
     hasQuotes ||= bytes?.some((byte) => QUOTES.has(byte)) ?? false;
     return bytes;
   };
-  const replaced: FileFacts['read'] = (...part) =>
+  return { facts: { ...files, read: watched }, sawQuotes: () => hasQuotes };
+}
+
+export function withoutQuotes(files: FileFacts): FileFacts {
+  const read: FileFacts['read'] = (...part) =>
     files.read?.(...part)?.map((byte) => (QUOTES.has(byte) ? UNDERSCORE : byte));
-  return {
-    facts: { ...files, read: watched },
-    quoteFree: () => (hasQuotes ? { ...files, read: replaced } : undefined),
-  };
+  return { ...files, read };
 }
 
 export function quotesIn(text: string): number {

@@ -49,6 +49,14 @@ it('lets open() write a temporary file, and no output', async () => {
   await expect(writing('str($out)')).rejects.toThrow('open() for writing');
 });
 
+it('lets a command read and rewrite a configuration file, but not copy its quotes', async () => {
+  const before = `<configfiles><configfile name="conf">{"text": "it's"}</configfile></configfiles>`;
+  const reading = '#import json\n#set values = json.load(open($conf))\n';
+  const rewriting = "#set values['n'] = 2\n#silent json.dump($values, open($conf, 'w'), sort_keys=True)\ncp $conf $out";
+  expect(await out({ before, command: reading + rewriting })).toBe(`{"n": 2, "text": "it's"}`);
+  await expect(out({ before, command: `${reading}echo $values['text']` })).rejects.toThrow('into the command');
+});
+
 it("lets open() read an input's metadata file, and not the file beside it", () => {
   const command = '#echo open($i.metadata.names + str($t)).read()';
   return withTool({ command, inputs: `${inputs}<param name="i" type="data"/>` }, async (bench, folder) => {
