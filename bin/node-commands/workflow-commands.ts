@@ -22,6 +22,7 @@ import type { WorkflowRun } from './workflow/run.js';
 
 interface RunFlags extends CommonFlags {
   input: string[];
+  datatype: string[];
   output?: string;
   user?: string;
   history?: string;
@@ -42,6 +43,7 @@ export function addWorkflowCommands(program: Command, optionsOf: OptionsOf<NodeO
       collected,
       [],
     )
+    .option('--datatype <name=type>', "the datatype of an input's files (by default it is detected)", collected, [])
     .option('--output <folder>', 'where its outputs are written: a new folder, or an empty one')
     .option('--user <email>', 'whose history it runs in; not needed when there is one user')
     .option('--history <name>', 'name of the new history (by default that of the workflow)')
@@ -60,7 +62,7 @@ Example:
           const { folder } = optionsOf(flags);
           const definition = await read(file, signal);
           const { planInputs } = await import('./workflow/inputs.js');
-          const inputs = planInputs(definition, flags.input, disk);
+          const inputs = planInputs(definition, flags.input, disk, flags.datatype);
           const say = (line: string) => process.stderr.write(`${printable(line)}\n`);
           const { missing, changes } = await toolsThere(folder, definition);
           if (missing.length > 0)

@@ -2,6 +2,7 @@
  * `galaxy-node workflow`: workflows of the kinds that Galaxy's training material teaches, run from their files on the phage
  * data, with every byte of what they write; and the command itself when things go wrong.
  */
+import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
@@ -106,6 +107,29 @@ describe('galaxy-node workflow', () => {
     const again = await command('run', file, '--input', table, '--output', join(scratch.path, 'first'));
     expect(again).toMatchObject({ code: 1, stdout: '' });
     expect(again.stderr).toContain('There is something in ');
+  });
+
+  itWith('tabix', 'bgzip')('uploads files with the given datatype, and tabix files get their index', async () => {
+    const rows = {
+      'bed_tabix.gz': (at: number) => `chr1\t${at}\t${at + 5}\n`,
+      'gff_tabix.gz': (at: number) => `chr1\t.\tgene\t${at}\t${at + 5}\t.\t+\t.\tg\n`,
+      'juicer_medium_tabix.gz': (at: number) => `r\t0\tchr1\t${at}\t1\t0\tchr2\t7\t2\t40\t40\n`,
+    };
+    const args = Object.entries(rows).flatMap(([type, row]) => {
+      const path = join(scratch.path, type);
+      writeFileSync(path, execFileSync('bgzip', { input: row(10) + row(500) }));
+      return ['--input', `${type}=${path}`, '--datatype', `${type}=${type}`];
+    });
+    const inputs = '{bed_tabix.gz: File, gff_tabix.gz: File, juicer_medium_tabix.gz: collection}';
+    const workflow = written('typed.yml', `class: GalaxyWorkflow\nlabel: typed\ninputs: ${inputs}\nsteps: {}\n`);
+    const { history } = JSON.parse((await command('run', workflow, ...args, '--json')).stdout) as WorkflowRun;
+    const datasets = await visitor.api<{ id: string; extension?: string }[]>(`/api/histories/${history}/contents`);
+    for (const [type, row] of Object.entries(rows)) {
+      const id = datasets.find(({ extension }) => extension === type)?.id;
+      const index = await visitor.fetch(`/api/datasets/${id}/metadata_file?metadata_file=tabix_index`);
+      writeFileSync(join(scratch.path, `${type}.tbi`), index.body);
+      expect(execFileSync('tabix', [join(scratch.path, type), 'chr1:400-600']).toString()).toBe(row(500));
+    }
   });
 
   it('says what a workflow needs, and names the tools that are missing', async () => {

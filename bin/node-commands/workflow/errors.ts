@@ -29,6 +29,11 @@ export const workflowCommandErrors = defineErrors('workflow-command', {
     say: 'The input "{name}" {reason}.',
     mend: '`galaxy-node workflow check FILE` says what each input takes.',
   },
+  'bad-datatype': {
+    kind: 'bad-request',
+    say: '--datatype "{text}" {reason}.',
+    mend: 'Write NAME=TYPE once for an input with files, for example reads=fastqsanger.gz.',
+  },
   'tools-missing': {
     isList: true,
     kind: 'bad-request',

@@ -3,6 +3,7 @@
  * has is asked of `Disk`.
  */
 import { basename, join } from 'node:path';
+import { createDatatypes } from '../../../node/formats/datatypes/datatype-registry.js';
 import { isInput } from '../../../node/workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../../node/workflows/definition.js';
 import { inputRules } from '../../../node/workflows/invocations/input-rules.js';
@@ -25,8 +26,8 @@ export interface PlannedElement {
 /** `step`: the index of the input's step. */
 export type PlannedInput =
   | { step: number; kind: 'value'; value: JsonValue }
-  | { step: number; kind: 'file'; path: string }
-  | { step: number; kind: 'collection'; name: string; type: string; elements: PlannedElement[] };
+  | { step: number; kind: 'file'; path: string; datatype?: string }
+  | { step: number; kind: 'collection'; name: string; type: string; elements: PlannedElement[]; datatype?: string };
 
 interface Input {
   index: number;
@@ -39,7 +40,12 @@ const COLLECTION_TYPES = ['list', 'paired', 'list:paired'];
 const NAMES_SHOWN_MAX = 50;
 
 /** Errors: `workflow-command/…`, and `invocations/cannot-run` for a value of the wrong type. */
-export function planInputs(definition: WorkflowDefinition, given: readonly string[], disk: Disk): PlannedInput[] {
+export function planInputs(
+  definition: WorkflowDefinition,
+  given: readonly string[],
+  disk: Disk,
+  datatypes: readonly string[] = [],
+): PlannedInput[] {
   const inputs = inputsOf(definition);
   const values = new Map<Input, string[]>();
   for (const text of given) {
@@ -48,7 +54,18 @@ export function planInputs(definition: WorkflowDefinition, given: readonly strin
   }
   const missing = inputs.filter((input) => !values.has(input) && isNeeded(input.step));
   if (missing.length > 0) throw workflowCommandErrors('missing-inputs', { names: namesOf(missing) });
-  return [...values].map(([input, texts]) => planned(input, texts, disk));
+  const chosen = new Map<Input, { datatype: string }>();
+  for (const text of datatypes) {
+    if (!text.includes('=')) throw workflowCommandErrors('bad-datatype', { text, reason: 'names no input' });
+    const { input, value } = named(inputs, text);
+    const wrong = (reason: string) => workflowCommandErrors('bad-datatype', { text, reason });
+    if (!values.has(input) || input.step.type === 'parameter_input') throw wrong('names an input that has no files');
+    if (chosen.has(input)) throw wrong('is the second datatype for that input');
+    const known = createDatatypes().get(value);
+    if (known === undefined) throw wrong('names an unknown datatype');
+    chosen.set(input, { datatype: known.extension });
+  }
+  return [...values].map(([input, texts]) => ({ ...planned(input, texts, disk), ...chosen.get(input) }));
 }
 
 export function inputsOf({ steps }: WorkflowDefinition): Input[] {

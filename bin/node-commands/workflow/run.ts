@@ -130,13 +130,14 @@ class Run {
     const inputs: Record<string, unknown> = {};
     for (const input of this.wish.inputs) {
       if (input.kind === 'value') inputs[input.step] = input.value;
-      else if (input.kind === 'file') inputs[input.step] = { src: 'hda', id: await this.upload(history, input.path) };
+      else if (input.kind === 'file')
+        inputs[input.step] = { src: 'hda', id: await this.upload(history, input.path, input.datatype) };
       else {
         const made = await this.post<{ id: string }>('/api/dataset_collections', {
           ...{ history_id: history, name: input.name, collection_type: input.type, hide_source_items: true },
           // The files are this history's own: no second set of them.
           copy_elements: false,
-          element_identifiers: await this.elements(history, input.elements),
+          element_identifiers: await this.elements(history, input.elements, input.datatype),
         });
         inputs[input.step] = { src: 'hdca', id: made.id };
       }
@@ -144,12 +145,12 @@ class Run {
     return inputs;
   }
 
-  private async elements(history: string, planned: readonly PlannedElement[]): Promise<object[]> {
+  private async elements(history: string, planned: readonly PlannedElement[], datatype?: string): Promise<object[]> {
     const made: object[] = [];
     for (const { name, of } of planned) {
-      if (typeof of === 'string') made.push({ name, src: 'hda', id: await this.upload(history, of) });
+      if (typeof of === 'string') made.push({ name, src: 'hda', id: await this.upload(history, of, datatype) });
       else {
-        const inner = { collection_type: 'paired', element_identifiers: await this.elements(history, of) };
+        const inner = { collection_type: 'paired', element_identifiers: await this.elements(history, of, datatype) };
         made.push({ name, src: 'new_collection', ...inner });
       }
     }
@@ -157,7 +158,7 @@ class Run {
   }
 
   /** Waits until the node knows what it is: the steps are chosen by it. */
-  private async upload(history: string, path: string): Promise<string> {
+  private async upload(history: string, path: string, datatype = 'auto'): Promise<string> {
     const name = basename(path);
     const bar = this.telling.bar(name, 'bytes');
     try {
@@ -165,7 +166,7 @@ class Run {
         this.signal.throwIfAborted();
         bar.update(sent, total);
       };
-      const { id } = await this.client.uploadFile(history, path, name, { progress });
+      const { id } = await this.client.uploadFile(history, path, name, { ext: datatype, progress });
       const { state, misc_info: reason } = await Promise.race([
         this.client.waitForDataset(id, UPLOAD_WAIT_MS),
         this.aborted,

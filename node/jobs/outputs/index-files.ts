@@ -14,7 +14,22 @@ const INDEXES: Readonly<Record<string, { name: string; program: string; line: st
   cram: { name: 'cram_index', program: 'samtools', line: 'samtools index "$INDEX_FROM" "$INDEX_TO"' },
   vcf_bgzip: { name: 'tabix_index', program: 'bcftools', line: 'bcftools index -t -o "$INDEX_TO" "$INDEX_FROM"' },
   bcf: { name: 'bcf_index', program: 'bcftools', line: 'bcftools index -c -o "$INDEX_TO" "$INDEX_FROM"' },
+  'interval_tabix.gz': tabixIndex(1, 2, 3),
+  'bed_tabix.gz': tabixIndex(1, 2, 3),
+  'gff_tabix.gz': tabixIndex(1, 4, 5),
+  'juicer_medium_tabix.gz': tabixIndex(3, 4, 4),
 };
+
+/** Takes column numbers. tabix names the index after its input, so it reads a link, which the index then replaces. */
+function tabixIndex(sequence: number, start: number, end: number) {
+  const commands = [
+    'rm -rf "$INDEX_TO.tbi"',
+    'ln -s "$INDEX_FROM" "$INDEX_TO"',
+    `tabix -s ${sequence} -b ${start} -e ${end} "$INDEX_TO"`,
+    'mv "$INDEX_TO.tbi" "$INDEX_TO"',
+  ];
+  return { name: 'tabix_index', program: 'tabix', line: commands.join(' && ') };
+}
 
 /** All indexes of a run together: a tool may leave thousands of files, and its slot is taken meanwhile. */
 const INDEXES_MS_MAX = 60 * 60 * 1000;

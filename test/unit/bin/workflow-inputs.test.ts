@@ -46,6 +46,16 @@ describe('inputs of a workflow on the command line', () => {
     ]);
   });
 
+  it.each([
+    [['bed'], 'names no input'],
+    [['reads=bad'], 'unknown datatype'],
+    [['lines=bed'], 'has no files'],
+    [['samples=bed'], 'has no files'],
+    [['reads=bed', '1=gff'], 'second datatype'],
+  ])('refuse the datatypes %j', (datatypes, reason) => {
+    expect(() => planInputs(definition, ['reads=r.fq', 'lines=1'], disk, datatypes)).toThrow(reason);
+  });
+
   it('make a list of several files or of a folder, whose elements are named after them', () => {
     const list = (elements: object[]) => ({ step: 2, kind: 'collection', name: 'samples', type: 'list', elements });
     expect(plan('samples=r.fq', 'samples=x/s_R1.fastq.gz')[1]).toEqual(
