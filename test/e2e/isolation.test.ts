@@ -170,6 +170,12 @@ describe('an isolated job', () => {
     expect(job).toMatchObject({ state: 'ok', command_version: 'process 2' });
   });
 
+  itWith('bwrap', 'java')('gets no warning into its output from a Java whose process id another job has', async () => {
+    const lockAsOtherJob = 'command exec 9>/tmp/hsperfdata_$(id -un)/$$ && flock 9';
+    const job = await run(`java -version; sh -c '${lockAsOtherJob}; exec java -version'`);
+    expect(job).toMatchObject({ state: 'ok', stdout: '' });
+  });
+
   test('cannot make the node read, list or write a hidden file by leaving links', async () => {
     const names = '$out galaxy.json ../stdout ../stderr ../version.sh ../version.txt ../entry.sh';
     // A new handler has not cached the tool's version, so it runs the version command in this job's folder.

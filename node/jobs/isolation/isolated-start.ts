@@ -8,6 +8,7 @@ import { quoted } from '../runners/enclosed.js';
 import type { Start, ToStart } from '../runners/start.js';
 import { exportsOf, words } from '../runners/supervisor.js';
 import { bubblewrapCommand, withDefaultSignals } from './bubblewrap.js';
+import { javaCountersFolder } from './machine-paths.js';
 import { mountPlan, type ResolvedRule } from './mount-plan.js';
 import { pathResolver } from './path-resolver.js';
 import { stagingOf } from './staged-inputs.js';
@@ -52,7 +53,9 @@ function resolvedRules(folder: string, isolation: Isolation): ResolvedRule[] {
   const inputs = staging
     ? [{ path: staging.blobFolder, source: staging.folder }]
     : isolation.blobs.map((path) => ({ path }));
+  const counters = javaCountersFolder();
   const rules: PathRule[] = [
+    ...(counters ? [{ path: counters, access: 'hidden' as const }] : []),
     ...isolation.rules,
     ...inputs.map((input) => ({ ...input, access: 'read' as const })),
     { path: folder, access: 'write' },

@@ -1,5 +1,7 @@
 /** The paths of this machine that matter for isolation and that no option names. */
+import { lstatSync, mkdirSync } from 'node:fs';
 import { readdir, readFile, stat } from 'node:fs/promises';
+import { userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { CONTROL_SOCKET } from '../../../protocol/runtime/data-folder.js';
 import { TOOL_FOLDERS } from '../../toolbox/tool-folders.js';
@@ -57,6 +59,23 @@ export function privateSystemPaths(environment: Environment): string[] {
     ...below(environment.XDG_RUNTIME_DIR, ['docker.sock', 'podman', 'containers', 'bus', 'systemd']),
     ...named.filter((path) => !path.includes('://')),
   ];
+}
+
+/**
+ * Creates the folder in which Java locks a file named after its process id, so that it can be hidden. Isolated jobs have equal
+ * process ids, and a Java that finds the file locked prints a warning to its standard output, which is often the job's result.
+ */
+export function javaCountersFolder(): string | undefined {
+  try {
+    const { username, uid } = userInfo();
+    const folder = `/tmp/hsperfdata_${username}`;
+    mkdirSync(folder, { recursive: true, mode: 0o755 });
+    const found = lstatSync(folder);
+    return found.isDirectory() && found.uid === uid ? folder : undefined;
+  } catch {
+    // Java keeps its counters in memory if the user has no name or the folder cannot be created.
+    return undefined;
+  }
 }
 
 /** The device files of GPUs and similar hardware. */
