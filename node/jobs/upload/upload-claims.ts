@@ -19,6 +19,8 @@ const NEVER_XML = ['tabular', 'csv', 'fasta', 'fastq', 'bam', 'cram', 'bcf', 'bi
 const IS_OFFICE = Buffer.from('d0cf11e0a1b11ae1', 'hex');
 
 export function isTextType(deps: { datatypes: Pick<Datatypes, 'get'> }, extension: string): boolean {
+  // A compressed type can descend from a text type: `bed_tabix.gz` is an `interval`.
+  if (unpackedType(extension) !== extension) return false;
   return extension === 'txt' || (deps.datatypes.get(extension)?.parents.includes('txt') ?? false);
 }
 
