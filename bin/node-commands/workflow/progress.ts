@@ -80,3 +80,12 @@ export function reasonsOf({ messages }: Pick<InvocationAnswer, 'messages'>): str
     return `${place}${reason.replaceAll('_', ' ')}${output ? ` "${output}"` : ''}${details ? `: ${details}` : ''}`;
   });
 }
+
+/** The last line of a job's error output, without the frames of a stack trace, which do not name the cause. */
+export function lastMessage(stderr: string): string | undefined {
+  const isFiller = (line: string) => /^(?:\s*$|\s+at |\s+\.{3} \d+ more|Execution halted|Calls: )/.test(line);
+  return stderr
+    .split('\n')
+    .findLast((line) => !isFiller(line))
+    ?.slice(0, 500);
+}

@@ -15,7 +15,7 @@ import { ApiClient, RequestFailed } from '../api-client.js';
 import { workflowCommandErrors } from './errors.js';
 import type { PlannedElement, PlannedInput } from './inputs.js';
 import { outputsOf, type SavedOutput, saveOutputs } from './outputs.js';
-import { type InvocationAnswer, type Progress, progressOf, reasonsOf, type StepJobs } from './progress.js';
+import { type InvocationAnswer, lastMessage, type Progress, progressOf, reasonsOf, type StepJobs } from './progress.js';
 
 export interface WorkflowWish {
   definition: WorkflowDefinition;
@@ -235,9 +235,7 @@ class Run {
       if (inner && depth < NESTING_MAX) found.push(...(await this.failures(inner, depth + 1)));
       for (const job of jobs.filter(({ state }) => state === 'error').slice(0, FAILED_SHOWN_MAX - found.length)) {
         const { stderr = '' } = await this.client.api<{ stderr?: string }>(`/api/jobs/${job.id}?full=true`);
-        // The frames of a stack tell its reader nothing.
-        const said = stderr.split('\n').filter((line) => line.trim() !== '' && !/^\s+at /.test(line));
-        const last = said.at(-1)?.slice(0, 500);
+        const last = lastMessage(stderr);
         found.push(`step ${index + 1}, ${job.tool_id}, failed${last ? `: ${last}` : ''}`);
       }
     }

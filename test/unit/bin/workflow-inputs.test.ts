@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Disk, planInputs } from '../../../bin/node-commands/workflow/inputs.js';
 import { needsOf, needsText, toolsIn } from '../../../bin/node-commands/workflow/needs.js';
-import { progressOf } from '../../../bin/node-commands/workflow/progress.js';
+import { lastMessage, progressOf } from '../../../bin/node-commands/workflow/progress.js';
 import { readWorkflow } from '../../../node/workflows/read.js';
 
 const definition = readWorkflow(`
@@ -142,4 +142,11 @@ describe('how far an invocation is', () => {
     for (const bad of ['error', 'paused', 'deleted']) expect(ends(bad)).toMatchObject({ isOver: true, isWell: false });
     expect(at('failed', steps, [])).toMatchObject({ isOver: true, isWell: false });
   });
+});
+
+it.each([
+  ['Java', '\tat org.example.Main.run(Main.java:3)\n\t... 7 more\n'],
+  ['R', 'Calls: read.delim -> read.table\nExecution halted\n'],
+])('reports the cause of a failure in %s, and not the end of its stack trace', (_, trace) => {
+  expect(lastMessage(`Starting\nError: no lines\n${trace}`)).toBe('Error: no lines');
 });
