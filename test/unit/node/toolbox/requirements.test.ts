@@ -53,6 +53,11 @@ describe('where the programs of a tool come from', () => {
     expect(resolution.packages).toEqual([{ name: 'samtools', version: '1.2', by: 'path', programs: ['samtools'] }]);
   });
 
+  it('is PATH for packages whose programs have other names', () => {
+    install('gmx', 'obabel', 'antechamber');
+    expect(resolver().lacks(needs('gromacs', 'openbabel', 'ambertools'))).toBeUndefined();
+  });
+
   it("is the administrator's script next, for those packages that are not on PATH", () => {
     install('samtools', 'podman');
     const resolution = resolver({ environment: 'module load {name}/{version}', container: PODMAN }).resolve(
