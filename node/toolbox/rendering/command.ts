@@ -112,8 +112,10 @@ export function prepareCommand(
   }
   const full = command.interpreter ? interpreted(line, command.interpreter, dirname(tool.file)) : line;
   const folders = [...scratch.folders].map((folder) => `mkdir -p '${safePath(folder)}'\n`).join('');
+  const outputFolders = plan.outputs.map(({ name }) => dirname(files.outputPath(name)));
+  const copying = /\bcp\s/.test(full) ? writableCopies([files.workFolder, ...outputFolders]) : '';
   return {
-    script: `#!/bin/sh\n${PREFER_BASH}\n${folders}${command.strict ? 'set -e\n' : ''}${full}\n`,
+    script: `#!/bin/sh\n${PREFER_BASH}\n${folders}${copying}${command.strict ? 'set -e\n' : ''}${full}\n`,
     commandLine: full,
     configFiles: [...Array.from(scratch.files, ([path, text]) => ({ path, text })), ...managerFiles],
     environment,
@@ -125,6 +127,19 @@ export function prepareCommand(
     providedMetadataFile: tool.providedMetadataFile,
     ...(tool.versionCommand ? { versionScript: versionScript(tool.versionCommand, tool.file) } : {}),
   };
+}
+
+/**
+ * Wrappers copy an input in order to change the copy. Stored files are read-only, unlike Galaxy's, and `cp` passes that mode on.
+ * This shell function makes the job's own files writable again. It leaves links alone, since they may lead to a stored file.
+ */
+function writableCopies(folders: readonly string[]): string {
+  const places = [...new Set(folders)].map((folder) => `'${safePath(folder)}'`).join(' ');
+  return `cp() {
+  command cp "$@" || return
+  find ${places} -type f -links 1 ! -perm -200 -exec chmod u+w {} + 2>/dev/null || :
+}
+`;
 }
 
 /**

@@ -264,3 +264,9 @@ cat '$f.name' > '$out' && ls -d '$d' && echo '$f.name'`;
     expect(problem?.message).toContain('The tool of t.xml needs it.');
   });
 });
+
+it('makes the copy of a read-only file writable, but no file that the job only links to', async () => {
+  const command = `echo a > stored; chmod 444 stored; ln stored hard; ln -s stored soft;
+    cp stored copy; cp soft '$out'; stat -c %A stored copy '$out' | cut -c 1-3 >> '$out'`;
+  expect(await out({ command })).toBe('a\n-r-\n-rw\n-rw\n');
+});
