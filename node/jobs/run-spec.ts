@@ -151,6 +151,8 @@ export interface Isolation {
   rules: PathRule[];
   /** The paths of the blobs that the job reads. */
   blobs: string[];
+  /** Those of `blobs` in whose place the job sees a copy with the usual file mode. */
+  copied?: string[] | undefined;
 }
 
 export interface PathRule {

@@ -163,6 +163,12 @@ describe('an isolated job', () => {
     expect(job).toMatchObject({ state: 'ok', stdout: `mine\nlinked\ngenome.bwt\npublic/a\n${at('source/drop')}\n` });
   });
 
+  test('can change a copy that a program made with the mode of its input', async () => {
+    const files = await upload([{ src: 'pasted', paste_content: 'mine\n' }]);
+    const job = await run('env cp -p $1 copy; echo more >> copy; cat copy $1', files);
+    expect(job).toMatchObject({ state: 'ok', stdout: 'mine\nmore\nmine\n' });
+  });
+
   test('has no capabilities, inherited files or shared home, and cannot move a hidden path away', async () => {
     const job = await run(`grep -E 'SigIgn|CapEff' /proc/self/status; ls /proc/self/fd | xargs
       test $HOME = $_GALAXY_JOB_HOME_DIR; touch a; ln a $out; ! mv ${at('secrets')} ${at('renamed')}`);

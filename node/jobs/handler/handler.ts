@@ -179,7 +179,7 @@ export class Handler {
   private async runTool(spec: RunSpec, work: CommandWork, active: ActiveRun): Promise<Ending> {
     const start = this.prepared.get(runKey(spec)) ?? this.laidOut(spec, work);
     this.prepared.delete(runKey(spec));
-    if (work.isolation) await stageInputs(spec.folder, work.isolation.blobs, active.signal);
+    if (work.isolation) await stageInputs(spec.folder, work.isolation.blobs, active.signal, work.isolation.copied);
     const run: KeptRun = { spec, machineBoot: machineBoot(), givenAt: this.deps.clock.now() };
     keepRun(run);
     const id = await this.runnerOf(spec).start(spec, start, this.starting(spec, active));

@@ -117,6 +117,7 @@ const isolation: z.ZodType<Isolation> = z.looseObject({
   bubblewrap: z.looseObject({ program: z.string(), ignoresSignals: z.boolean(), disablesUserNamespaces: z.boolean() }),
   rules: z.array(z.looseObject({ path: z.string(), access: z.enum(['hidden', 'read', 'write']) })),
   blobs: texts,
+  copied: texts.optional(),
 });
 
 /** File sources are never written: they may hold passwords. */

@@ -11,7 +11,7 @@ import { bubblewrapCommand, withDefaultSignals } from './bubblewrap.js';
 import { javaCountersFolder } from './machine-paths.js';
 import { mountPlan, type ResolvedRule } from './mount-plan.js';
 import { pathResolver } from './path-resolver.js';
-import { stagingOf } from './staged-inputs.js';
+import { copyOfInput, stagingOf } from './staged-inputs.js';
 
 /** bubblewrap accepts 9,000 arguments, and its time grows with the square of the number of mounts. */
 const MOUNTS_MAX = 2000;
@@ -52,7 +52,9 @@ function resolvedRules(folder: string, isolation: Isolation): ResolvedRule[] {
   const staging = stagingOf(folder, isolation.blobs);
   const inputs = staging
     ? [{ path: staging.blobFolder, source: staging.folder }]
-    : isolation.blobs.map((path) => ({ path }));
+    : isolation.blobs.map((path) =>
+        isolation.copied?.includes(path) ? { path, source: copyOfInput(folder, path) } : { path },
+      );
   const counters = javaCountersFolder();
   const rules: PathRule[] = [
     ...(counters ? [{ path: counters, access: 'hidden' as const }] : []),

@@ -9,6 +9,7 @@ import type { PreparedCommand, Tool } from '../../toolbox/tool.js';
 import type { Executor, Isolation, IsolationProblem, PathRule } from '../run-spec.js';
 import { acceleratorDevices, linkedParts, runningFoldersOf, siblingFolders } from './machine-paths.js';
 import { referenceFiles, type TableRows, withIndexFiles } from './reference-files.js';
+import { inputsToCopy } from './staged-inputs.js';
 
 type PathsByAccess = Record<PathRule['access'], readonly string[]>;
 
@@ -35,7 +36,7 @@ export interface JobIsolationDeps {
 }
 
 export interface JobNeeds {
-  tool: Pick<Tool, 'file' | 'dataManager'>;
+  tool: Pick<Tool, 'file' | 'dataManager'> & Partial<Pick<Tool, 'bundled'>>;
   command: PreparedCommand;
   blobs: string[];
   linkedFiles: readonly string[];
@@ -112,7 +113,8 @@ export class JobIsolation implements Part {
       rulesFor('write', added.write),
       rulesFor('hidden', added.hidden, [dataFolder]),
     ].flat();
-    return { bubblewrap, rules, blobs: job.blobs };
+    const copied = job.tool.bundled ? [] : await inputsToCopy(job.blobs);
+    return { bubblewrap, rules, blobs: job.blobs, copied };
   }
 
   private searchIfDue(): Promise<void> {

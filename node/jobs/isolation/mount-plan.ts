@@ -16,7 +16,7 @@ export interface ResolvedPath {
 
 export interface ResolvedRule extends ResolvedPath {
   access: PathRule['access'];
-  /** A folder that is mounted in place of the real one. */
+  /** A file or folder that is mounted in place of the real one. */
   source?: string;
 }
 
