@@ -111,6 +111,7 @@ it('what a workflow needs is said in the words in which it is given', () => {
     '  --input "lines=…"  integer; by default 5, may be left out',
     'It gives: result.',
     'Not installed on this node: x.',
+    '`galaxy-node workflow install FILE` installs the exact versions of all tools, with their programs.',
   ]);
 });
 
