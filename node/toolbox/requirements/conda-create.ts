@@ -85,8 +85,10 @@ export class CondaCreator {
     for (const [index, packages] of [...sets.values()].entries()) {
       const counter = `[${index + 1}/${sets.size}]`;
       const together = await once(packages, counter);
-      if (together.state !== 'failed' || packages.length === 1 || packages.filter(isLanguageLibrary).length > 1)
-        continue;
+      // A library in an environment of its own would bring another version of its interpreter.
+      const inseparable = packages.filter((one) => isLanguageLibrary(one) || /^(?:python|perl|r-base)$/.test(one.name));
+      if (together.state !== 'failed' || packages.length === 1 || inseparable.length > 1) continue;
+      progress.say(`${counter} One environment for all packages failed, so each gets its own: ${together.error}`);
       for (const one of packages) await once([one], counter);
       outcomes.delete(together.name);
     }

@@ -27,7 +27,8 @@ export function filter(
     hasColumns ||= cellOf(line, lastColumn) !== undefined;
     let result = condition.evaluateLine(line, types);
     // In `c2>c3`, only the failure shows that a text column is compared with a numeric one.
-    if (result instanceof PythonError && result.type === 'TypeError') result = condition.evaluateLine(line, []);
+    if (result instanceof PythonError && result.type === 'TypeError')
+      result = condition.evaluateLine(line, types, true);
     if (!(result instanceof PythonError)) return truth(result);
     invalid.add(number, line, result.reason);
     return false;

@@ -25,7 +25,7 @@ const CALCULATIONS: Readonly<Record<string, (values: Float64Array) => number>> =
   max: (values) => values.reduce((a, b) => Math.max(a, b)),
   median: (values) => (values.includes(Number.NaN) ? Number.NaN : quantile(values.sort(), 0.5)),
 };
-const MISSING_VALUE = /^\W*(?:n\W?[ad]|none|null|missing|unknown)?\W*$/i;
+const MISSING_VALUE = /^\W*(?:n\W?[ad]|none|null|missing|unknown|fail(?:ed)?|error)?\W*$/i;
 
 /** `args`: the unsorted file, the column, 1 to ignore case, the codes of ignored first characters, and the operations. */
 export function group(sorted: string, out: LineWriter, args: readonly string[]): string {
@@ -42,6 +42,8 @@ export function group(sorted: string, out: LineWriter, args: readonly string[]):
   const header = headerOf(unsorted, operations, isIgnored);
   const headerKey = header && keyOf(header.line);
   let current: string | undefined;
+  // `sort` ignores the case of ASCII letters only, so the lines of a key with other letters may lie apart.
+  const nonAsciiKeys = new Set<string>();
   const finish = () => {
     if (current !== undefined)
       out.write([current, ...aggregates.map(({ aggregate }) => aggregate.finish())].join('\t'));
@@ -52,6 +54,12 @@ export function group(sorted: string, out: LineWriter, args: readonly string[]):
     if (key !== current) {
       // A first line that shares its group with others is data, not a header.
       if (header && key === headerKey) throw header.error;
+      if (nonAsciiKeys.has(key)) {
+        throw new Error(
+          `The case of ${excerpt(key)} cannot be ignored. Use Compute with c${groupColumn}.lower() first.`,
+        );
+      }
+      if (ignoreCase === '1' && /[\x80-\xff]/.test(key)) nonAsciiKeys.add(key);
       finish();
       current = key;
     }
@@ -76,9 +84,13 @@ function headerOf(path: string, operations: readonly Operation[], isIgnored: (li
   while (line !== undefined && isIgnored(line)) line = reader.read();
   if (line === undefined || strict[0] === undefined) return undefined;
   const cells = strict.map(({ column }) => requiredCell(line, column));
-  if (cells.some((cell) => floatIn(cell) !== undefined || MISSING_VALUE.test(cell) || !/[a-z]/i.test(cell)))
-    return undefined;
+  if (!cells.every(isTitle)) return undefined;
   return { line, number: reader.number, error: notNumeric(cells[0] ?? '', strict[0].column) };
+}
+
+/** A cell that starts like a number, such as `1,5E-03` or `<5 ng`, is malformed data. */
+function isTitle(cell: string): boolean {
+  return floatIn(cell) === undefined && !MISSING_VALUE.test(cell) && /^\D*?[a-z]/i.test(cell);
 }
 
 function requiredCell(line: string, column: number): string {

@@ -26,6 +26,14 @@ export function numberOperands(node: Expression, needed: OperandType | undefined
   return isCalculation(node) || (passesTypeOn && needed === 'number') || (isOrdering && all.some(isNumber)) ? all : [];
 }
 
+/** The operands of `==`, `!=` or `in` against literals, each with the type of those literals. */
+export function equalityOperands(node: Expression): [Expression, OperandType][] {
+  if (node.kind !== 'compare' || node.rest.some(({ operator }) => ORDERINGS.has(operator))) return [];
+  const values = operands(node).flatMap((one) => (one.kind === 'list' || one.kind === 'tuple' ? one.items : [one]));
+  if (values.some(isNumber)) return values.map((one) => [one, 'number']);
+  return values.some(({ kind }) => kind === 'literal') ? values.map((one) => [one, 'text']) : [];
+}
+
 function isCalculation(node: Expression): boolean {
   if (node.kind !== 'binary') return node.kind === 'sign' || TAKES_NUMBERS.test(calledName(node));
   return node.rest.some(({ operator }) =>

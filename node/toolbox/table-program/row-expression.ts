@@ -12,7 +12,7 @@ import { DEFAULT_LIMITS, parseExpression } from '../cheetah/template.js';
 import { Float, type Value } from '../cheetah/values.js';
 import { cellOf, decode, excerpt } from './lines.js';
 import { floatIn, integerIn } from './numbers.js';
-import { numberOperands, type OperandType, textOperands } from './operand-types.js';
+import { equalityOperands, numberOperands, type OperandType, textOperands } from './operand-types.js';
 
 const BUILTINS = new Set(
   `abs all any bin bool chr divmod float format hex int len list map max min oct ord pow range reversed round set sorted
@@ -26,6 +26,8 @@ const LIMITS = { ...DEFAULT_LIMITS, valueUnitsMax: 16_000_000 };
 export interface ColumnUse {
   column: number;
   needs: OperandType | undefined;
+  /** The type of the literals that this use is tested for equality with. */
+  equals: OperandType | undefined;
   value: Value | undefined;
 }
 
@@ -47,6 +49,9 @@ export class RowExpression {
       throw new Error(`The expression cannot be used: ${reason}. The tool's help describes the syntax.`);
     }
     this.uses = compiler.uses;
+    // In `c2>5 and c2!=9`, both uses must see a number, or the second would be true for every line.
+    const numbers = new Set(this.uses.filter(({ needs }) => needs === 'number').map(({ column }) => column));
+    for (const use of this.uses) if (use.equals === 'number' && numbers.has(use.column)) use.needs ??= 'number';
     this.frame = machine.frame();
   }
 
@@ -62,12 +67,12 @@ export class RowExpression {
     }
   }
 
-  /** Evaluates a line of a table whose columns have the given types. */
-  evaluateLine(line: string, types: readonly string[]): Value | PythonError {
+  /** Evaluates a line of a table whose columns have the given types. With `byCell`, those apply only in comparisons with text. */
+  evaluateLine(line: string, types: readonly string[], byCell = false): Value | PythonError {
     for (const use of this.uses) {
       const cell = cellOf(line, use.column);
       if (cell === undefined) return valueError(`there is no column ${use.column}`);
-      use.value = cellValue(cell, typeFor(use, types[use.column - 1]));
+      use.value = cellValue(cell, typeFor(use, byCell && use.equals !== 'text' ? undefined : types[use.column - 1]));
       if (use.value === undefined) return valueError(`${excerpt(cell)} is not a number`);
     }
     return this.evaluate();
@@ -94,6 +99,7 @@ export function cellValue(cell: string, type: string | undefined): Value | undef
 class RowCompiler extends ExpressionCompiler {
   readonly uses: ColumnUse[] = [];
   private readonly needs = new Map<Expression, OperandType>();
+  private readonly equals = new Map<Expression, OperandType>();
   private readonly read = new Set<string>();
   private readonly loopVariables = new Set<string>();
 
@@ -104,8 +110,9 @@ class RowCompiler extends ExpressionCompiler {
   override compile(node: Expression): Eval {
     for (const operand of textOperands(node)) this.needs.set(operand, 'text');
     for (const operand of numberOperands(node, this.needs.get(node))) this.needs.set(operand, 'number');
+    for (const [operand, type] of equalityOperands(node)) this.equals.set(operand, type);
     if (node.kind === 'name') {
-      if (/^c[1-9]\d*$/.test(node.name)) return this.column(node.name, this.needs.get(node));
+      if (/^c[1-9]\d*$/.test(node.name)) return this.column(node.name, node);
       this.read.add(node.name);
     } else if (node.kind === 'attribute') {
       const isMethod = methodOf('', node.name, this.machine) ?? methodOf([], node.name, this.machine);
@@ -123,8 +130,13 @@ class RowCompiler extends ExpressionCompiler {
     }
   }
 
-  private column(name: string, needs: OperandType | undefined): Eval {
-    const use: ColumnUse = { column: Number(name.slice(1)), needs, value: undefined };
+  private column(name: string, node: Expression): Eval {
+    const use: ColumnUse = {
+      column: Number(name.slice(1)),
+      needs: this.needs.get(node),
+      equals: this.equals.get(node),
+      value: undefined,
+    };
     this.uses.push(use);
     return () => {
       if (use.value === undefined) throw new PythonError('NameError', `name '${name}' is not defined`);

@@ -2,7 +2,7 @@
 import { PythonError, typeError } from '../cheetah/errors.js';
 import { Callable, Float, numeric, type Value } from '../cheetah/values.js';
 import { eachLine, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
-import { NumberList, quantile, significant, standardDeviation, sum } from './numbers.js';
+import { inFull, NumberList, quantile, significant, standardDeviation, sum } from './numbers.js';
 import { RowExpression } from './row-expression.js';
 
 const NAMED_AS_IN_JAVASCRIPT = [
@@ -62,8 +62,8 @@ export function summarize(input: string, out: LineWriter, { cond }: { cond: stri
   if (count === 0) throw new Error(`No line holds a number for this expression.${invalid.report()}`);
   const total = sum(values);
   const quartiles = [0, 0.25, 0.5, 0.75, 1].map((fraction) => quantile(values, fraction));
-  const results = [total, total / count, standardDeviation(values, count - 1), ...quartiles];
+  const estimates = [total / count, standardDeviation(values, count - 1)].map((value) => significant(value));
   out.write('#sum\tmean\tstdev\t0%\t25%\t50%\t75%\t100%');
-  out.write(results.map((value) => significant(value)).join('\t'));
+  out.write([inFull(total), ...estimates, ...quartiles.map(inFull)].join('\t'));
   return `Summary of ${count} values.${invalid.report()}`;
 }

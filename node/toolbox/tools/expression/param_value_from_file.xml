@@ -1,11 +1,14 @@
 <tool id="param_value_from_file" name="Parse parameter value" version="0.1.0" profile="24.2" tool_type="expression">
   <description>from a dataset</description>
   <expression type="ecma5.1"><![CDATA[{
+    if ($job.param_type === 'text' && $job.input1.file_size > 64000) {
+      return { __error_message: 'the dataset is larger than the 64,000 bytes that a text value may have' };
+    }
     const whole = $job.input1.contents;
     const word = whole.trim();
     const parsers = {
       text: () => ($job.remove_newlines ? word : whole),
-      integer: () => parseInt(word),
+      integer: () => (/^[-+]?[\d.]+e/i.test(word) ? Math.trunc(parseFloat(word)) : parseInt(word)),
       float: () => parseFloat(word),
       boolean: () => (/^(yes|true|1)$/i.test(word) ? true : /^(no|false|0)$/i.test(word) ? false : undefined),
     };
@@ -54,6 +57,11 @@
     <test expect_failure="true">
       <param name="input1" value="number.txt" ftype="txt"/>
       <param name="param_type" value="boolean"/>
+    </test>
+    <test expect_num_outputs="1">
+      <param name="input1" value="exponent.txt" ftype="txt"/>
+      <param name="param_type" value="integer"/>
+      <output name="integer_param" value_json='1200000'/>
     </test>
   </tests>
   <help format="markdown"><![CDATA[

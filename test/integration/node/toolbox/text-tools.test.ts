@@ -126,6 +126,14 @@ describe('text and table tools', () => {
   ])("%s %j gives Galaxy's bytes", check);
 
   it.each<Case>([
+    ['Filter1', { cond: 'c1>5 and c1!=9 and c1 not in [7]' }, '9;7;100;.;', '100;'],
+    ['Filter1', { cond: "c1 in ['1','100'] and c1>c2" }, '100|20;1|5;200|5;', '100|20;'],
+    [
+      'Summary_Statistics1',
+      { cond: 'c1' },
+      '1234567;1;',
+      '#sum|mean|stdev|0%|25%|50%|75%|100%;1234568|617284|872970|1|308642.5|617284|925925.5|1234567;',
+    ],
     ['Grouping1', grouped('sum', 2), NUMBERS, 'B|7;a|1234571;b|3000001;c|5;'],
     ['comp1', {}, 'a|1;a|2|3;', 'a|1;a|2|3;'],
     ['sort1', { header_lines: 1 }, '#h;1;2;', '#h;2;1;'],
@@ -147,6 +155,8 @@ describe('text and table tools', () => {
     ['Add_a_column1', computed('open(c1)'), NUMBERS, 'is not known'],
     ['Add_a_column1', computed('1/c2'), 'a|0|1;', 'division by zero'],
     ['Grouping1', grouped('sum', 2), 'a|NA;b|1;', "'NA'"],
+    ['Grouping1', grouped('sum', 2), 'a|1,5E-03;b|1;', "'1,5E-03'"],
+    ['Grouping1', { ignorecase: true }, 'Äpfel;Öl;äpfel;', 'cannot be ignored'],
     ['Grouping1', grouped('sum', 2), 'a|low;a|1;', "'low'"],
     ['random_lines1', seeded(3), 'a;', 'has only 1'],
   ])('%s %j fails and says why', async (tool, inputs, table, reason) => {
