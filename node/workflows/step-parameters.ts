@@ -76,8 +76,8 @@ export function unplacedValues(values: JsonObject, finder: ParameterFinder, pref
 /** True for a connection that feeds the step's condition or only orders the steps. */
 export function isControlInput({ when }: Pick<WorkflowStep, 'when'>, path: string): boolean {
   if (path === ORDER_ONLY || path === 'when' || mentions(when, path)) return true;
-  // JavaScript can compute the name of an input, so only the plain form rules the others out.
-  return when !== undefined && conditionInput(when) === undefined && !path.includes('|');
+  // A condition that uses `inputs` other than with a written name may compute any name.
+  return /\binputs\b(?!\??\.\w|\[['"][^'"]*['"]\])/.test(when ?? '') && !path.includes('|');
 }
 
 /** The name in a condition of the plain form `$(inputs.name)`. An old version of Galaxy's editor wrote braces. */

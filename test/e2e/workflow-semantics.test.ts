@@ -26,6 +26,7 @@ const WRAPPERS = {
     <param name="column" type="data_column" data_ref="file"/></inputs>${OUT}`,
   reads: `<command>printf $reads.has_single_item > '$out'</command>
     <inputs><param name="reads" type="data_collection" collection_type="paired_or_unpaired"/></inputs>${OUT}`,
+  count: `<command>printf $n > '$out'</command><inputs><param name="n" type="integer" value="10"/></inputs>${OUT}`,
   picky: `<command>grep -v bad '$file' > '$out'</command>
     <inputs><param name="file" type="data" format="data"/></inputs>${OUT}`,
   scatter: `<command>mkdir parts; cp '$file' parts/a.txt; cp '$file' '$pair.forward'; cp '$file' '$pair.reverse'</command>
@@ -297,6 +298,32 @@ describe('failures', () => {
     expect(
       await run({ file: await file('A') }, steps).catch(({ answer }: RequestFailed) => String(answer.body)),
     ).toMatch(/reads.*mm10.*options\|invert/);
+  });
+
+  const inner = workflow({ word: { type: 'text', default: 'a' } }, { last: say({ word: 'word' }) });
+  it.each<[string, object]>([
+    ['misspelt', say({}, { state: { misspelt: 'x' } })],
+    ['old_file', say({ old_file: 'file', when: 'no' }, { when: '$(!inputs.when)' })],
+    ['misspelt', { run: inner, in: { misspelt: { default: 'x' } } }],
+    ['word', { run: inner, state: { word: 'x' } }],
+    ['RenameDatasetAction', { run: inner, out: { out: { rename: 'new' } } }],
+  ])('refuses a step that would lose "%s"', async (name, last) => {
+    const answer = await run({ file: await file('A'), no: false }, { last }).catch(
+      (error: RequestFailed) => error.answer,
+    );
+    expect(answer).toMatchObject({ status: 400 });
+    expect(String((answer as RequestFailed['answer']).body)).toContain(name);
+  });
+
+  it("takes the step's default for an optional input that the form left empty", async () => {
+    const last = { tool_id: 'count', in: { n: { source: 'n', default: 3 } } };
+    const { id } = await outputOf(await run({ n: undefined }, { last }, undefined, { inputs: { n: null } }));
+    await finished({ id });
+    expect(await anna.api(`/api/datasets/${id}/display`)).toBe(3);
+  });
+
+  it('keeps the digits of a number in a dataset that feeds a text', async () => {
+    expect(await result({ file: await file('1.10\n') }, { last: say({ word: 'file' }) })).toBe('1.10');
   });
 
   it('ignores a leftover value when the version of the tool is the one that the step names', async () => {

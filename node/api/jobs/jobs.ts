@@ -100,7 +100,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
   ): Promise<string> => {
     const mayRead = histories.items.readableBy(caller, view);
     const inputs = Object.values(factsOf(view, record.id).record.inputs).flat();
-    if (!inputs.every(({ kind, id }) => mayRead(kind, id))) return '';
+    if (!inputs.every(({ kind, id }) => mayRead(kind === 'collection' ? 'elements' : kind, id))) return '';
     return (await jobs.liveLog?.(record.id, log, range)) ?? '';
   };
 
@@ -242,6 +242,7 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
           : (await histories.current(view.account)).id;
     const history = view.get('history', id);
     if (history) await readChoices(view, history, deps);
+    await toolbox.loadChoices?.(tool);
     const form = toolbox.form(tool, toolContext(view, id, deps), await rerunState(owner, record, view, id));
     const remap = id === record.history && replacementOffered(view, record);
     return { ...form, job_id: record.id, job_remap: remap, history_id: id };

@@ -48,14 +48,15 @@ export function changedAt({ record, versions }: Workflow): number {
   return lastChange(record, ...versions.slice(-1));
 }
 
-/** An address in a registry is kept as `trs:SERVER:TOOL:VERSION`, and a link as it is. */
+/** An address in a registry is kept as `trs:SERVER:TOOL:VERSION`, and a link as it is. Readers never get a link's credentials. */
 function sourceOf(source: string | undefined): { [key: string]: string } | null {
   if (source === undefined) return null;
   const parts = /^trs:([^:]*):(.*):([^:]*)$/.exec(source);
   if (!parts) {
-    const address = parseTrsUrl(source);
-    if (address === undefined) return { url: source };
-    return { url: source, trs_url: source, trs_server: '', trs_tool_id: address.tool, trs_version_id: address.version };
+    const url = source.replace(/^(\w+:\/\/)[^/?#]*@/, '$1').replace(/\?(?!(?:version|format)=[\w.-]*$).*/s, '');
+    const address = parseTrsUrl(url);
+    if (address === undefined) return { url };
+    return { url, trs_url: url, trs_server: '', trs_tool_id: address.tool, trs_version_id: address.version };
   }
   const [, trs_server = '', trs_tool_id = '', trs_version_id = ''] = parts;
   return { trs_server, trs_tool_id, trs_version_id };

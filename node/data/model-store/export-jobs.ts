@@ -103,14 +103,18 @@ export class ExportedJobs {
     return [...listed, ...others.map(([first, jobs]) => ({ ...common, encoded_id: first, jobs }))];
   }
 
-  /** The oldest job comes first, so that the imported jobs are listed in the same order. */
-  *lines(): Iterable<JsonObject> {
+  /** The oldest job comes first, so that the imported jobs are listed in the same order. `wanted` are the datasets with content. */
+  *lines(wanted: ReadonlySet<string>): Iterable<JsonObject> {
     const rename: Rename = (_, id) => this.items.find(id);
     const ordered = Array.from(this.jobs.values(), (job) => ({ job, at: lastChange(job.record) }));
     for (const { job } of ordered.sort((a, b) => a.at - b.at)) {
       const record = this.mayRead
         ? redactedJob(job.record, rename, this.mayRead, this.items.identifiers)
         : renamedJob(job.record, rename);
+      // Console output can quote the deleted or hidden data that the archive leaves out.
+      if (record.outcome && job.datasets.length > 0 && !job.datasets.some(({ id }) => wanted.has(id))) {
+        record.outcome = { ...record.outcome, stdout: '', stderr: '', message: '', commandLine: '' };
+      }
       yield this.line({ ...job, record: this.mayRead && isUpload(record) ? { ...record, params: {} } : record });
     }
   }

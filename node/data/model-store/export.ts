@@ -117,7 +117,7 @@ export function* historyMemberSteps(
     datasetList,
     ...(wanted.size < listed.size ? [provenanceList] : []),
     yield* listMember(FILES.collections, collections, (record) => collectionLine(view, record, jobs)),
-    yield* listMember(FILES.jobs, jobs.lines(), (job) => job),
+    yield* listMember(FILES.jobs, jobs.lines(wanted), (job) => job),
     member(FILES.implicit, jobs.implicitLines(run?.implicit ?? [])),
     ...(run ? [member(FILES.invocations, [run.invocation((id) => there.has(id))])] : []),
     ...files,

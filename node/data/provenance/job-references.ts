@@ -105,11 +105,13 @@ export function redactedJob(
     copiedFrom: _cached,
     ...renamed
   } = renamedJob({ ...job, params: anonymous }, (kind, id) => {
-    isComplete &&= mayRead(kind, id);
+    isComplete &&= mayRead(kind === 'collection' ? 'elements' : kind, id);
     return rename(kind, id);
   });
   // The address of a data source and the upload request of an imported job can contain access tokens.
-  const { URL: _address, request_json: _request, ...harmless } = renamed.params;
+  const { request_json: _request, ...harmless } = renamed.params;
+  // Without the key, a rerun would silently take the tool's default address.
+  if ('URL' in harmless) harmless.URL = '';
   const params = isUpload(job) && !isComplete ? {} : harmless;
   if (outcome === undefined) return { ...renamed, params };
   const { message: _message, stdoutBlob: _stdout, stderrBlob: _stderr, ...silent } = outcome;

@@ -10,8 +10,8 @@ import { COPY_DEPTH_MAX } from '../sharing/restrictions.js';
 
 export type Item = DatasetRecord | CollectionRecord;
 export type ItemKind = 'dataset' | 'collection';
-/** Tells whether the reader may read a record of the account that owns it. */
-export type MayRead = (kind: ItemKind | 'job', id: string) => boolean;
+/** Tells whether the reader may read a record of the account that owns it. `elements` asks for a collection with all its datasets. */
+export type MayRead = (kind: ItemKind | 'job' | 'elements', id: string) => boolean;
 
 type Records = Pick<AccountView, 'get'>;
 

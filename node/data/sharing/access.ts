@@ -176,11 +176,17 @@ function areOutputsOpen(
 /** `mayReadItem` for one request. It remembers its answers, because deciding on a job reads all of the job's outputs. */
 export function readableBy(reader: Reader, view: AccountView, community: Community): MayRead {
   const decided = new Map<string, boolean>();
-  return (kind, id) => {
-    const answer = decided.get(kind + id) ?? mayReadItem(reader, view, kind, id, community);
+  const decide: MayRead = (kind, id) => {
+    if (kind !== 'elements') return mayReadItem(reader, view, kind, id, community);
+    const record = mayRead('collection', id) ? view.get('collection', id) : undefined;
+    return record !== undefined && [...datasetsIn(view, record)].every((one) => mayRead('dataset', one.id));
+  };
+  const mayRead: MayRead = (kind, id) => {
+    const answer = decided.get(kind + id) ?? decide(kind, id);
     decided.set(kind + id, answer);
     return answer;
   };
+  return mayRead;
 }
 
 export function mayReadDataset(

@@ -50,7 +50,12 @@ export async function doneBefore(
 /** Datatypes that the job itself decides. */
 const UNDECIDED = ['auto', '_sniff_', 'data', 'expression.json'];
 
-function isSame(view: AccountView, job: JobRecord, { tool, toolVersion, state, outputs }: Submission): boolean {
+function isSame(
+  view: AccountView,
+  job: JobRecord,
+  { tool, toolVersion, state, outputs, validates }: Submission,
+): boolean {
+  if (validates && !job.validates) return false;
   // A workflow step may set another datatype, for which the earlier output has no metadata.
   const hasOutputs = outputs.every(({ name, extension }) => {
     const made = job.outcome?.outputs[name];

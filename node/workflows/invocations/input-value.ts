@@ -60,6 +60,7 @@ function typedValue(value: Scalar, rules: InputRules, wrong: (reason: string) =>
   switch (rules.type) {
     case 'integer':
       if (!/^[-+]?\d+$/.test(text)) throw wrong(`must be a whole number, and is "${text.slice(0, 100)}"`);
+      if (!Number.isSafeInteger(Number(text))) throw wrong(`must be within ±${Number.MAX_SAFE_INTEGER}`);
       return Number(text);
     case 'float':
       if (text === '' || !Number.isFinite(Number(text)))

@@ -71,7 +71,7 @@ export function mappingOf(
   }
   const runLevels = Math.max(main.runLevels, ...axes.map((axis) => axis.runLevels));
   const matched = axes.map((axis) => ({ ...axis, numbers: match(main, axis) }));
-  const runNumbers = ofRuns && runs?.skipped && runLevels >= ofRuns.levels ? match(main, ofRuns) : [];
+  const runNumbers = ofRuns && runs?.skipped?.includes(true) && !skipped ? match(main, ofRuns) : [];
   const slices = main.places.map((_, number): Slice => {
     const inputs: Slice['inputs'] = new Map([...connected].map(([path, all]) => [path, [...all]]));
     for (const { path, position, places, numbers } of matched) {

@@ -10,10 +10,11 @@ import { requestEffort } from '../../toolbox/parameters/scope.js';
 import { installHint } from '../../toolbox/shed/names.js';
 import type { Tool, Toolbox, ToolContext, ToolParameter } from '../../toolbox/tool.js';
 import { toolAddress } from '../../toolbox/tool-address.js';
-import { isInput, nameOfStep } from '../check.js';
+import { innerInputs, isInput, nameOfStep } from '../check.js';
 import { allSteps, type WorkflowDefinition, type WorkflowStep } from '../definition.js';
 import { requestedOf } from '../former-steps.js';
 import { isOwnWrapper } from '../stand-ins.js';
+import { isDataDefault, stepDefaults } from '../step-defaults.js';
 import {
   conditionInput,
   isControlInput,
@@ -115,7 +116,25 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
     const inner = definition.steps[Number(/^(\d+)\|./.exec(path)?.[1])];
     return !inner?.tool && !inner?.subworkflow && !isEmptyValue(value);
   });
+  const named = innerInputs(definition);
+  const isUnconnected = (name: string) =>
+    named.has(name) && !connections.some(({ inner }) => inner === named.get(name));
   return [
+    ...listed(
+      'has no input for the default of',
+      stepDefaults(step).flatMap(([name]) => (named.has(name) || isControlInput(step, name) ? [] : [name])),
+    ),
+    ...listed(
+      'is a subworkflow, and needs a connection or a default in place of the stored',
+      Object.entries(step.state).flatMap(([name, value]) =>
+        isUnconnected(name) && !isEmptyValue(value) ? [name] : [],
+      ),
+    ),
+    // The editor adds a hiding action to every output that is not marked, which loses no result.
+    ...listed(
+      'is a subworkflow, so one of its own steps must have the action',
+      step.actions.map(({ type }) => type).filter((type) => type !== 'HideDatasetAction'),
+    ),
     ...listed(
       'has no free input for the connection to',
       lost.map(({ input }) => input),
@@ -134,9 +153,10 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
   const sources = connectionsOf(level.definition, index);
   const open: Connected = new Map([...sources.keys()].map((path) => [path, []]));
   const finder = parameterFinder(tool.inputs, stateBeforeData(step.state, requested, open, tool.inputs));
-  const wanted = step.tool?.version || toolAddress(step.tool?.id ?? '')?.version || tool.version;
+  const named = step.tool?.version || toolAddress(step.tool?.id ?? '')?.version;
+  const wanted = named || tool.version;
   // Galaxy ignores what earlier versions of a tool left in a step. Another version or wrapper would lose a real setting.
-  const ignoresLeftovers = (wanted === tool.version && !isOwnWrapper(tool)) || check.isCorrected;
+  const ignoresLeftovers = (named === tool.version && !isOwnWrapper(tool)) || check.isCorrected;
   const stored = parameterFinder(tool.inputs, wanted === tool.version ? undefined : step.state);
   const actions = actionsOf(step, requested);
   const lacksOutput = (name: string) => name !== '' && !tool.outputs.some((output) => output.name === name);
@@ -148,6 +168,12 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
   const problems = [
     ...listed('has no parameter for the stored', ignoresLeftovers ? [] : unplacedValues(step.state, stored)),
     ...listed('has no parameter for the requested', unplacedValues(requested, finder)),
+    ...listed(
+      'has no parameter for the default data of',
+      stepDefaults(step).flatMap(([path, value]) =>
+        isDataDefault(value) && !finder(path).some(isData) && !isControlInput(step, path) ? [path] : [],
+      ),
+    ),
     ...listed('has no parameter for the connection to', unplacedConnections(step, finder)),
     ...listed(
       'has both a connection and a requested value for',

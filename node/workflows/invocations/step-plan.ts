@@ -15,10 +15,10 @@ import type { WorkflowStep } from '../definition.js';
 import { requestedOf } from '../former-steps.js';
 import { isControlInput, type ParameterFinder, parameterFinder } from '../step-parameters.js';
 import { invocationErrors } from './errors.js';
-import { mappingOf, type Slice } from './mapping.js';
+import { mappingOf, type Slice, type SliceInput } from './mapping.js';
 import type { Connected } from './next.js';
 import { partTaken } from './parts.js';
-import type { Invocation } from './progress.js';
+import { type Invocation, inputOf } from './progress.js';
 import { drop, isData, stateBeforeData, stepState } from './step-state.js';
 import type { StepValues } from './step-values.js';
 import { isWanted } from './when.js';
@@ -115,7 +115,7 @@ export class StepPlanner {
     const { toolbox, context, isolate, values } = this.deps;
     const { tool, step, requested } = this;
     const inputs = await this.withValues(slice.inputs);
-    const state = stepState(step.state, requested, inputs, tool.inputs);
+    let state = stepState(step.state, requested, inputs, tool.inputs);
     await toolbox.loadChoices?.(tool, { inputs: state, context });
     let { jobs, errors } = toolbox.expand(tool, state, context, this.options);
     if (Object.keys(errors).length > 0 && tool.action === 'command') {
@@ -124,12 +124,11 @@ export class StepPlanner {
       if (Object.keys(early.errors).length === 0) ({ jobs, errors } = early);
     }
     const stored = Object.keys(errors).filter((path) => !Object.hasOwn(requested, path) && !inputs.has(path));
-    const reset = [
-      ...(this.invocation.record.corrected ? stored : []),
-      ...Object.keys(errors).filter((path) => this.isLeftEmpty(path)),
-    ];
-    if (reset.length > 0) {
-      for (const path of reset) drop(state, path);
+    const corrected = this.invocation.record.corrected ? stored : [];
+    const defaults = Object.keys(errors).flatMap((path) => this.defaultForNull(path));
+    if (corrected.length + defaults.length > 0) {
+      state = stepState(step.state, requested, new Map([...inputs, ...defaults]), tool.inputs);
+      for (const path of corrected) drop(state, path);
       ({ jobs, errors } = toolbox.expand(tool, state, context, this.options));
     }
     const [job] = jobs;
@@ -162,11 +161,11 @@ export class StepPlanner {
     return collections;
   }
 
-  /** The run form sends null for an empty optional input. As in Galaxy, a parameter that refuses null keeps its default. */
-  private isLeftEmpty(path: string): boolean {
-    const source = this.step.connections.find(({ input }) => input === path)?.from.step;
-    const given = this.invocation.record.inputs[source ?? -1];
-    return given?.kind === 'value' && given.value === null;
+  /** The run form sends null for an empty optional input. For a parameter that refuses null, the input counts as omitted. */
+  private defaultForNull(path: string): [string, SliceInput[]][] {
+    const source = this.step.connections.find(({ input }) => input === path)?.from.step ?? -1;
+    const [input, given] = [this.invocation.definition.steps[source], this.invocation.record.inputs[source]];
+    return input && given?.kind === 'value' && given.value === null ? [[path, [inputOf(input, undefined)]]] : [];
   }
 
   private finder(connected: Connected): ParameterFinder {
@@ -184,8 +183,9 @@ export class StepPlanner {
     if (unread.length === 0) return connected;
     const read = new Map(connected);
     for (const [path, all] of unread) {
+      const isText = finder(path).every(({ type }) => type === 'text');
       const values = all.map(async (one) =>
-        one.kind === 'dataset' ? { kind: 'value' as const, value: await this.deps.values.read(one.id) } : one,
+        one.kind === 'dataset' ? { kind: 'value' as const, value: await this.deps.values.read(one.id, isText) } : one,
       );
       read.set(path, await Promise.all(values));
     }

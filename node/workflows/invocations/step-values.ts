@@ -17,7 +17,7 @@ const FILE_PROPERTIES = ['class', 'basename', 'nameroot', 'nameext'];
 
 export class StepValues {
   /** By blob, because every job of a mapped step may read the same dataset. */
-  private readonly cache = new Map<string, JsonValue>();
+  private readonly cache = new Map<string, string>();
 
   constructor(
     private readonly context: ToolContext,
@@ -25,8 +25,8 @@ export class StepValues {
     private readonly bringBlob: (blob: string) => Promise<void>,
   ) {}
 
-  /** The JSON in a dataset, or else its text. Errors: `invocations/cannot-run`. */
-  async read(id: string): Promise<JsonValue> {
+  /** The JSON in a dataset, or else its text. With `isText`, a number keeps its digits: `1.10`. Errors: `invocations/cannot-run`. */
+  async read(id: string, isText = false): Promise<JsonValue> {
     const dataset = this.context.dataset(id);
     const file = mainFile(dataset?.content);
     if (file === undefined || file.linked || file.size > VALUE_BYTES_MAX) {
@@ -38,11 +38,12 @@ export class StepValues {
       if (!this.blobs.has(file.id)) await this.bringBlob(file.id);
       const chunks: Uint8Array[] = [];
       for await (const chunk of this.blobs.read(file.id)) chunks.push(chunk);
-      const text = Buffer.concat(chunks).toString('utf8');
-      const value = parseJson(text);
-      this.cache.set(file.id, value === undefined ? text.trimEnd() : value);
+      this.cache.set(file.id, Buffer.concat(chunks).toString('utf8').trimEnd());
     }
-    return this.cache.get(file.id) as JsonValue;
+    const text = this.cache.get(file.id) as string;
+    const value = parseJson(text);
+    if (isText && typeof value === 'number') return text.trim();
+    return value === undefined ? text : value;
   }
 
   /**

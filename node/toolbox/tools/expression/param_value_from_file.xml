@@ -1,5 +1,8 @@
 <tool id="param_value_from_file" name="Parse parameter value" version="0.1.0" profile="24.2" tool_type="expression">
   <description>from a dataset</description>
+  <macros>
+    <import>../shared/citations.xml</import>
+  </macros>
   <expression type="ecma5.1"><![CDATA[{
     if ($job.param_type === 'text' && $job.input1.file_size > 64000) {
       return { __error_message: 'the dataset is larger than the 64,000 bytes that a text value may have' };
@@ -69,4 +72,5 @@ Turns the content of a dataset into a value that a workflow can connect to a par
 
 The first 64,000 bytes are read. A number ends at the first character that is not part of it; if there is no number, the value is null.
   ]]></help>
+  <expand macro="cite_galaxy"/>
 </tool>

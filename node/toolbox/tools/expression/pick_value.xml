@@ -1,6 +1,7 @@
 <tool id="pick_value" name="Pick parameter value" version="0.1.0" profile="24.2" tool_type="expression">
   <description>from the branch of a workflow that ran</description>
   <macros>
+    <import>../shared/citations.xml</import>
     <xml name="type">
       <param name="param_type" type="select" label="Type of the values">
         <option value="data">Data</option>
@@ -97,4 +98,5 @@
 Joins the branches of a workflow. The outputs of a skipped step and optional inputs that were left out are null; this tool passes on
 the first candidate that is not.
   ]]></help>
+  <expand macro="cite_galaxy"/>
 </tool>

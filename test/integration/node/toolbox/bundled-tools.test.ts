@@ -90,6 +90,7 @@ describe('the tools that this product brings', () => {
     expect(sections.map(({ name }) => name)).toEqual([
       'Get Data',
       'Collection Operations',
+      'Expression Tools',
       'Text Manipulation',
       'Filter and Sort',
       'Join, Subtract and Group',
