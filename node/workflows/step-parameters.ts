@@ -76,8 +76,9 @@ export function unplacedValues(values: JsonObject, finder: ParameterFinder, pref
 /** True for a connection that feeds the step's condition or only orders the steps. */
 export function isControlInput({ when }: Pick<WorkflowStep, 'when'>, path: string): boolean {
   if (path === ORDER_ONLY || path === 'when' || mentions(when, path)) return true;
-  // A condition that uses `inputs` other than with a written name may compute any name.
-  return /\binputs\b(?!\??\.\w|\[['"][^'"]*['"]\])/.test(when ?? '') && !path.includes('|');
+  if (when === undefined || path.includes('|')) return false;
+  // Only a condition that writes out the names of its inputs rules the others out: JavaScript can compute a name.
+  return !mentions(when, 'inputs') || /\binputs\b(?!\??\.\w|\[['"][^'"]*['"]\])/.test(when);
 }
 
 /** The name in a condition of the plain form `$(inputs.name)`. An old version of Galaxy's editor wrote braces. */

@@ -143,6 +143,9 @@ it('imports every spelling of a TRS address, also through a landing', async () =
   for (const link of [address(TRS_ID), address(encodeURIComponent(TRS_ID), '/PLAIN_GALAXY/descriptor')]) {
     expect(await api('/api/workflows', { archive_source: link })).toMatchObject({ status: 'success' });
   }
+  const signed = await api('/api/workflows', { archive_source: address(encodeURIComponent(TRS_ID), '?token=secret') });
+  for (const end of ['', '/download'])
+    expect(JSON.stringify(await api(`/api/workflows/${signed.id}${end}`))).not.toContain('secret');
   const { uuid } = await api('/api/workflow_landings', {
     workflow_id: address(TRS_ID, '?landing'),
     workflow_target_type: 'trs_url',

@@ -277,3 +277,12 @@ it('a reader learns nothing of a private input', async () => {
   expect(everything).toContain(open.id);
   expect(everything).not.toMatch(new RegExp(`patient7|${secret.id}|"command_line":"[^"]`));
 });
+
+it('an export has no console output of a deleted result', async () => {
+  const place = await empty(ana);
+  const { outputs } = await run(place, 'random_lines1', { input: hda(await upload(place, 'a')), num_lines: 1 });
+  const exported = async () => String(gunzipSync((await download(place)).body));
+  expect(await exported()).toContain('Kept 1 of 1');
+  await put(ana, `histories/${place.history}/contents/${outputs[0].id}`, { deleted: true });
+  expect(await exported()).not.toContain('Kept 1 of 1');
+});

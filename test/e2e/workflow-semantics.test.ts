@@ -27,6 +27,8 @@ const WRAPPERS = {
   reads: `<command>printf $reads.has_single_item > '$out'</command>
     <inputs><param name="reads" type="data_collection" collection_type="paired_or_unpaired"/></inputs>${OUT}`,
   count: `<command>printf $n > '$out'</command><inputs><param name="n" type="integer" value="10"/></inputs>${OUT}`,
+  quote: `<command>cat '$reads.forward' >&amp;2</command>
+    <inputs><param name="reads" type="data_collection" collection_type="paired"/></inputs>${OUT}`,
   picky: `<command>grep -v bad '$file' > '$out'</command>
     <inputs><param name="file" type="data" format="data"/></inputs>${OUT}`,
   scatter: `<command>mkdir parts; cp '$file' parts/a.txt; cp '$file' '$pair.forward'; cp '$file' '$pair.reverse'</command>
@@ -232,6 +234,16 @@ describe('shapes', () => {
     expect(await result(inputs, { last })).toEqual({ a: 'null', b: 'defaultS' });
   });
 
+  it('skips by position in an inner step that maps over a collection of its own', async () => {
+    const inner = workflow(
+      { files: { type: 'collection', collection_type: 'list' } },
+      { last: say({ file: 'files' }) },
+    );
+    const inputs = { files: await list({ x: 'X', y: 'Y' }), go: await values({ a: 'true', b: 'false' }) };
+    const last = { run: inner, in: { files: 'files', when: 'go' }, ...WHEN };
+    expect(await result(inputs, { last })).toEqual({ x: 'defaultX', y: 'null' });
+  });
+
   it("gives a run's value to all jobs of that run", async () => {
     const inner = workflow(
       { files: { type: 'collection', collection_type: 'list' }, word: 'text' },
@@ -302,7 +314,6 @@ describe('failures', () => {
 
   const inner = workflow({ word: { type: 'text', default: 'a' } }, { last: say({ word: 'word' }) });
   it.each<[string, object]>([
-    ['misspelt', say({}, { state: { misspelt: 'x' } })],
     ['old_file', say({ old_file: 'file', when: 'no' }, { when: '$(!inputs.when)' })],
     ['misspelt', { run: inner, in: { misspelt: { default: 'x' } } }],
     ['word', { run: inner, state: { word: 'x' } }],
@@ -364,4 +375,24 @@ describe('actions', () => {
       name: 'READS',
     });
   });
+});
+
+it("withholds a job's console output from a reader who may not read an element of its input", async () => {
+  const reads = await list({ forward: 'patient7', reverse: 'b' }, 'txt', 'paired');
+  const { jobs, outputs } = await post<{ jobs: [Item]; outputs: [Item] }>('/api/tools', {
+    history_id: history,
+    tool_id: 'quote',
+    inputs: { reads },
+  });
+  await finished(outputs[0]);
+  await anna.api(`/api/histories/${history}/publish`, { method: 'PUT', json: {} });
+  const { visitor: reader } = await newVisitor(node.url, 'reader');
+  const shown = () => reader.api(`/api/jobs/${jobs[0].id}?full=true`);
+  expect(await shown()).toMatchObject({ tool_stderr: 'patient7' });
+  const { elements } = await anna.api<Item>(`/api/dataset_collections/${reads.id}`);
+  await anna.api(`/api/datasets/${elements?.[0]?.object.id}/permissions`, {
+    method: 'PUT',
+    json: { action: 'make_private' },
+  });
+  expect(await shown()).toMatchObject({ tool_stderr: '' });
 });

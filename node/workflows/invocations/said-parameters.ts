@@ -153,10 +153,9 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
   const sources = connectionsOf(level.definition, index);
   const open: Connected = new Map([...sources.keys()].map((path) => [path, []]));
   const finder = parameterFinder(tool.inputs, stateBeforeData(step.state, requested, open, tool.inputs));
-  const named = step.tool?.version || toolAddress(step.tool?.id ?? '')?.version;
-  const wanted = named || tool.version;
+  const wanted = step.tool?.version || toolAddress(step.tool?.id ?? '')?.version || tool.version;
   // Galaxy ignores what earlier versions of a tool left in a step. Another version or wrapper would lose a real setting.
-  const ignoresLeftovers = (named === tool.version && !isOwnWrapper(tool)) || check.isCorrected;
+  const ignoresLeftovers = (wanted === tool.version && !isOwnWrapper(tool)) || check.isCorrected;
   const stored = parameterFinder(tool.inputs, wanted === tool.version ? undefined : step.state);
   const actions = actionsOf(step, requested);
   const lacksOutput = (name: string) => name !== '' && !tool.outputs.some((output) => output.name === name);
