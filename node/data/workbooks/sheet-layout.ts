@@ -11,9 +11,19 @@ export interface FileTitle {
 }
 
 const ABSENT = -1;
-const plain = (title: string) => title.toLowerCase().replace(/[\s_\-?*:.]/g, '');
-/** Ways to compare titles, strictest first. The last ignores a unit or remark, as in `dose (mg)`. */
-const SPELLINGS = [(title: string) => title, plain, (title: string) => plain(title.replace(/[([].*/s, ''))];
+const plain = (title: string) => title.toLowerCase().replace(/[\s_\-?*:.()[\]]/g, '');
+const withoutRemark = (title: string) => plain(title.replace(/[([].*/s, ''));
+const exact = (title: string) => title;
+/**
+ * How a wanted and a given title are compared, strictest first. One of them may have a unit or remark, as in `dose (mg)`.
+ * If both have one, it must be the same.
+ */
+const SPELLINGS = [
+  [exact, exact],
+  [plain, plain],
+  [plain, withoutRemark],
+  [withoutRemark, plain],
+] as const;
 
 /**
  * `places` has an index for each file column and then for each sheet column; it is negative for an absent optional column.
@@ -57,18 +67,23 @@ export function sheetLayout(
     if (places[files.length + index] !== ABSENT) continue;
     // An unread column may be this one, misspelled.
     if (!optional || unread.length > 0) throw missing(name);
-    notes.push(`The optional column "${name}" is absent.`);
+    const others = titles.filter((_, at) => isFree(at)).map((title) => `"${title}"`);
+    notes.push(
+      `The optional column "${name}" is absent.${others.length > 0 ? ` Not read in its place: ${others.join(', ')}.` : ''}`,
+    );
   }
   return { header, places, notes: [...notes, ...unread.map((title) => `The column "${title}" was not read.`)] };
 }
 
 function placesOf(wanted: readonly string[], titles: readonly string[]): number[] {
   const places = wanted.map(() => ABSENT);
-  for (const spell of SPELLINGS) {
-    const spelled = titles.map(spell);
-    for (const [index, title] of wanted.map(spell).entries()) {
-      if (places[index] !== ABSENT || title === '') continue;
-      places[index] = spelled.findIndex((one, at) => one === title && !places.includes(at));
+  for (const [spellWanted, spellGiven] of SPELLINGS) {
+    const given = titles.map((title, at) => (places.includes(at) ? '' : spellGiven(title)));
+    const open = wanted.map((title, index) => (places[index] === ABSENT ? spellWanted(title) : ''));
+    for (const [index, title] of open.entries()) {
+      const isAmbiguous = [given, open].some((all) => all.indexOf(title) !== all.lastIndexOf(title));
+      if (title === '' || (spellWanted !== spellGiven && isAmbiguous)) continue;
+      places[index] = given.findIndex((one, at) => one === title && !places.includes(at));
     }
   }
   return places;
@@ -77,6 +92,8 @@ function placesOf(wanted: readonly string[], titles: readonly string[]): number[
 function keyOfTitle(title: string): string | undefined {
   if (/^(?:(?:element|list|sample)(?:id|identifier|name)?|id|identifier)$/.test(plain(title)))
     return 'list_identifiers';
-  if (/reverse|^(?:r|read|fastq|file|ur[il])2$/.test(plain(title))) return 'url_1';
-  return /forward|^(?:r|read|fastq|file)1$/.test(plain(title)) || targetOf(title) === 'url' ? 'url' : undefined;
+  const mate = /(?:^|[^a-z])(?:r|read|fastq|file|ur[il])[\s_.-]?([12])(?!\d)/i.exec(title)?.[1];
+  if (/forward/i.test(title)) return 'url';
+  if (/reverse/i.test(title) || mate === '2') return 'url_1';
+  return mate === '1' || targetOf(title) === 'url' ? 'url' : undefined;
 }

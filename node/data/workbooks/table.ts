@@ -62,6 +62,7 @@ export function dataLines(
   const { key, used, numeric = [] } = layout;
   const { titles } = header;
   new Budget('workbook', 'The sheet').check('cells', rows.length * used.length);
+  const width = titles.findLastIndex(Boolean) + 1;
   const lines: Line[] = [];
   const notes =
     header.index > 0 ? [`The titles are in line ${header.index + 1}. The lines above it were not read.`] : [];
@@ -79,7 +80,7 @@ export function dataLines(
       notes.push(`Line ${number} was skipped as a comment.`);
     } else if (text(key) === '') {
       throw unfit(`line ${number} has values, but no "${titles[key]}". Fill that cell, or delete the line`);
-    } else if (delimiter === ',' && text(titles.length) !== '') {
+    } else if (delimiter === ',' && text(width) !== '') {
       throw unfit(`line ${number} has more values than there are titles. Put values that contain a comma in quotes`);
     } else lines.push({ number, cells });
   }

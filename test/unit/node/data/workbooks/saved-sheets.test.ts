@@ -35,6 +35,8 @@ it.each([
   ['two columns are titled "Batch"', `${TITLES},Batch\na,1,2,3`],
   ['line 2 has values, but no "Element identifier"', `${TITLES}\n,1,2\nb,2,3`],
   ['line 2 has more values', `${TITLES}\na,1,2,5`],
+  ['line 2 has more values', `${TITLES},,\na,1,2,5,`],
+  ['no column titled "dose"', 'Sample,batch,dose (g),dose (mg)\na,1,2,3'],
   ['"1,234" in line 2, column "dose"', `${TITLES}\na,1,"1,234"`],
   ['"1.000" in line 2, column "batch"', `${TITLES}\na,1.000,1`],
 ])('refuses a sheet with the reason: %s', async (reason, text) => {
@@ -44,4 +46,16 @@ it.each([
 it('reads an upload workbook below a heading and past an empty row', async () => {
   const sheet = await read('Files\nName,URL\na,https://a.org/1\n\nb,https://a.org/2');
   expect(parsedFetchWorkbook(sheet, undefined).rows.map(({ name }) => name)).toEqual(['a', 'b']);
+});
+
+it('tells columns apart by their remarks, and mates by R1 and R2', async () => {
+  const columns = ['weight (before)', 'weight (after)'].map(
+    (name): SheetColumn => ({ name, type: 'int', optional: false }),
+  );
+  const sheet = await read(
+    'R2 URL,R1 URL,Sample,weight [after],weight [before]\nhttps://a.org/2,https://a.org/1,a,9,5',
+  );
+  expect(parsedSampleSheet(sheet, 'sample_sheet:paired', columns, false).rows).toMatchObject([
+    { url: 'https://a.org/1', url_1: 'https://a.org/2', 'weight (before)': 5, 'weight (after)': 9 },
+  ]);
 });
