@@ -179,8 +179,16 @@ export function combine(axes: readonly Axis[]): Combined {
 
 function sameShape({ shape }: Axis, other: Axis | undefined): boolean {
   if (!shape || !other?.shape) return true;
-  const deep = ({ identifiers }: NonNullable<Axis['shape']>) => identifiers.map((path) => path.length).join();
-  return deep(shape) === deep(other.shape);
+  return nesting(shape) === nesting(other.shape);
+}
+
+/** A shape without its names: each element's depth and the level at which it begins a new list, and the empty lists. */
+function nesting({ identifiers, emptyLists = [] }: Places['shape']): string {
+  const elements = identifiers.map((path, index) => [
+    path.length,
+    path.slice(0, -1).findIndex((name, level) => name !== identifiers[index - 1]?.[level]),
+  ]);
+  return JSON.stringify([elements, emptyLists.map((list) => [list.before, list.identifiers.length])]);
 }
 
 /** What the outputs will be: the linked collection's shape, with one more nesting for each that multiplies. */

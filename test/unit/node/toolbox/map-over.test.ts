@@ -123,6 +123,11 @@ describe('axes together', () => {
       shape: { id: 'x', collectionType: 'list', identifiers: [['1'], ['2'], ['3'], ['4']] },
     };
     expect(chosen(four, other)).toMatchObject({ path: 'o', wrong: expect.stringContaining('not nested') });
+    const uneven = {
+      ...other,
+      shape: { ...other.shape, identifiers: ['A1', 'A2', 'A3', 'B1'].map((one) => [...one]) },
+    };
+    expect(chosen(four, uneven)).toMatchObject({ path: 'o', wrong: expect.stringContaining('not nested') });
   });
 
   it('collections that multiply give a nesting of both', () => {
