@@ -111,6 +111,7 @@ const isPackedToo = (format: string) => format.endsWith('.gz');
 /** Nearest first: what was only packed is unpacked before anything else is made of it. */
 function candidates(datatypes: Accepts, extension: string): Candidate[] {
   const plain = unpacking(datatypes, extension);
+  if (plain && TABIX_CONTENTS.has(extension)) return [plain];
   const packed = `${extension}.gz`;
   const kinds = [extension, ...(datatypes.get(extension)?.parents ?? [])];
   return [
@@ -127,7 +128,16 @@ function candidates(datatypes: Accepts, extension: string): Candidate[] {
   ];
 }
 
+const TABIX_CONTENTS = new Map([
+  ['bed_tabix.gz', 'bed'],
+  ['gff_tabix.gz', 'gff'],
+  ['interval_tabix.gz', 'interval'],
+  ['juicer_medium_tabix.gz', 'tabular'],
+]);
+
 function unpacking(datatypes: Accepts, extension: string): Converter | undefined {
+  const contents = TABIX_CONTENTS.get(extension);
+  if (contents) return { to: contents, tool: UNPACK };
   const [, plain = '', packing = ''] = /^(.+)\.(gz|bz2)$/.exec(extension) ?? [];
   if (datatypes.get(plain) === undefined) return undefined;
   return { to: plain, tool: packing === 'gz' ? UNPACK : UNPACK_BZIP2 };

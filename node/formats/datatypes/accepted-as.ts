@@ -44,6 +44,8 @@ const ALSO_TAKES: Readonly<Record<string, readonly string[]>> = {
 /** The formats under which an input takes a dataset of `extension`, that extension included. */
 export function acceptedAs(types: { get(extension: string): Datatype | undefined }, extension: string): string[] {
   const lineage = [extension, ...(types.get(extension)?.parents ?? [])];
+  // Tabix files descend from `interval`, but a text tool needs them decompressed.
+  if (lineage.includes('interval_tabix.gz')) return [extension, 'interval_tabix.gz', 'data'];
   const others = Object.keys(ALSO_TAKES).filter((format) => ALSO_TAKES[format]?.some((one) => lineage.includes(one)));
   // Compression keeps the relation: `gff3.gz` is a `tabular.gz`.
   const [, plain, suffix] = /^(.+)\.(gz|bz2)$/.exec(extension) ?? [];

@@ -13,6 +13,7 @@ import { type AccountView, contentOf, type DatasetRecord, type JobRecord } from 
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { derivedId } from '../../../protocol/wire/ids.js';
 import { failureOf } from '../../data/datasets/facts.js';
+import { ownLengths } from '../../data/datasets/genome-builds.js';
 import { CONVERTER_INPUT, CONVERTER_OUTPUT, datasetsAt, withConversions } from '../../toolbox/conversions.js';
 import { extensionOf, genomeBuildOf } from '../../toolbox/dataset-facts.js';
 import type { Conversion, ExpandedJob, Tool, Toolbox, ToolContext, ToolDataset } from '../../toolbox/tool.js';
@@ -109,6 +110,11 @@ function keyOf({ toolbox }: ConversionDeps, view: AccountView, { reads, tool, to
   if (file === undefined) return undefined;
   // Users say which column is which, of intervals for one.
   const said = Object.entries(reads.record.metadata).sort(([a], [b]) => (a < b ? -1 : 1));
+  // The same bytes have no detected columns if 0.2.0 stored them.
+  said.push(['detected', reads.content?.metadata?.chromCol ?? null]);
+  // A bigWig file holds the chromosome lengths of its genome build.
+  const build = genomeBuildOf(reads);
+  if (to === 'bigwig') said.push([build, ownLengths(view)(build) ?? null]);
   const converter = toolbox.tool(tool);
   const version = converter ? `${converter.version} ${toolDigest(converter)}` : '';
   return derivedId(view.account, 'conversion', tool, version, to, extensionOf(reads), file.id, JSON.stringify(said));

@@ -1,11 +1,13 @@
 /** Converts between the text formats of genomic intervals: interval, BED and GFF. */
-import { eachLine, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
+import { intervalColumns } from '../../formats/datatypes/interval-columns.js';
+import { chunksOf, eachLine, InvalidLines, isBlankOrComment, type LineWriter } from './lines.js';
 import { floatIn, integerIn } from './numbers.js';
 
 type Row = (string | number)[];
 
 const isInteger = (cell: string) => integerIn(cell) !== undefined;
 const isIntegerList = (cell: string) => cell === ',' || cell.replace(/,$/, '').split(',').every(isInteger);
+const isDataLine = (line: string) => !isBlankOrComment(line) && !/^(?:track|browser) /.test(line);
 const isAnything = () => true;
 /** NaN stands for a cell that is missing or holds no integer. */
 const position = (cell = '') => Number(integerIn(cell));
@@ -36,7 +38,7 @@ function convertLines(
   const invalid = new InvalidLines();
   let converted = 0;
   eachLine(input, (line, number) => {
-    if (isBlankOrComment(line) || /^(?:track|browser) /.test(line)) return;
+    if (!isDataLine(line)) return;
     const rows = convert(line.split('\t'), number, converted);
     if (rows === undefined) invalid.add(number, line, 'it is not an interval');
     else converted += 1;
@@ -50,8 +52,17 @@ function convertLines(
 
 /** `columns`: those of chromosome, start, end, strand and name, counted from 1. 0 or NaN means that none is set. */
 export function intervalToBed(input: string, out: LineWriter, from: string, to: string, columns: number[]): string {
-  const [chrom = 0, start = 0, end = 0, strand = 0, name = 0] = [1, 2, 3, 0, 0].map(
-    (usual, at) => columns[at] || usual,
+  // An interval dataset that 0.2.0 stored has no column settings, so they are detected here.
+  const detected = from === 'interval' && !columns[0] ? intervalColumns(chunksOf(input).next().value ?? '') : {};
+  const usual = [
+    detected.chromCol ?? 1,
+    detected.startCol ?? 2,
+    detected.endCol ?? 3,
+    detected.strandCol,
+    detected.nameCol,
+  ];
+  const [chrom = 0, start = 0, end = 0, strand = 0, name = 0] = usual.map(
+    (column, at) => columns[at] || Number(column ?? 0),
   );
   const width = { bed6: 6, bed12: 12 }[to];
   const hasBedOrder = chrom === 1 && start === 2 && end === 3 && [0, 6].includes(strand) && [0, 4].includes(name);
@@ -70,7 +81,7 @@ export function intervalToBed(input: string, out: LineWriter, from: string, to: 
 function isStrictBed(input: string): boolean {
   let isStrict = true;
   eachLine(input, (line) => {
-    if (!isStrict || isBlankOrComment(line)) return;
+    if (!isStrict || !isDataLine(line)) return;
     const cells = line.split('\t');
     isStrict = cells.length >= 3 && cells.every((cell, at) => STRICT_COLUMNS[at]?.(cell));
   });
@@ -122,23 +133,28 @@ interface Feature {
 /** Neighbouring lines with the same `transcript_id` become the blocks of one BED line. */
 export function gffToBed(input: string, out: LineWriter): string {
   let transcript: Feature | undefined;
+  // Features without an id wait for the open transcript, which may continue after them.
+  const waiting: Row[] = [];
+  const close = () => [...(transcript ? [bedRow(transcript)] : []), ...waiting.splice(0)];
   const report = convertLines(input, out, (cells) => {
     const [chrom = '', , type = '', start, end, , strand, , attributes] = cells;
     const block: [number, number] = [position(start) - 1, position(end)];
     if (attributes === undefined || block.some(Number.isNaN)) return undefined;
     const id = transcriptId(attributes);
-    if (transcript?.name === id) {
+    if (transcript?.name === id && transcript.chrom === chrom) {
       transcript.blocks.push(block);
       return [];
     }
     const feature = { chrom, name: id || type.replaceAll(' ', '_'), strand: strandOf(strand), blocks: [block] };
-    const previous = transcript ? [bedRow(transcript)] : [];
-    // As in Galaxy, a line without an id does not end the transcript, which is therefore written again later.
-    if (id === '') return [...previous, bedRow(feature)];
+    if (id === '') {
+      waiting.push(bedRow(feature));
+      return transcript ? [] : close();
+    }
+    const previous = close();
     transcript = feature;
     return previous;
   });
-  if (transcript) out.write(bedRow(transcript).join('\t'));
+  for (const row of close()) out.write(row.join('\t'));
   return report;
 }
 

@@ -20,6 +20,7 @@ $__table_program__ gff-to-bed '$input' '$out_file1'
       <param name="input" value="transcripts.gtf" ftype="gtf"/>
       <output name="out_file1" ftype="bed">
         <assert_contents>
+          <has_n_lines n="3"/>
           <has_line line="lambda&#9;10&#9;60&#9;t1&#9;0&#9;-&#9;10&#9;60&#9;0&#9;2&#9;10,20&#9;0,30"/>
           <has_line line="lambda&#9;70&#9;80&#9;t2&#9;0&#9;-"/>
         </assert_contents>
@@ -31,9 +32,6 @@ $__table_program__ gff-to-bed '$input' '$out_file1'
 
 Writes GFF, GFF3 or GTF as BED. Neighbouring lines with the same `transcript_id` become the blocks of one line. Every other
 feature gets its own line, named after its type.
-
-As in Galaxy, a line without a `transcript_id` repeats the transcript before it. To get one line for each transcript, select
-the exons first.
   ]]></help>
   <expand macro="cite_bed"/>
 </tool>

@@ -6,7 +6,9 @@
   <!-- Bytes that are not compressed, whatever their datatype says, are what was wanted already. -->
   <command detect_errors="exit_code"><![CDATA[
 #set $name = str($input1.ext)
-#if $name.endswith('.gz')
+#if $name.endswith('_tabix.gz')
+printf '{"output1": {"ext": "%s"}}' '${name[:-9] if $name[:-9] in ("bed", "gff", "interval") else "tabular"}' > galaxy.json &&
+#elif $name.endswith('.gz')
 printf '{"output1": {"ext": "%s"}}' '${name[:-3]}' > galaxy.json &&
 #elif $name == 'vcf_bgzip'
 printf '{"output1": {"ext": "vcf"}}' > galaxy.json &&

@@ -231,3 +231,20 @@ describe('the names and values of 0.2.0', () => {
     expect(JSON.stringify(form('Convert characters1', {}).inputs)).not.toContain('"Spaces"');
   });
 });
+
+it.each([
+  ['bed', 'interval', 'chr1|0|9|n|5|-;', 'chr1|0|9|region_0|0|-;'],
+  ['bed6', 'bed', 'track name=a;chr1|0|9|n|5|-;', 'chr1|0|9|n|5|-;'],
+])('converts to %s from %s without column settings', async (to, extension, table, expected) => {
+  const ran = await runTool(toolbox, `CONVERTER_interval_to_${to}_0`, { input1: hda(1) }, [
+    { text: bytes(table), extension },
+  ]);
+  expect(ran.outputs.output1).toBe(bytes(expected));
+});
+
+it('decompresses a tabix file to the datatype of its contents', async () => {
+  const ran = await runTool(toolbox, 'CONVERTER_gz_to_uncompressed', { input1: hda(1) }, [
+    { text: '', extension: 'bed_tabix.gz' },
+  ]);
+  expect(ran.script).toContain("'bed' > galaxy.json");
+});

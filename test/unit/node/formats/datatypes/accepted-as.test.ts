@@ -26,6 +26,8 @@ it.each([
   ['bed', 'bed12', 'bed12'],
   ['fasta.gz', 'len', 'len'],
   ['vcf_bgzip', 'tabular', 'vcf'],
+  ['bed_tabix.gz', 'tabular', 'bed'],
+  ['bed_tabix.gz', 'interval_tabix.gz', undefined],
 ])('converts %s at an input for %s to %s', (extension, formats, to) => {
   expect(converters(datatypes, () => true)(formats.split(','), extension)?.to).toBe(to);
 });
