@@ -53,7 +53,7 @@ function sourceOf(source: string | undefined): { [key: string]: string } | null 
   if (source === undefined) return null;
   const parts = /^trs:([^:]*):(.*):([^:]*)$/.exec(source);
   if (!parts) {
-    const url = source.replace(/^(\w+:\/\/)[^/?#]*@/, '$1').replace(/\?(?!(?:version|format)=[\w.-]*$).*/s, '');
+    const url = source.replace(/^([^:]*:[\s/\\]*)[^/?#]*@/, '$1').replace(/\?(?!(?:version|format)=[\w.-]*$).*/s, '');
     const address = parseTrsUrl(url);
     if (address === undefined) return { url };
     return { url, trs_url: url, trs_server: '', trs_tool_id: address.tool, trs_version_id: address.version };

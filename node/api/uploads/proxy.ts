@@ -52,6 +52,7 @@ export const proxyRoutes: Routes<'options' | 'clock'> = (app, { options, clock }
       if ([...open].filter((one) => one.account === account).length >= OPEN_PER_ACCOUNT_MAX) {
         throw refuse(`you are already reading ${OPEN_PER_ACCOUNT_MAX} remote files`);
       }
+      if (reply.raw.destroyed) throw refuse('the connection was closed');
       // The end of the reply, for whatever reason, closes the remote connection and cancels the deadline.
       const { signal } = startDeadline(clock, REQUEST_MS, closedSignal(reply));
       const entry = { account };

@@ -114,7 +114,9 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
   });
   const unplaced = Object.entries(requested).filter(([path, value]) => {
     const inner = definition.steps[Number(/^(\d+)\|./.exec(path)?.[1])];
-    return !inner?.tool && !inner?.subworkflow && !isEmptyValue(value);
+    // A path of step numbers alone names no parameter. BioBlend sends one, and Galaxy and 0.2.0 accept it.
+    const namesOnlySteps = inner !== undefined && /^\d+\|\d+$/.test(path);
+    return !inner?.tool && !inner?.subworkflow && !isEmptyValue(value) && !namesOnlySteps;
   });
   const named = innerInputs(definition);
   const isUnconnected = (name: string) =>
