@@ -1,4 +1,4 @@
-/** What downloads over HTTP and FTP have in common: their options, their failures, and the check of a host's addresses. */
+/** The parts that HTTP and FTP downloads share: their options, their failures, and the check of a host's addresses. */
 import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import type { Clock } from '../../protocol/runtime/clock.js';

@@ -72,7 +72,7 @@ export class Sources {
     }
   }
 
-  /** What feeds a parameter. The list is empty unless everything that the step read there has a source. */
+  /** The sources of a parameter. The list is empty unless everything that the step read there has a source. */
   feeding({ jobs }: ToolStep, parameter: string): Source[] {
     const idsOf = (job: JobRecord) => (job.inputs[parameter] ?? []).map(({ id }) => this.known.find(id) ?? id);
     const given = idsOf(jobs[0]);

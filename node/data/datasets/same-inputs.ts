@@ -27,7 +27,7 @@ interface Leaf {
   identifier: string | undefined;
   /** The dataset that was given, which may be a copy of `dataset`. */
   record?: DatasetRecord | undefined;
-  /** What a tool can read of the collection around it: name, type, outer identifiers, sample sheet row. */
+  /** The properties of the enclosing collection that a tool can read: name, type, outer identifiers, sample sheet row. */
   context?: unknown[] | undefined;
   /** Whether the dataset or collection that the parameter names is deleted. */
   isDeleted?: boolean | undefined;

@@ -68,7 +68,7 @@ export type FolderChange = Omit<EntryPayload<'library_folder.updated'>, 'id'>;
 export interface CopySource {
   view: AccountView;
   record: DatasetRecord;
-  /** What the user who copies may read in `view`. */
+  /** Tells which records of `view` the copying user may read. */
   mayRead?: MayRead | undefined;
 }
 

@@ -16,7 +16,7 @@ export interface CopyTarget {
   account: string;
   /** A history or a library folder. */
   history: string;
-  /** What the user who copies may read of another account. Without it, no job leaves its account. */
+  /** Tells which records of another account the copying user may read. Without it, no job leaves its account. */
   mayRead?: MayRead | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** Who waits for what: jobs for the outcomes of other jobs, for blobs, and for deleted datasets. Only names; decides nothing. */
+/** An index of the jobs that wait for other jobs, for blobs or for deleted datasets. It makes no decisions. */
 
 type Kind = 'job' | 'blob' | 'dataset';
 

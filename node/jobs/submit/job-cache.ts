@@ -9,7 +9,7 @@ import type { Tool } from '../../toolbox/tool.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
 import type { Submission } from '../job.js';
 
-/** What a run records when its command is rendered, for the cache to compare. */
+/** The digests that a run records when its command is rendered, for the cache to compare. */
 export function runDigests(view: AccountView, tool: Tool, params: JsonObject): JobOutcome['digests'] {
   return { tool: toolDigest(tool), inputs: inputsDigest(view, params) };
 }

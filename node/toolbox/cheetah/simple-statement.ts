@@ -56,7 +56,7 @@ export function readStatement(parser: ExpressionParser, lexer: Lexer, at: number
   const value = parser.parse();
   const next = lexer.peek();
   if (next.kind !== 'operator' || !ASSIGNMENT.test(next.text)) return { node: { kind: 'silent', value, at } };
-  // What was read as a value is what is assigned to: its names mean something else there.
+  // The expression turns out to be an assignment's target, where names are bound instead of read.
   lexer.moveTo(token.start);
   return { node: readAssignment(parser, lexer, { at, global: false }) };
 }

@@ -88,7 +88,7 @@ export function compileTemplate(source: string, place: Place, options: CompileOp
 function compileProgram(source: string, python: 2 | 3): (machine: Machine) => string {
   const context = new ParseContext(python);
   const program = new TemplateParser(source, context).parse();
-  // What is imported and never read does nothing here, whatever module it is.
+  // An unused import has no effect here, so any module may be named.
   const read = program.imports.filter(({ name }) => context.uses(name));
   const modules = new Map(read.map((one): [string, Value] => [one.name, imported(one)]));
   const statements = new StatementCompiler(new ExpressionCompiler(python, modules), include);

@@ -1,4 +1,4 @@
-/** What bundled tools were called with in earlier releases, by tool id. former.ts applies these tables. */
+/** The parameter names and values of bundled tools in earlier releases, by tool id. former.ts applies these tables. */
 import type { JsonValue } from '../../../protocol/account/entry.js';
 
 /** In a path, `_#` stands for the number of a repeat's instance: `queries_#|input2`. */

@@ -18,7 +18,7 @@ import type { ToolDataset } from '../tool.js';
 /** Whether a dataset of `extension` is one of `formats`. */
 export type Accepts = (formats: readonly string[], extension: string) => boolean;
 
-/** What a dataset's record does not say, such as the path of a BAM's index. */
+/** Facts that a dataset's record lacks, such as the path of a BAM's index. */
 export interface DatasetFiles {
   /** Undefined: that metadatum is no file, or is not there. */
   metadataPath?(dataset: string, name: string): string | undefined;

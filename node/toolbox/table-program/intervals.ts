@@ -13,7 +13,7 @@ const isAnything = () => true;
 const position = (cell = '') => Number(integerIn(cell));
 const strandOf = (cell: string | undefined) => (cell === '-' ? '-' : '+');
 
-/** What each of BED's twelve columns may hold in a strict file. */
+/** The checks of a strict BED file, one for each of its twelve columns. */
 const STRICT_COLUMNS: readonly ((cell: string) => boolean)[] = [
   isAnything,
   isAnything,

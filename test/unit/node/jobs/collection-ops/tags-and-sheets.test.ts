@@ -1,4 +1,4 @@
-/** What operations do with tags, sample sheet rows and failed elements. */
+/** How collection operations treat tags, sample sheet rows and failed elements. */
 import { afterEach, expect, it } from 'vitest';
 import type { JsonObject } from '../../../../../protocol/account/entry.js';
 import { removeWorlds } from '../../../../fixtures/node/jobs/world.js';
