@@ -138,6 +138,8 @@ export class StepPlanner {
     // A connection is in use if some element chooses its case, so only the choices that the workflow fixes count.
     const finder = this.finder(new Map([...inputs.keys()].map((path) => [path, []])));
     for (const path of inputs.keys()) {
+      // Inputs that a condition does not read are refused with the request. One that 0.2.0 accepted must not fail its run.
+      if (step.when !== undefined && !path.includes('|')) continue;
       if (finder(path).length === 0 && !isControlInput(step, path)) errors[path] = 'The tool has no such parameter.';
     }
     let { isSkipped } = slice;
