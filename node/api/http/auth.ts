@@ -112,7 +112,7 @@ export function requireAccount(request: FastifyRequest): Owner {
   return requireHistory(request);
 }
 
-/** Whoever has a history here: a user, or a visitor. Errors: `api/sign-in-needed`, `api/user-needed`. */
+/** Returns the caller, who must be a user or a visitor with a history. Errors: `api/sign-in-needed`, `api/user-needed`. */
 export function requireHistory(request: FastifyRequest): Owner {
   const { account, view } = request.caller;
   if (account === undefined || view === undefined) {

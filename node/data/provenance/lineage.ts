@@ -1,5 +1,5 @@
 /**
- * Relates copies to their originals. A job names the items that it read and wrote, so whoever works with copies needs to know
+ * Relates copies to their originals. A job names the items that it read and wrote, so code that works with copies needs to know
  * which copy stands for which of those items. The reasons are in docs/decisions/071-provenance.md.
  */
 import type { AccountView, CollectionRecord, DatasetRecord } from '../../../protocol/account/records.js';
