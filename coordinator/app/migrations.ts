@@ -1,8 +1,11 @@
 /** The migrations of a coordinator's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
 import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
-import type { Migration } from '../../protocol/runtime/store/migrations/migration.js';
+import { type Migration, obstaclesIn } from '../../protocol/runtime/store/migrations/migration.js';
 import type { CoordinatorOptions } from '../options.js';
+
+/** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
+const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [];
 
 export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'repository.s3.endpoint'>): Migration[] {
   const inBucket =
@@ -16,6 +19,14 @@ export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'reposit
       back: [writeOutSmallBlobs, dropAccountIndexes],
       filesAway: async () => (options['repository.s3.endpoint'] === null ? [] : [inBucket]),
       obstacles: logObstacles,
+    },
+    {
+      to: 3,
+      versionBefore: '0.2.0',
+      forward: [indexAccounts],
+      back: [],
+      filesAway: async () => [],
+      obstacles: (store) => obstaclesIn(store, FORMAT_3_OBSTACLES),
     },
   ];
 }

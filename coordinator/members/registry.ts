@@ -4,11 +4,13 @@
  * On disk: what must outlive this process (last boot and nonce, state, addresses). Digests and presence are memory: a
  * coordinator that starts knows nothing of them until it hears.
  */
+
 import type { Cancel, Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store/store.js';
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import type { MemberList } from '../../protocol/trust/members.js';
+import { allowsUpgrade } from '../../protocol/wire/versions.js';
 import { coordinatorErrors } from '../errors.js';
 import { NAMESPACES } from '../namespaces.js';
 import type { AdmissionRecord } from './admission.js';
@@ -300,6 +302,11 @@ export class Registry {
   routingNodes(partnersOf?: string): RoutingNode[] {
     const partners = partnersOf === undefined ? undefined : this.peers.get(partnersOf)?.logPartners;
     return this.list().map((peer) => routingNodeOf(peer, partners));
+  }
+
+  /** Whether every member runs 0.3.0 or later. It becomes false again if an older node joins. */
+  get isUpgraded(): boolean {
+    return [...this.peers.values()].every(({ record }) => allowsUpgrade(record));
   }
 
   /** By how much this process's own timers are late, now. */

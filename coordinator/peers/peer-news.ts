@@ -66,6 +66,7 @@ export function statusOf(peer: Peer): PeerStatus {
     addresses: record.addresses.slice(0, 32),
     publicUrl: peer.url.verified ? record.publicUrl : null,
     ...(record.readsGuests ? { readsGuests: true } : {}),
+    ...(record.last ? { version: record.version } : {}),
     capacityBytes: record.capacityBytes,
     freeBytes: load?.freeBytes ?? 0,
     slots: load?.slots ?? 0,

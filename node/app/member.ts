@@ -150,6 +150,10 @@ export class Joined implements NetworkNeighbours, Part {
     return this.network.host.addresses();
   }
 
+  isUpgraded(): boolean {
+    return this.network.peers.isUpgraded(this.network.registration.coordinatorVersion);
+  }
+
   get fetched(): FetchCounts {
     return this.network.lanes.fetched;
   }

@@ -2,7 +2,7 @@
 import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
 import { sharedPlaces } from '../../protocol/blobs/shared-folder.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
-import type { Migration, Step } from '../../protocol/runtime/store/migrations/migration.js';
+import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { counted } from '../../protocol/runtime/text/amounts.js';
 import { JOB_NAMESPACES } from '../jobs/namespaces.js';
@@ -36,6 +36,9 @@ async function unfinishedChanges(store: Store): Promise<string[]> {
   return [];
 }
 
+/** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
+const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [];
+
 export const NODE_MIGRATIONS: readonly Migration[] = [
   {
     to: 2,
@@ -55,5 +58,13 @@ export const NODE_MIGRATIONS: readonly Migration[] = [
       ...(await unfinishedChanges(store)),
       ...(await logObstacles(store)),
     ],
+  },
+  {
+    to: 3,
+    versionBefore: '0.2.0',
+    forward: [indexAccounts],
+    back: [],
+    filesAway: async () => [],
+    obstacles: (store) => obstaclesIn(store, FORMAT_3_OBSTACLES),
   },
 ];

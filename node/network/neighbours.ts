@@ -108,6 +108,8 @@ export interface NetworkRouting {
 export interface NetworkStatus {
   /** Where peers reach this node. */
   addresses(): string[];
+  /** Whether all members and the coordinator run 0.3.0 or later. It becomes false again if an older node joins. */
+  isUpgraded(): boolean;
   facts(): NetworkFacts | undefined;
   figures(): NetworkFigures | undefined;
   /** Blobs that were asked for, and how many of them the DHT found. */
@@ -192,6 +194,7 @@ export const alone: Neighbours = {
   admits: () => false,
   networkUrl: undefined,
   addresses: () => [],
+  isUpgraded: () => true,
   facts: () => undefined,
   figures: () => undefined,
   fetched: { asked: 0, dht: 0 },

@@ -2,6 +2,7 @@
  * The other members as this node knows them: names from signed credentials, state and addresses from the coordinator's
  * stream. While it is away, from what it said last, which is kept on disk, and what the members have said since.
  */
+
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import { z } from 'zod';
@@ -17,6 +18,7 @@ import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import { PEERS_MAX } from '../../protocol/wire/limits.js';
+import { allowsUpgrade, isUpgradedVersion } from '../../protocol/wire/versions.js';
 import type { Holder, Holders } from '../network/replication/holders.js';
 import { Contacts } from './contacts.js';
 import type { Detection } from './detection.js';
@@ -56,6 +58,8 @@ export class PeerBook implements Holders, Part {
   private isStale = false;
   /** The coordinator has said something since `saved` was compared. */
   private isUpdated = false;
+  /** Cached, because finding it out takes a walk over all members. */
+  private areAllUpgraded: boolean | undefined;
   private readonly review: Paced;
   /** The repository's free space is not told; it refuses when it is full. */
   private repository: string | undefined;
@@ -86,7 +90,13 @@ export class PeerBook implements Holders, Part {
     }
     this.saved = this.worthSaving();
     const changed = () => this.review.request();
-    this.releases.push(this.deps.members.onChange(changed));
+    this.areAllUpgraded = undefined;
+    this.releases.push(
+      this.deps.members.onChange(() => {
+        this.areAllUpgraded = undefined;
+        changed();
+      }),
+    );
     const word = this.deps.word?.();
     if (word !== undefined) this.releases.push(word.onChange(changed));
     await this.contacts.start();
@@ -106,6 +116,7 @@ export class PeerBook implements Holders, Part {
     for (const status of statuses) {
       if (status.peerId === this.deps.host.peerId) continue;
       if (!this.known.has(status.peerId) && this.known.size >= PEERS_MAX) continue;
+      if (allowsUpgrade(this.known.get(status.peerId)) !== allowsUpgrade(status)) this.areAllUpgraded = undefined;
       this.known.set(status.peerId, status);
       this.isUpdated = true;
     }
@@ -151,6 +162,20 @@ export class PeerBook implements Holders, Part {
     const { boot, addresses, capacityBytes, freeBytes } = said;
     const kept = known ?? { peerId: peer, publicUrl: null, slots: 0, queued: 0, running: 0 };
     return { ...kept, state, routable, boot, addresses, capacityBytes, freeBytes };
+  }
+
+  /**
+   * Whether all members and the coordinator run 0.3.0 or later. Before the first welcome, the saved versions of the members
+   * stand for the coordinator's, since older coordinators send none.
+   */
+  isUpgraded(coordinatorVersion: string | undefined): boolean {
+    const { members, host } = this.deps;
+    this.areAllUpgraded ??= members
+      .list()
+      .every(({ peerId }) => peerId === host.peerId || allowsUpgrade(this.known.get(peerId)));
+    if (!this.areAllUpgraded) return false;
+    if (coordinatorVersion !== undefined) return isUpgradedVersion(coordinatorVersion);
+    return [...this.known.values()].some(({ version }) => version !== undefined);
   }
 
   statuses(): PeerStatus[] {
@@ -242,13 +267,14 @@ export class PeerBook implements Holders, Part {
 
   private worthSaving(): string {
     return JSON.stringify(
-      [...this.known.values()].map(({ peerId, state, addresses, publicUrl, capacityBytes, readsGuests }) => [
+      [...this.known.values()].map(({ peerId, state, addresses, publicUrl, capacityBytes, readsGuests, version }) => [
         peerId,
         state,
         addresses,
         publicUrl,
         capacityBytes,
         readsGuests,
+        version,
       ]),
     );
   }

@@ -159,6 +159,8 @@ export const peerStatus = z.object({
   publicUrl: z.string().max(512).nullable(),
   /** As in its last hello. */
   readsGuests: z.boolean().optional(),
+  /** The version in its last hello. Coordinators before 0.3.0 omit it. */
+  version: version.optional(),
   capacityBytes: z.number().int().nonnegative(),
   freeBytes: z.number().int().nonnegative(),
   slots: z.number().int().nonnegative(),

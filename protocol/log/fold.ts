@@ -12,7 +12,7 @@ import { mergePatch } from './merge.js';
  * Raised whenever folding the same entries gives other records than before, or other rows beside them: a stored view of
  * another version is folded anew from its entries.
  */
-export const REDUCER_VERSION = 11;
+export const REDUCER_VERSION = 12;
 
 export type FoldedEntry = Pick<Entry, 'time' | 'writer' | 'type' | 'payload'>;
 

@@ -86,7 +86,7 @@ export const folderErrors = defineErrors('folder', {
 });
 
 /** Raised with a migration in node/app/migrations.ts and in coordinator/app/migrations.ts. */
-export const FOLDER_FORMAT = 2;
+export const FOLDER_FORMAT = 3;
 const BOOTS_BEGAN_MS = Date.UTC(2024, 0, 1);
 
 const folderFile = z.object({

@@ -8,6 +8,20 @@ export const OLDEST_PEER_VERSION = '0.1.0';
 /** The only version that names no oldest, and as a coordinator not even itself. */
 export const FIRST_VERSION = '0.1.0';
 
+/** The first version that knows placement rules, institution logs and the ranking of good results above failures. */
+const UPGRADED_VERSION = '0.3.0';
+
+/** An unknown version counts as an older one. */
+export function isUpgradedVersion(version: string | undefined): boolean {
+  return version !== undefined && compareVersions(version, UPGRADED_VERSION) >= 0;
+}
+
+/** Whether a member allows the network to use the entries of 0.3.0. One that never registered or has left reads no log. */
+export function allowsUpgrade(member: { state: string; version?: string | undefined } | undefined): boolean {
+  if (member === undefined) return false;
+  return ['joined', 'drained', 'revoked'].includes(member.state) || isUpgradedVersion(member.version);
+}
+
 export interface VersionRange {
   version: string;
   /** Undefined: it works with whoever takes it. */

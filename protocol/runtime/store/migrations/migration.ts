@@ -35,6 +35,10 @@ export interface Migration {
   obstacles(store: Store): Promise<string[]>;
 }
 
+export async function obstaclesIn(store: Store, checks: readonly Migration['obstacles'][]): Promise<string[]> {
+  return (await Promise.all(checks.map((check) => check(store)))).flat();
+}
+
 /** A migration raises `folder` before its first change, and `store` after its last. Going back lowers them in reverse. */
 export interface Formats {
   /** From `folder.json`: programs that read less refuse the folder. */
