@@ -9,8 +9,9 @@ import { isUnable } from '../../protocol/account/outcome-rank.js';
 import { type AccountView, contentOf, hidOf } from '../../protocol/account/records.js';
 import { canonicalJson } from '../../protocol/log/canonical.js';
 import { parseSegmentKey } from '../../protocol/log/namespaces.js';
-import { blobOf, digestOf } from './executor.js';
+import { blobOf } from './executor.js';
 import type { NodeMachine } from './node-machine.js';
+import { digestOf } from './tools.js';
 import type { User } from './user.js';
 import type { World } from './world.js';
 

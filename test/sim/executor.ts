@@ -1,9 +1,5 @@
-/**
- * Runs the jobs of a simulated node. An upload is the real thing (node/jobs/upload/fetch-run.ts). A tool is one that takes its time
- * and whose output is a digest of everything that it read: so a wrong or missing input shows.
- */
-import { createHash } from 'node:crypto';
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+/** Runs the jobs of a simulated node. Uploads use the real code (node/jobs/upload/fetch-run.ts), and tools.ts interprets tools. */
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { createDatatypes } from '../../node/formats/datatypes/datatype-registry.js';
 import { type Executor, type RunEvents, type RunResult, type RunSpec, runPaths } from '../../node/jobs/run-spec.js';
 import { runFetch } from '../../node/jobs/upload/fetch-run.js';
@@ -11,10 +7,13 @@ import { encodeManifest, manifestId } from '../../protocol/blobs/manifest.js';
 import { blake3 } from '../../protocol/runtime/blake3.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Chance } from './chance.js';
+import { runCommand, toolOfCommand } from './tools.js';
 
 const datatypes = createDatatypes();
-/** How a command names its inputs. */
-const BLOB = /\/[^\s'"]*\/blobs\/\w+\/\w+/g;
+/** The shell's exit code for a program that does not start. */
+export const BROKEN_PROGRAM = 127;
+
+type Made = Pick<RunResult, 'state' | 'outputs'> & Partial<RunResult>;
 
 export class SimExecutor implements Executor {
   private readonly running = new Map<string, { end: (state: 'stopped') => void }>();
@@ -22,7 +21,7 @@ export class SimExecutor implements Executor {
 
   constructor(
     private readonly deps: { clock: Clock; chance: Chance },
-    private readonly options: { slots: number; runMs?: () => number | undefined },
+    private readonly options: { slots: number; runMs?: () => number | undefined; failingTools: ReadonlySet<string> },
   ) {}
 
   slots(): number {
@@ -66,23 +65,34 @@ export class SimExecutor implements Executor {
     for (const listener of [...this.listeners]) listener();
   }
 
-  private async make(spec: RunSpec): Promise<Pick<RunResult, 'state' | 'outputs'>> {
+  private async make(spec: RunSpec): Promise<Made> {
     const { folder, work } = spec;
     mkdirSync(runPaths(folder).outputs, { recursive: true });
     if (work.kind === 'fetch') {
       const deps = { datatypes, clock: this.deps.clock, indexed: async <T>(result: T) => result, tell: () => {} };
       return runFetch(deps, spec, work, new AbortController().signal);
     }
-    const files = work.command.script.match(BLOB) ?? [];
-    const text = digestOf(files.map((file) => readFileSync(file)));
-    return {
-      state: 'ok',
-      outputs: work.outputs.map(({ name, file, extension }) => {
-        writeFileSync(file, text);
-        const looks = { peek: text.trim(), blurb: '1 line', metadata: {}, info: '' };
-        return { name, file, state: 'ok' as const, extension: extension === 'auto' ? 'txt' : extension, ...looks };
-      }),
-    };
+    const { exitCode, text, message } = this.execute(work.command.script);
+    const state: 'ok' | 'error' = exitCode === 0 ? 'ok' : 'error';
+    const outputs = work.outputs.map(({ name, file, extension }) => {
+      writeFileSync(file, text);
+      const looks = { peek: text.trim(), blurb: '1 line', metadata: {}, info: message ?? '' };
+      return { name, file, state, extension: extension === 'auto' ? 'txt' : extension, ...looks };
+    });
+    return state === 'ok'
+      ? { state, outputs }
+      : { state, outputs, exitCode, message, failure: 'tool_detected_failure' };
+  }
+
+  private execute(script: string): { exitCode: number; text: string; message?: string } {
+    if (this.options.failingTools.has(toolOfCommand(script) ?? '')) {
+      return { exitCode: BROKEN_PROGRAM, text: '', message: 'The program does not start.' };
+    }
+    try {
+      return { exitCode: 0, text: runCommand(script, this.deps.chance) };
+    } catch (error) {
+      return { exitCode: 1, text: '', message: (error as Error).message };
+    }
   }
 }
 
@@ -90,11 +100,4 @@ export class SimExecutor implements Executor {
 export function blobOf(text: string): string {
   const bytes = Buffer.from(text);
   return manifestId(encodeManifest(bytes.length, blake3(bytes)));
-}
-
-/** What a simulated tool makes of its inputs. */
-export function digestOf(inputs: readonly (string | Uint8Array)[]): string {
-  const digest = createHash('sha256');
-  for (const input of inputs) digest.update(input);
-  return `${digest.digest('hex')}\n`;
 }

@@ -156,7 +156,7 @@ export class Faults {
     const user = this.chance.pick(this.users);
     if (user?.account === undefined) return;
     trace.step(`an operator sends ${user.name} to ${to.name}`);
-    const sent = coordinator.ask(() => coordinator.running.rehome({ login: user.name }, to.name));
+    const sent = coordinator.ask(() => coordinator.running.rehome({ login: user.name }, to.key.peerId));
     this.operator.watch(
       sent.catch((error: unknown) => {
         if (!(error instanceof Gone) && !isDomainError(error)) throw error;

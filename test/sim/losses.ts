@@ -134,8 +134,8 @@ export class Losses {
   /** Most operators do it. A member that never reports holds all deletions up. */
   async revokeBurnt(): Promise<void> {
     const { coordinator, trace } = this.world;
-    for (const { name } of this.burnt.splice(0).filter(() => this.chance.is(0.8))) {
-      const revoked = coordinator.ask(() => coordinator.running.revoke(name, 'it has burnt down'));
+    for (const { name, key } of this.burnt.splice(0).filter(() => this.chance.is(0.8))) {
+      const revoked = coordinator.ask(() => coordinator.running.revoke(key.peerId, 'it has burnt down'));
       await revoked.then(
         () => trace.step(`${name} is revoked`),
         (error: unknown) => {

@@ -1,7 +1,8 @@
 /** A machine with a node on it: the whole node of node/node.ts, but for its web server and its control socket. */
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { privateKeyToProtobuf } from '@libp2p/crypto/keys';
+import type { DoorsDeps } from '../../node/app/http.js';
 import { createNode, type Entries, type GalaxyNode, type NodeParts } from '../../node/node.js';
 import { NODE_OPTIONS, type NodeOptions } from '../../node/options.js';
 import { BUNDLED_TOOLS } from '../../node/toolbox/toolbox.js';
@@ -15,6 +16,7 @@ import type { Chance } from './chance.js';
 import { SimExecutor } from './executor.js';
 import { Gone, Machine, type Surroundings } from './machine.js';
 import { EPOCH_MS } from './time.js';
+import { type SimTool, wrapperOf } from './tools.js';
 
 export const CHEAP_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
 const DEFAULTS = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} });
@@ -32,13 +34,32 @@ export function initialise(
   DataFolder.create(folder, { kind, peerId: key.peerId, storeId: randomHex(chance, 16), createdAt, ...more });
 }
 
+/** What distinguishes a node from the others. Every node also has the tool `cat1`. */
+export interface NodeSetup {
+  /** Nodes of one institution are siblings. The default is the node's own name. */
+  institution?: string;
+  tools?: readonly SimTool[];
+  /** The lines of the table `all_fasta`: the content of the genome by its key. */
+  genomes?: Readonly<Record<string, string>>;
+  /** The ids of the tools whose program does not start at this node. */
+  failingTools?: readonly string[];
+  options?: Partial<NodeOptions>;
+}
+
 export class NodeMachine extends Machine {
+  readonly institution: string;
+  readonly failingTools: Set<string>;
+  /** Changes apply at the next start. */
+  readonly options: Partial<NodeOptions>;
+  /** Wrappers and genomes are outside the data folder, whose path changes with each start. */
+  private readonly softwareFolder: string;
   place = { lat: 0, lon: 0 };
   /** When set, every run that starts here takes so long. */
   runMs: number | undefined;
   /** When set, the node has these doors in place of none. */
   createDoors: Entries['createDoors'] | undefined;
   private node: GalaxyNode | undefined;
+  private built: DoorsDeps | undefined;
   private commands: Record<string, ControlHandler> = {};
   /** The program ends by itself: drained, or with a problem that an operator has to see. */
   onEnd: (problem: Error | undefined) => void = () => {};
@@ -51,16 +72,45 @@ export class NodeMachine extends Machine {
     readonly key: NodeKey,
     world: Surroundings,
     chance: Chance,
-    private readonly options: Partial<NodeOptions> = {},
+    readonly setup: NodeSetup = {},
   ) {
     super(name, address, world, chance);
     initialise(this.folder, 'node', key, chance);
+    this.institution = setup.institution ?? name;
+    this.failingTools = new Set(setup.failingTools);
+    this.options = { ...setup.options };
+    this.softwareFolder = join(world.folder, 'software', name);
+    mkdirSync(join(this.softwareFolder, 'tools'), { recursive: true });
+    for (const tool of setup.tools ?? []) this.addTool(tool);
+    for (const [genome, content] of Object.entries(setup.genomes ?? {})) this.addGenome(genome, content);
+  }
+
+  /** A running node sees the tool after the command `reload-tools`. Returns the path of the wrapper. */
+  addTool(tool: SimTool): string {
+    const path = join(this.softwareFolder, 'tools', `${tool.id}-${tool.version ?? '1.0'}.xml`);
+    writeFileSync(path, wrapperOf(tool));
+    return path;
+  }
+
+  /** Adds a line to the table `all_fasta`. Returns the path of the genome. */
+  addGenome(key: string, content: string): string {
+    const path = join(this.softwareFolder, `${key}.fa`);
+    writeFileSync(path, content);
+    mkdirSync(join(this.folder, 'tool-data'), { recursive: true });
+    appendFileSync(join(this.folder, 'tool-data', 'all_fasta.loc'), `${key}\t${key}\t${key}\t${path}\n`);
+    return path;
   }
 
   /** What the running node is made of. Throws when there is none. */
   get parts(): NodeParts {
     if (this.node === undefined) throw new Gone(`${this.name} does not run`);
     return this.node.parts;
+  }
+
+  /** Everything that the running node gives to its API, which is more than `parts`. */
+  get services(): DoorsDeps {
+    if (this.built === undefined) throw new Gone(`${this.name} does not run`);
+    return this.built;
   }
 
   /** By its own word. */
@@ -92,12 +142,12 @@ export class NodeMachine extends Machine {
     const options: NodeOptions = {
       ...DEFAULTS,
       dataFolder: this.folder,
-      name: this.name,
+      name: this.institution,
       listen: `${this.address}:8080`,
       'network.listen': [`/ip4/${this.address}/tcp/0`],
       'storage.minFreeBytes': 0,
       'storage.capacityBytes': 2 ** 40,
-      'tools.folders': [join(BUNDLED_TOOLS, 'text', 'cat1.xml')],
+      'tools.folders': [join(BUNDLED_TOOLS, 'text', 'cat1.xml'), join(this.softwareFolder, 'tools')],
       'network.onTerminate': 'away',
       passwordHashing: CHEAP_HASHING,
       ...this.options,
@@ -115,13 +165,20 @@ export class NodeMachine extends Machine {
         return {};
       },
     };
-    if (this.createDoors !== undefined) entries.createDoors = this.createDoors;
+    const createDoors = this.createDoors ?? entries.createDoors;
+    entries.createDoors = (deps) => {
+      if (!process.isGone) this.built = deps;
+      return createDoors(deps);
+    };
     const runtime = {
       ...this.surroundings(process),
       bundledTools: false,
       visualizations: false,
       createExecutor: () =>
-        new SimExecutor({ clock: process.clock, chance: this.chance }, { slots: 4, runMs: () => this.runMs }),
+        new SimExecutor(
+          { clock: process.clock, chance: this.chance },
+          { slots: 4, runMs: () => this.runMs, failingTools: this.failingTools },
+        ),
     };
     const node = await process.answer(createNode(options, DataFolder.open(this.folder, 'node'), runtime, entries));
     this.node = node;
@@ -180,6 +237,7 @@ export class NodeMachine extends Machine {
     super.end(isTold);
     this.isServing = false;
     this.node = undefined;
+    this.built = undefined;
     this.commands = {};
   }
 }

@@ -11,6 +11,7 @@ import { buildHttp } from '../../coordinator/http/server.js';
 import { createDoors } from '../../node/app/http.js';
 import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
 import { Gone } from './machine.js';
+import type { NodeMachine } from './node-machine.js';
 import type { World } from './world.js';
 
 // At its first use the plugin imports a module, for which the time of a world would not wait.
@@ -29,6 +30,7 @@ export function requestAt(server: Server, options: RequestOptions, body: string)
 
 export class Web {
   private gateway: Server | undefined;
+  private readonly servers = new Map<NodeMachine, Server>();
 
   /** To be made before the world's machines start. */
   constructor({ coordinator, nodes }: World) {
@@ -43,6 +45,7 @@ export class Web {
         const lifecycle = new Lifecycle({ log: deps.core.runtime.logger });
         const { app, httpServer } = await createDoors({ ...deps, core: { ...deps.core, lifecycle } });
         await app.ready();
+        this.servers.set(node, httpServer);
         return {
           start: async () => ({ url: `http://${deps.core.options.listen}`, host: node.address, port: 8080 }),
           stop: async () => {},
@@ -52,13 +55,28 @@ export class Web {
     }
   }
 
+  /** Sends one request to a node's own address, or else to the network's. The body of the response is parsed if it is JSON. */
+  async call(
+    method: string,
+    path: string,
+    { key, body, at }: { key: string; body?: object; at?: NodeMachine },
+  ): Promise<{ status: number; body: unknown }> {
+    const server = at === undefined ? this.gateway : this.servers.get(at);
+    if (server === undefined) throw new Error(`${at?.name ?? 'the coordinator'} has not started`);
+    const headers = { 'x-api-key': key, ...(body && { 'content-type': 'application/json' }) };
+    const send = async () => {
+      const response = await requestAt(server, { method, path, headers }, body ? JSON.stringify(body) : '');
+      const content = await text(response);
+      const isJson = content !== '' && response.headers['content-type']?.includes('json');
+      return { status: response.statusCode ?? 0, body: isJson ? JSON.parse(content) : content };
+    };
+    return at === undefined ? send() : at.ask(send);
+  }
+
   /** As a script does it at the network's address: once, with an API key. */
   async post(path: string, key: string, body: object): Promise<unknown> {
-    if (this.gateway === undefined) throw new Error('the coordinator has not started');
-    const headers = { 'x-api-key': key, 'content-type': 'application/json' };
-    const answer = await requestAt(this.gateway, { method: 'POST', path, headers }, JSON.stringify(body));
-    const said = await text(answer);
-    if (answer.statusCode !== 200) throw new Gone(`${answer.statusCode} ${said}`);
-    return JSON.parse(said);
+    const response = await this.call('POST', path, { key, body });
+    if (response.status !== 200) throw new Gone(`${response.status} ${JSON.stringify(response.body)}`);
+    return response.body;
   }
 }

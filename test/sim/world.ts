@@ -12,7 +12,7 @@ import { CoordinatorMachine } from './coordinator-machine.js';
 import { answerFilesAtOnce } from './immediate-files.js';
 import type { Machine } from './machine.js';
 import { SimNetwork } from './network.js';
-import { NodeMachine } from './node-machine.js';
+import { NodeMachine, type NodeSetup } from './node-machine.js';
 import { signCheaply } from './signatures.js';
 import { VirtualTime } from './time.js';
 import { Trace } from './trace.js';
@@ -43,6 +43,8 @@ export interface WorldOptions {
   write?: (line: string) => void;
   withLogs?: boolean;
   nodeOptions?: Partial<NodeOptions>;
+  /** By the name of the node. The options of a setup override `nodeOptions`. */
+  setups?: Readonly<Record<string, NodeSetup>>;
   coordinatorOptions?: Partial<CoordinatorOptions>;
 }
 
@@ -97,19 +99,16 @@ export class World {
     return new World(options, keys.shift() as NodeKey, keys);
   }
 
-  addNode(): NodeMachine {
+  addNode(setup?: NodeSetup): NodeMachine {
     const index = this.made++;
     const [place, lat, lon] = PLACES[index % PLACES.length] as (typeof PLACES)[number];
     const name = index < PLACES.length ? place : `${place}-${1 + Math.floor(index / PLACES.length)}`;
     const chance = new Chance(`${this.options.seed} ${name}`);
-    const node = new NodeMachine(
-      name,
-      `10.0.0.${index + 2}`,
-      this.keys[index] as NodeKey,
-      this,
-      chance,
-      this.options.nodeOptions,
-    );
+    const own = setup ?? this.options.setups?.[name];
+    const node = new NodeMachine(name, `10.0.0.${index + 2}`, this.keys[index] as NodeKey, this, chance, {
+      ...own,
+      options: { ...this.options.nodeOptions, ...own?.options },
+    });
     node.onEnd = (problem) => this.onEnd(node, problem);
     node.place = { lat, lon };
     this.nodes.push(node);
@@ -125,7 +124,7 @@ export class World {
     const count = this.copies.length + 1;
     const name = `${node.name}-copy-${count}`;
     const chance = new Chance(`${this.options.seed} ${name}`);
-    const copy = new NodeMachine(name, `10.0.1.${count}`, node.key, this, chance, this.options.nodeOptions);
+    const copy = new NodeMachine(name, `10.0.1.${count}`, node.key, this, chance, node.setup);
     copy.restore(node.backUp('snapshot'));
     this.copies.push(copy);
     return copy;
@@ -143,7 +142,7 @@ export class World {
     const { lat, lon } = node.place;
     if (!node.isRunning) await node.start();
     const { line } = await this.coordinator.ask(() =>
-      this.coordinator.running.invite({ name: node.name, at: `${lat},${lon}` }),
+      this.coordinator.running.invite({ name: node.institution, at: `${lat},${lon}` }),
     );
     await node.command('join', { line });
     this.trace.step(`${node.name} joins`);

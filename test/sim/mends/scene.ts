@@ -3,11 +3,13 @@
  * checks. A script that cannot reach its situation throws a plain error, which is never taken for a broken promise.
  */
 import { z } from 'zod';
+import { contentOf } from '../../../protocol/account/records.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Chance } from '../chance.js';
 import { Broken, USER_CHECKS } from '../checks.js';
 import { type Backup, Gone, type Machine } from '../machine.js';
 import type { NodeMachine } from '../node-machine.js';
+import { submitTool } from '../requests.js';
 import { sendFile } from '../tus.js';
 import { User } from '../user.js';
 import { Web } from '../web.js';
@@ -18,6 +20,8 @@ const WAIT_MAX_MS = 15 * 60_000;
 
 export interface Script {
   nodes: number;
+  /** By the name of the node: Uppsala, Freiburg, Lyon, Delft, Porto, Tartu, Ghent, Turin. */
+  setups?: WorldOptions['setups'];
   /** With the gateway and the nodes' API. */
   hasWeb?: boolean;
   play(scene: Scene): Promise<void>;
@@ -31,7 +35,7 @@ interface SentFile {
 
 /** Rejects with `Broken` when a promise does not hold. */
 export async function playScript(script: Script, options: Partial<WorldOptions> = {}): Promise<void> {
-  const world = await World.create({ seed: 'directed', ...options, nodes: script.nodes });
+  const world = await World.create({ seed: 'directed', setups: script.setups, ...options, nodes: script.nodes });
   try {
     const scene = new Scene(world, script.hasWeb ? new Web(world) : undefined);
     await world.found();
@@ -50,7 +54,7 @@ export class Scene {
 
   constructor(
     readonly world: World,
-    private readonly web: Web | undefined,
+    readonly web: Web | undefined,
   ) {}
 
   node(name: string): NodeMachine {
@@ -84,6 +88,43 @@ export class Scene {
     return this.world.until(user.upload(historyOf(user), text));
   }
 
+  /** Uploads the text, and resolves with the id of its dataset when that is ready. */
+  async dataset(user: User, text?: string): Promise<string> {
+    await this.upload(user, text);
+    const dataset = [...user.memory.uploads.keys()].at(-1) as string;
+    await this.result(user, dataset);
+    return dataset;
+  }
+
+  /** Submits a job on the dataset `input`. The script has to check its result. */
+  run(
+    user: User,
+    tool: string,
+    input: string,
+    more: { ref?: string; version?: string } = {},
+  ): Promise<{ job: string; output: string }> {
+    const request = { history: historyOf(user), tool, input, ...more };
+    return this.world.until(user.ask(`runs ${tool}`, (_parts, account, node) => submitTool(node, account, request)));
+  }
+
+  /** Waits until the job of a dataset has ended. `text` is the content, or the message of a failure. */
+  async result(user: User, dataset: string): Promise<{ state: string; text: string }> {
+    const { world } = this;
+    const read = () =>
+      user.ask(`looks at dataset ${dataset}`, async ({ log, datasets }, account) => {
+        const view = await log.view(account);
+        const record = view.get('dataset', dataset);
+        const content = record && contentOf(view, record);
+        if (content?.state !== 'ok') return content && { state: content.state, text: content.info ?? '' };
+        return { state: 'ok', text: (await datasets.text(view, dataset, 1_000_000)).text ?? '' };
+      });
+    for (const end = world.time.now + WAIT_MAX_MS; world.time.now < end; await world.pass(1000)) {
+      const result = await world.until(read());
+      if (result !== undefined) return result;
+    }
+    throw new Error(`the script waited in vain for dataset ${dataset}`);
+  }
+
   /** She sends a file by TUS, and uses it only when everything is checked. */
   async send(user: User): Promise<void> {
     const text = `sent by ${user.name} at step ${this.world.trace.steps}\n`;
@@ -115,7 +156,7 @@ export class Scene {
   /** An operator gives her another home. */
   async rehome(user: User, to: NodeMachine): Promise<void> {
     const { world } = this;
-    await world.until(world.coordinator.running.rehome({ login: user.name }, to.name));
+    await world.until(world.coordinator.running.rehome({ login: user.name }, to.key.peerId));
     await this.untilAt(user, to);
   }
 
@@ -173,7 +214,7 @@ export class Scene {
   }
 
   async revoke(node: NodeMachine): Promise<void> {
-    await this.world.until(this.world.coordinator.running.revoke(node.name, 'its key was stolen'));
+    await this.world.until(this.world.coordinator.running.revoke(node.key.peerId, 'its key was stolen'));
     this.revoked.push(node);
     this.world.trace.step(`${node.name} is revoked`);
   }

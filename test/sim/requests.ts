@@ -1,0 +1,42 @@
+/** Requests of simulated users. They call the same services as the API's routes, which would be most of a node's start. */
+import { submitToolRun } from '../../node/jobs/submit/run-tool.js';
+import { Gone } from './machine.js';
+import type { NodeMachine } from './node-machine.js';
+
+export interface ToolRequest {
+  history: string;
+  tool: string;
+  /** The default is the node's newest version. */
+  version?: string;
+  input: string;
+  /** The key of a genome. */
+  ref?: string;
+}
+
+export async function submitTool(
+  node: NodeMachine,
+  account: string,
+  request: ToolRequest,
+): Promise<{ job: string; output: string }> {
+  const { core, domain } = node.services;
+  const { history, input, ref } = request;
+  const tool = domain.toolbox.tool(request.tool, request.version);
+  if (tool === undefined) throw new Gone(`${node.name} does not offer ${request.tool}`);
+  const result = await submitToolRun(
+    { ...domain, blobs: core.blobs },
+    { account, view: await core.log.view(account) },
+    {
+      id: 'simulated',
+      history,
+      tool,
+      inputs: { input1: { src: 'hda', id: input }, ...(ref && { ref }) },
+      usesJobCache: false,
+      isMailWanted: () => false,
+      replacedJob: () => undefined,
+    },
+  );
+  if ('errors' in result) throw new Gone(`${tool.id} cannot run: ${JSON.stringify(result.errors)}`);
+  const [submitted] = result.jobs;
+  if (submitted?.outputs.out_file1 === undefined) throw new Error(`${tool.id} has no output out_file1`);
+  return { job: submitted.job, output: submitted.outputs.out_file1 };
+}
