@@ -16,6 +16,8 @@ export const NODE_NAMESPACE = {
   landings: 'landings',
   /** Tools that administrators added by the API. */
   dynamicTools: 'dynamic-tools',
+  /** The hashes of reference files, by path. */
+  referenceHashes: 'reference-hashes',
   /** Jobs whose end somebody is to be told of by e-mail. */
   jobNotices: 'job-notices',
   /** Slices of large changes that are not written yet. */

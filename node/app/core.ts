@@ -49,10 +49,13 @@ import { Unmerged } from '../network/homes/unmerged.js';
 import { CurrentNeighbours } from '../network/neighbours.js';
 import { type NetworkRecord, readNetworkRecord } from '../network/network-record.js';
 import { type LiveNodeOptions, NODE_OPTIONS, type NodeOptions } from '../options.js';
+import type { ReferenceDisk } from '../toolbox/data-tables/line-files.js';
 import { NODE_MIGRATIONS } from './migrations.js';
 
 /** The clock, randomness, logger and machine interfaces of a node. Tests pass their own. */
 export interface NodeRuntime {
+  /** Reads the files of data table lines. The default is the machine's file system. */
+  referenceDisk?: ReferenceDisk;
   clock: Clock;
   random: Random;
   logger: Logger;
@@ -90,7 +93,8 @@ export interface NodeCore {
   /** The values in force: live ones change in place. */
   options: NodeOptions;
   live: LiveNodeOptions;
-  runtime: Omit<Required<NodeRuntime>, 'hasher' | 'eventLoop'> & Pick<NodeRuntime, 'hasher'>;
+  runtime: Omit<Required<NodeRuntime>, 'hasher' | 'eventLoop' | 'referenceDisk'> &
+    Pick<NodeRuntime, 'hasher' | 'referenceDisk'>;
   folder: DataFolder;
   info: FolderInfo;
   key: NodeKey;

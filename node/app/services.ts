@@ -64,6 +64,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     userTools,
     dynamicTools,
     tables,
+    capabilities: tools.capabilities,
     sheds,
     jobs,
     interactive,

@@ -2,7 +2,9 @@
 
 import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../jobs/data-managers/data-managers.js';
+import { Capabilities } from '../toolbox/capabilities.js';
 import { createDataTables } from '../toolbox/data-tables/data-tables.js';
+import { ReferenceData } from '../toolbox/data-tables/reference-data.js';
 import { CondaCreator, needsEnvironment } from '../toolbox/requirements/conda-create.js';
 import { jobPath } from '../toolbox/requirements/job-path.js';
 import { condaFolder, createPrograms } from '../toolbox/requirements/programs.js';
@@ -23,7 +25,13 @@ export async function createToolServices(core: NodeCore) {
   const { programs, stock } = createPrograms({ clock, log: logger }, options, machine);
   lifecycle.add('images and environments', stock);
   const toolbox = await createToolbox(
-    { datatypes, log: logger, programs, beforeReload: () => stock.look() },
+    {
+      datatypes,
+      log: logger,
+      programs,
+      beforeReload: () => stock.look(),
+      afterReload: (): void => capabilities.refresh(),
+    },
     live.follow(() => ({
       folders: [...options['tools.folders']],
       privateHosts: options['uploads.privateHosts'],
@@ -43,6 +51,14 @@ export async function createToolServices(core: NodeCore) {
     adopted: options['tools.dataTables'],
   }));
   const tables = createDataTables(tablesPlace);
+  const references = new ReferenceData(
+    { tables, store, disk: core.runtime.referenceDisk, clock, log: logger },
+    { peerId: key.peerId },
+  );
+  const capabilities = lifecycle.add(
+    'capabilities',
+    new Capabilities({ toolbox, tables, references, clock, log: logger }),
+  );
   const conda = new CondaCreator(
     { clock, random: core.runtime.random },
     { ...machine, folder: condaFolder(options, folder.path), channels: options['tools.condaChannels'] },
@@ -76,5 +92,16 @@ export async function createToolServices(core: NodeCore) {
       folder: options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed),
     },
   );
-  return { datatypes, toolbox, userTools, dynamicTools, tables, sheds, programs, dataManagers, path: machine.path };
+  return {
+    datatypes,
+    toolbox,
+    userTools,
+    dynamicTools,
+    tables,
+    capabilities,
+    sheds,
+    programs,
+    dataManagers,
+    path: machine.path,
+  };
 }

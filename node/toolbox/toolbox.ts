@@ -53,6 +53,7 @@ export interface ToolboxDeps {
   isolate?: Isolate;
   /** Lists the environments again, so that a tool that was just installed finds its programs at once. */
   beforeReload?(): Promise<void>;
+  afterReload?(): void;
 }
 
 export interface ToolboxOptions {
@@ -178,6 +179,7 @@ export async function createToolbox(deps: ToolboxDeps, options: ToolboxOptions):
       } finally {
         loading = undefined;
       }
+      deps.afterReload?.();
     },
     tests: (tool) => loaded(tool).tests,
     expand(tool, inputs, context, { effort = requestEffort(), keepsInvalid = false, isWorkflowStep } = {}) {

@@ -29,3 +29,32 @@ export function describeNeed(need: Need): string {
     ? `version ${need.version} of the tool "${need.id}"`
     : `the reference data "${need.key}" (${need.table})`;
 }
+
+/** A digest with this prefix identifies files that were not hashed yet. Only the node that made it can match it. */
+export const LOCAL_DIGEST = 'local:';
+/** A local digest of a tree that is too large to list. It identifies the place and not the content. */
+export const UNLISTED_DIGEST = `${LOCAL_DIGEST}unlisted:`;
+
+export const REFERENCES_MAX = 500;
+export const referencesSchema = z.array(referenceSchema).max(REFERENCES_MAX);
+
+/** The needs of a workflow. `steps` are positions in the list of its steps, each followed by those of its subworkflow. */
+export const stepNeedsSchema = z
+  .array(z.object({ need: needSchema, steps: z.array(z.number().int().nonnegative()).max(10_000) }))
+  .max(10_000);
+export type StepNeeds = z.output<typeof stepNeedsSchema>;
+
+/** Every node runs uploads, and a user's own tool, whose id is a UUID, is in her log. */
+const NEEDS_NO_TOOL = /^(?:upload1|__DATA_FETCH__|[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12})$/;
+
+export function needsOfJob(job: { tool: string; toolVersion: string; references?: Reference[] | undefined }): Need[] {
+  const references = (job.references ?? []).map((one): Need => ({ kind: 'reference', ...one }));
+  return NEEDS_NO_TOOL.test(job.tool)
+    ? references
+    : [{ kind: 'tool', id: job.tool, version: job.toolVersion }, ...references];
+}
+
+/** The needs of all steps, including those of subworkflows. An earlier release recorded none. */
+export function needsOfInvocation(invocation: { needs?: StepNeeds | undefined }): Need[] {
+  return (invocation.needs ?? []).map(({ need }) => need);
+}

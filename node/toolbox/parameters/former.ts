@@ -23,8 +23,12 @@ function own<T>(table: Readonly<Record<string, T>> | undefined, key: string): T 
   return table && Object.hasOwn(table, key) ? table[key] : undefined;
 }
 
+export function formerVersions(tool: Named): readonly string[] {
+  return formerNames(tool)?.versions ?? [];
+}
+
 export function isFormerVersion(tool: Named, version: string): boolean {
-  return formerNames(tool)?.versions?.includes(version) ?? false;
+  return formerVersions(tool).includes(version);
 }
 
 export function currentOutput(tool: Named, name: string): string {

@@ -2,9 +2,11 @@
  * Runs of workflows. What is written is what does not follow from anything else: the ids of a step's jobs follow from the
  * invocation and the step, so a step of one job is told by that job's own entries alone.
  */
+
 import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
 import { defineKind, entityId, entry, type Folded, json, jsonObject, time, upsert } from '../kind.js';
+import { stepNeedsSchema } from '../needs.js';
 
 const index = z.string().regex(/^\d{1,5}$/);
 
@@ -28,6 +30,8 @@ const created = z.object({
   /** For `${name}` in the names that steps give. */
   replacements: z.record(z.string().max(255), z.string().max(4096)).optional(),
   useCached: z.boolean().optional(),
+  /** The tool versions and reference data that the workflow was invoked with. Absent before 0.3.0. */
+  needs: stepNeedsSchema.optional(),
   /** The data that the request named by URL, each with its step. No job is planned before all of it has arrived. */
   fetched: z.array(z.object({ step: z.number().int().nonnegative(), data: invocationInput })).optional(),
   /** What a tool does not take of a step's own values, because it has changed since, gives way to its default. */
@@ -101,6 +105,13 @@ export const invocation = defineKind<InvocationRecord, Created>()({
       schema: created,
       patches: (payload) => [upsert('invocation', payload, { creates: true })],
       thing: 'settings',
+      blobs: 'none',
+    }),
+    'invocation.pinned': entry({
+      said: 'the invocation’s tool versions and reference data, with what was not known when it was accepted',
+      schema: z.object({ id: entityId, needs: stepNeedsSchema }),
+      patches: (payload) => [upsert('invocation', payload)],
+      thing: 'nothing',
       blobs: 'none',
     }),
     'invocation.advanced': entry({

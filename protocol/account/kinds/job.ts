@@ -1,4 +1,5 @@
 /** Jobs and how they ended. */
+
 import { z } from 'zod';
 import { derivedId } from '../../wire/ids.js';
 import { blobsOfFiles, content, nodesOfLinks } from '../content.js';
@@ -14,6 +15,7 @@ import {
   time,
   upsert,
 } from '../kind.js';
+import { referencesSchema } from '../needs.js';
 import { outcomeRank } from '../outcome-rank.js';
 
 export const jobOutcomeState = z.enum(['ok', 'error', 'deleted', 'failed', 'stopped', 'skipped']);
@@ -50,6 +52,8 @@ const submitted = z.object({
   skipped: z.literal(true).optional(),
   /** Its outputs are checked against their datatypes before it ends. */
   validates: z.literal(true).optional(),
+  /** The data table lines that the job was accepted with. Absent if its tool reads no table, and before 0.3.0. */
+  references: referencesSchema.optional(),
   /** PeerId of the node that took it in place of the home, and runs it. */
   standIn: z.string().max(128).optional(),
 });
@@ -130,6 +134,13 @@ export const job = defineKind<JobRecord, Submitted>()({
       patches: (payload) => [upsert('job', payload, { creates: true })],
       // A job is its outputs; only one without any is counted itself.
       thing: ({ id, outputs }) => (Object.keys(outputs).length > 0 ? [] : [{ kind: 'job', id }]),
+      blobs: 'none',
+    }),
+    'job.pinned': entry({
+      said: 'the job’s reference data, with content digests that were not known when it was accepted',
+      schema: z.object({ id: entityId, references: referencesSchema }),
+      patches: (payload) => [upsert('job', payload)],
+      thing: 'nothing',
       blobs: 'none',
     }),
     'job.started': entry({

@@ -243,6 +243,10 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
     steps: fc.dictionary(fc.constantFrom('1', '2'), fc.record({ jobs: fc.nat(9), implicit: fc.constant(['out']) })),
   }),
   'invocation.reviewed': fc.record({ id: id(16), reviews: fc.dictionary(fc.constantFrom('1', '2'), fc.boolean()) }),
+  'invocation.pinned': fc.record({
+    id: id(16),
+    needs: fc.subarray([{ need: { kind: 'tool' as const, id: 'cat1', version: '1' }, steps: [1] }]),
+  }),
   'invocation.tidied': fc.record({ id: id(16) }),
   'invocation.ended': fc.record({
     id: id(16),
@@ -373,6 +377,7 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
     createdAt: time,
   }),
   'job.started': fc.record({ id: job, attempt: fc.integer({ min: 1, max: 3 }), executor: name, startedAt: time }),
+  'job.pinned': fc.record({ id: job, references: fc.subarray([{ table: 'all_fasta', key: 'hg38', digest: 'a' }]) }),
   'job.cancelled': fc.record({ id: job, reason: optional(name) }),
   'job.outcome': fc.record({
     id: job,

@@ -1,0 +1,158 @@
+/** The tools and reference data that this node has, in the terms in which jobs and workflows state their needs. */
+import { describeNeed, LOCAL_DIGEST, type Need, needKey } from '../../protocol/account/needs.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
+import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import type { DataTable, DataTables } from './data-tables/data-tables.js';
+import { linesByKey } from './data-tables/line-files.js';
+import type { ReferenceData, ReferenceState } from './data-tables/reference-data.js';
+import { formerVersions } from './parameters/former.js';
+import type { Tool, Toolbox } from './tool.js';
+
+export interface CapabilitiesDeps {
+  toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks'>;
+  tables: Pick<DataTables, 'table' | 'names'>;
+  references: ReferenceData;
+  clock: Clock;
+  log: Logger;
+}
+
+/** Nothing announces an edited `.loc` file or a new program, so they are looked for while somebody listens. */
+const POLL_MS = 20_000;
+/** The bytes that one start of the node hashes before anybody needs them. The rest is hashed on first use. */
+const SURVEY_BYTES_MAX = 16 * 1024 ** 3;
+/** Reading a file of CernVM-FS downloads it. */
+const REMOTE_TREE = '/cvmfs/';
+
+const LACKS: Record<Exclude<ReferenceState, 'present'>, string> = {
+  missing: 'which this node does not have',
+  different: 'whose content at this node differs from what the work was accepted with',
+  checking: 'whose content this node is still checking',
+  unreadable: 'whose files this node cannot read',
+};
+
+export class Capabilities implements Part {
+  readonly references: ReferenceData;
+  private readonly listeners = new Listeners();
+  private readonly background: Background;
+  private readonly wakeup: Wakeup;
+  private readonly surveyed = new WeakSet<DataTable>();
+  private surveyBytesLeft = SURVEY_BYTES_MAX;
+  private isSurveying = false;
+  /** The tools and tables of the last look. Both are replaced, not changed, when their files change. */
+  private seen: (Tool | DataTable)[] = [];
+
+  constructor(private readonly deps: CapabilitiesDeps) {
+    this.references = deps.references;
+    this.background = new Background(deps);
+    this.wakeup = new Wakeup(deps.clock);
+    // A survey changes many lines, and announces them together.
+    deps.references.changes.add(() => {
+      if (this.isSurveying) this.seen = [];
+      else this.listeners.tell();
+    });
+  }
+
+  async start(): Promise<void> {
+    this.background.run('watching tools and reference data', async (signal) => {
+      while (!signal.aborted) {
+        if (this.listeners.size > 0) this.look();
+        await this.wakeup.wait(signal, this.listeners.size > 0 ? POLL_MS : undefined);
+      }
+    });
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([this.background.stop(), this.references.stop()]);
+  }
+
+  has(need: Need): boolean {
+    return this.lack(need) === undefined;
+  }
+
+  /** Names the need and why this node does not meet it, to follow "waits for". Undefined if the node meets it. */
+  lack(need: Need): string | undefined {
+    if (need.kind === 'tool') return toolLack(this.deps.toolbox, need);
+    const state = this.references.stateOf(need);
+    if (state === 'different' && need.digest?.startsWith(LOCAL_DIGEST)) {
+      return `${describeNeed(need)}, whose content at this node is not known to be what the work was accepted with`;
+    }
+    return state === 'present' ? undefined : `${describeNeed(need)}, ${LACKS[state]}`;
+  }
+
+  /** Every need that this node is known to meet. A line is listed without a digest, and once more with each known digest. */
+  list(): Need[] {
+    const tools = this.runnableTools().flatMap((tool) =>
+      [tool.version, ...formerVersions(tool)].map((version): Need => ({ kind: 'tool', id: tool.id, version })),
+    );
+    const keys = this.tables().flatMap((table) =>
+      [...linesByKey(table).keys()].map((key) => ({ table: table.name, key })),
+    );
+    const references = [...keys, ...this.references.identified()].map((one): Need => ({ kind: 'reference', ...one }));
+    return [...new Map([...tools, ...references].map((need) => [needKey(need), need])).values()];
+  }
+
+  /** The listener is called when `list` may have changed. */
+  onChange(listener: () => void): () => void {
+    if (this.listeners.size === 0) this.wakeup.wake();
+    return this.listeners.add(listener);
+  }
+
+  /** Looks for changes now, for a caller that has installed something. */
+  refresh(): void {
+    this.wakeup.wake();
+  }
+
+  private runnableTools(): Tool[] {
+    const { toolbox } = this.deps;
+    return toolbox.tools().filter((tool) => toolbox.lacks?.(tool) === undefined);
+  }
+
+  private tables(): DataTable[] {
+    const { tables } = this.deps;
+    return tables
+      .names()
+      .flatMap((name) => tables.table(name) ?? [])
+      .filter(({ rows }) => rows.length > 0);
+  }
+
+  private look(): void {
+    const tables = this.tables();
+    const [before, now] = [this.seen, [...this.runnableTools(), ...tables]];
+    this.seen = now;
+    if (now.length !== before.length || now.some((one, index) => one !== before[index])) this.listeners.tell();
+    const fresh = tables.filter((table) => !this.surveyed.has(table));
+    if (this.isSurveying || fresh.length === 0) return;
+    this.isSurveying = true;
+    this.background.run('surveying reference data', async (signal) => {
+      try {
+        for (const table of fresh) await this.survey(table, signal);
+      } finally {
+        this.isSurveying = false;
+        this.wakeup.wake();
+      }
+    });
+  }
+
+  private async survey(table: DataTable, signal: AbortSignal): Promise<void> {
+    this.surveyed.add(table);
+    for (const [key, lines] of linesByKey(table)) {
+      signal.throwIfAborted();
+      if (lines.flat().some((field) => field.startsWith(REMOTE_TREE))) continue;
+      this.surveyBytesLeft -= await this.references.survey({ table: table.name, key }, this.surveyBytesLeft);
+    }
+  }
+}
+
+/** As `Capabilities.lack`. `tool` is given for a user's own tool, which is in no toolbox. */
+export function toolLack(
+  toolbox: Pick<Toolbox, 'tool' | 'lacks'>,
+  need: Need & { kind: 'tool' },
+  tool = toolbox.tool(need.id, need.version),
+): string | undefined {
+  if (tool === undefined) return `${describeNeed(need)}, ${LACKS.missing}`;
+  const programs = toolbox.lacks?.(tool);
+  return programs && `${describeNeed(need)}, which cannot run at this node: ${programs.replace(/\.$/, '')}`;
+}

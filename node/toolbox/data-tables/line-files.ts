@@ -1,0 +1,159 @@
+/**
+ * The files of a data table line, and the digest of its content. The digest does not depend on where the files lie or on the
+ * line's display name, so a copy at another institution has the same digest.
+ */
+import { createHash, subtle } from 'node:crypto';
+import { createReadStream, type Stats } from 'node:fs';
+import { readdir, stat } from 'node:fs/promises';
+import { basename, dirname, join, parse } from 'node:path';
+import type { DataTable, DataTables } from './data-tables.js';
+
+export type Line = readonly string[];
+export type TableSource = Pick<DataTables, 'table'> & Partial<Pick<DataTables, 'file'>>;
+
+export interface ReferenceDisk {
+  /** Follows links. Undefined if the path does not exist or is closed to the node. */
+  stat(path: string): Promise<Stats | undefined>;
+  list(folder: string): Promise<string[]>;
+  hash(file: string, signal: AbortSignal): Promise<string>;
+}
+
+export interface LineFile {
+  /** The index of the field that names the file. */
+  column: number;
+  path: string;
+  /** The path after the field's text: empty, `.1.bt2` or `/SA`. `*.dict` replaces the field's extension. */
+  suffix: string;
+  size: number;
+  mtimeMs: number;
+  ctimeMs: number;
+}
+
+/** A larger tree is not listed, because the list is compared before every run. */
+export const LINE_ENTRIES_MAX = 20_000;
+/** Old wrappers read a `.loc` file without a table. Such a file is a table whose name has this prefix. */
+export const FILE_TABLE = 'file:';
+/** A line of these tables names one file. An index that is built beside it later must not change the line's digest. */
+const SINGLE_FILE_TABLES = new Set(['all_fasta', 'twobit', 'gene_sets', '__dbkeys__']);
+const CHUNK_BYTES = 4 * 1024 ** 2;
+const ABSENT = new Set(['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP', 'ENAMETOOLONG']);
+
+function ignoreAbsent(error: NodeJS.ErrnoException): undefined {
+  if (!ABSENT.has(error.code ?? '')) throw error;
+}
+
+export const systemDisk: ReferenceDisk = {
+  stat: (path) => stat(path).catch(ignoreAbsent),
+  list: async (folder) => (await readdir(folder).catch(ignoreAbsent)) ?? [],
+  /** Web Crypto hashes in the thread pool but cannot stream, so the result is the hash of the chunks' hashes. */
+  async hash(file, signal) {
+    const hash = createHash('sha256');
+    let rest = Buffer.alloc(0);
+    const add = async (chunk: Buffer<ArrayBuffer>) =>
+      hash.update(new Uint8Array(await subtle.digest('SHA-256', chunk)));
+    for await (const read of createReadStream(file, { highWaterMark: CHUNK_BYTES, signal })) {
+      // A network file system may return short reads, which must not move the chunks' boundaries.
+      rest = rest.length === 0 ? read : Buffer.concat([rest, read]);
+      for (; rest.length >= CHUNK_BYTES; rest = rest.subarray(CHUNK_BYTES)) await add(rest.subarray(0, CHUNK_BYTES));
+    }
+    await add(rest);
+    return hash.digest('base64url');
+  },
+};
+
+export function tableNamed(tables: TableSource, name: string): DataTable | undefined {
+  if (!name.startsWith(FILE_TABLE)) return tables.table(name);
+  const rows = tables.file?.(name.slice(FILE_TABLE.length), '\t');
+  return rows && { name, columns: new Map(), rows };
+}
+
+export function keyOfLine({ columns }: Pick<DataTable, 'columns'>, line: Line): string {
+  return line[columns.get('value') ?? 0] ?? '';
+}
+
+const indexes = new WeakMap<DataTable['rows'], Map<string, Line[]>>();
+
+/** A key may have several lines, for example one for each version of an index. */
+export function linesByKey(table: DataTable): ReadonlyMap<string, readonly Line[]> {
+  let index = indexes.get(table.rows);
+  if (index === undefined) {
+    index = new Map();
+    for (const line of table.rows) {
+      const key = keyOfLine(table, line);
+      if (index.get(key)?.push(line) === undefined) index.set(key, [line]);
+    }
+    indexes.set(table.rows, index);
+  }
+  return index;
+}
+
+/** The files that the line's absolute paths name as files, folders or index prefixes. Undefined if there are too many. */
+export async function filesOfLine(table: DataTable, line: Line, disk = systemDisk): Promise<LineFile[] | undefined> {
+  const files: LineFile[] = [];
+  for (const [column, field] of line.entries()) {
+    if (!/^\/+[^/]/.test(field)) continue;
+    const roots = await rootsOf(table, column, field.replace(/\/$/, ''), disk);
+    const entries = roots.map((root) => ({ ...root, parents: [] as string[] }));
+    for (const { path, suffix, parents } of entries) {
+      const stats = await disk.stat(path);
+      if (stats === undefined) continue;
+      const { size, mtimeMs, ctimeMs } = stats;
+      if (stats.isFile()) files.push({ column, path, suffix, size, mtimeMs, ctimeMs });
+      // A link back to a parent folder would never end.
+      const folder = `${stats.dev} ${stats.ino}`;
+      if (!stats.isDirectory() || parents.includes(folder)) continue;
+      const names = await disk.list(path);
+      if (entries.length + names.length > LINE_ENTRIES_MAX) return undefined;
+      for (const name of names.sort()) {
+        entries.push({ path: join(path, name), suffix: `${suffix}/${name}`, parents: [...parents, folder] });
+      }
+    }
+  }
+  return files;
+}
+
+async function rootsOf(table: DataTable, column: number, path: string, disk: ReferenceDisk) {
+  const itself = { path, suffix: '' };
+  const stats = await disk.stat(path);
+  if (stats?.isFile() && SINGLE_FILE_TABLES.has(table.name)) return [itself];
+  if (stats?.isDirectory()) return [itself];
+  const [folder, base] = [dirname(path), basename(path)];
+  const names = (await disk.list(folder)).sort();
+  const suffixes = names
+    .filter((name) => name !== base && name.startsWith(base))
+    .map((name) => name.slice(base.length));
+  // The files of `hg38_female` begin with `hg38` too, but belong to their own line.
+  const isOfOtherLine = (suffix: string) =>
+    table.rows.some(({ [column]: other }) => other?.startsWith(`${path}_`) && `${path}${suffix}`.startsWith(other));
+  const separated = suffixes.filter((suffix) => suffix[0] === '.' || (suffix[0] === '_' && !isOfOtherLine(suffix)));
+  const own = stats === undefined && separated.length === 0 ? suffixes : separated;
+  const roots = [itself, ...own.map((suffix) => ({ path: path + suffix, suffix }))];
+  const dictionary = join(folder, `${parse(base.replace(/\.gz$/, '')).name}.dict`);
+  return roots.some((root) => root.path === dictionary) ? roots : [...roots, { path: dictionary, suffix: '*.dict' }];
+}
+
+/** The fields that can change a result. The display name is left out, unless its column has another meaning too. */
+export function significantFields({ columns }: Pick<DataTable, 'columns'>, line: Line): Line {
+  const name = columns.get('name');
+  const isOnlyName = [...columns.values()].filter((column) => column === name).length === 1;
+  return line.map((field, column) => (isOnlyName && column === name ? '' : field));
+}
+
+/** The digest of all lines of one key. A path without files counts as text, since it may exist only on a cluster. */
+export function contentDigest(
+  table: Pick<DataTable, 'columns'>,
+  lines: readonly { line: Line; files: readonly LineFile[] }[],
+  hashOf: (file: LineFile) => string | undefined,
+): string {
+  const described = lines.map(({ line, files }) =>
+    significantFields(table, line).map((field, column) => {
+      const own = files.filter((file) => file.column === column);
+      return own.length === 0 ? field : own.map((file) => `${file.suffix}\0${hashOf(file)}`).sort();
+    }),
+  );
+  return digestOfJson([...new Set(described.map(digestOfJson))]);
+}
+
+export function digestOfJson(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('base64url');
+}
