@@ -4,13 +4,16 @@
  */
 
 import { type Clock, nextTurn } from '../../protocol/runtime/clock.js';
+import type { ControlHandler } from '../../protocol/runtime/control.js';
 import type { Lifecycle } from '../../protocol/runtime/lifecycle.js';
+import { waitAtMost } from '../../protocol/runtime/waiting/deadline.js';
 import type { Drain, DrainState } from './drain/drain.js';
 import { drainErrors } from './drain/errors.js';
 import type { Current, NetworkShutdown } from './neighbours.js';
 
-/** Time for a command's response to leave before the stop closes the control socket. */
-const RESPONSE_MS = 50;
+/** These commands end the process, so the end waits for their responses. */
+const ENDING_COMMANDS: ReadonlySet<string> = new Set(['drain', 'away']);
+const RESPONSE_MS_MAX = 60_000;
 
 type TerminateMode = 'away' | 'drain';
 
@@ -50,6 +53,7 @@ export interface ShutdownOptions {
 export class Shutdown {
   /** Settles when the process should exit after a command, a drain or a fatal error. An interrupted drain rejects it. */
   readonly done: Promise<void>;
+  private readonly responses = new Set<Promise<unknown>>();
   private resolve: () => void = () => {};
   private reject: (error: Error) => void = () => {};
 
@@ -65,8 +69,18 @@ export class Shutdown {
     this.done.catch(() => {});
     void deps.drain.done.then(({ safe, unsafe }) => {
       const amount = { objects: unsafe?.objects ?? 0, bytes: unsafe?.bytes ?? 0 };
-      deps.clock.after(RESPONSE_MS, () => (safe ? this.resolve() : this.reject(drainErrors('abandoned', amount))));
+      void this.responded().then(() => (safe ? this.resolve() : this.reject(drainErrors('abandoned', amount))));
     });
+  }
+
+  /** Wraps a command's handler. If the command ends the process, the process waits for its response. */
+  track(name: string, handler: ControlHandler): ControlHandler {
+    if (!ENDING_COMMANDS.has(name)) return handler;
+    return (...args) => {
+      const response = handler(...args);
+      this.responses.add(response);
+      return response.finally(() => this.responses.delete(response));
+    };
   }
 
   /** Handles SIGINT. */
@@ -93,15 +107,13 @@ export class Shutdown {
 
   /** Handles the `stop` command. */
   stopAfterResponse(): void {
-    const { clock, drain } = this.deps;
-    clock.after(RESPONSE_MS, () =>
-      drain.state === 'draining' ? void this.interrupt().catch(() => {}) : this.resolve(),
-    );
+    const { drain } = this.deps;
+    void nextTurn().then(() => (drain.state === 'draining' ? void this.interrupt().catch(() => {}) : this.resolve()));
   }
 
   /** Asks the process to exit successfully, at the end of the `away` command. */
   exitAfterResponse(): void {
-    this.deps.clock.after(RESPONSE_MS, this.resolve);
+    void this.responded().then(this.resolve);
   }
 
   /** Asks the process to exit with an error. */
@@ -121,6 +133,10 @@ export class Shutdown {
     const { drain, neighbours } = this.deps;
     if (drain.state !== 'drained') await neighbours.now.bringAway('last changes');
     await neighbours.now.stop();
+  }
+
+  private responded(): Promise<void> {
+    return waitAtMost(this.deps.clock, RESPONSE_MS_MAX, Promise.allSettled([...this.responses]));
   }
 
   private async interrupt(): Promise<never> {

@@ -85,6 +85,8 @@ const CONNECTIONS_MAX = 16;
 const REQUEST_MS = 10_000;
 /** Progress is dropped for somebody who does not read. */
 const UNREAD_BYTES_MAX = 1024 * 1024;
+/** At a stop, a command that is about to succeed gets this long to say so. */
+const FINISH_MS = 500;
 /** Commands still under way at a stop are told, and waited for no longer than this. */
 const STOP_WAIT_MS = 5000;
 /** sun_path holds 108 bytes on Linux, 104 on macOS. */
@@ -125,6 +127,7 @@ export class ControlServer implements Part {
     if (server === undefined) return;
     this.server = undefined;
     const closed = new Promise<void>((resolve) => server.close(() => resolve()));
+    await waitAtMost(this.deps.clock ?? systemClock, FINISH_MS, Promise.allSettled([...this.answering]));
     for (const socket of this.sockets) {
       // What was said is still sent; whoever does not take it is not waited for.
       socket.setTimeout(STOP_WAIT_MS, () => socket.destroy());

@@ -2,6 +2,7 @@
 
 import { z } from 'zod';
 import type { ControlHandler } from '../../../protocol/runtime/control.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
 import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
 import type { Drain, DrainOutcome } from './drain.js';
 import { drainErrors } from './errors.js';
@@ -81,7 +82,10 @@ async function answerTo(outcome: DrainOutcome, leaving: Leaving, receiptPath: st
       return {
         text: [
           'Everything is handed over and verified.',
-          ...(await leaving.explain(outcome.receipt)),
+          // The drain has succeeded, whatever happens to its summary.
+          ...(await leaving
+            .explain(outcome.receipt)
+            .catch((error) => [`The summary is missing: ${describeError(error)}`])),
           `The receipt is in ${receiptPath}:`,
           outcome.receipt,
         ],
