@@ -2,7 +2,8 @@
  * The accounts in memory: loads each once, and lets residents.ts say which go. A view that somebody still holds when it was
  * evicted is taken back as it is, because two views of one account would each see only the appends made through themselves.
  *
- * A generation ends with each failed write; what belongs to an older one is never used again.
+ * A generation ends with each failed write; what belongs to an older one is never written again. A view of an older
+ * generation that somebody still holds leads to the account's new view, once that is loaded.
  */
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
@@ -110,9 +111,9 @@ export class AccountCache {
 
   /** Everything in memory may be ahead of the disk, or beside it. */
   forget(): void {
+    for (const state of this.residents.states()) this.keepWhileHeld(state);
     this.residents.clear();
     this.loading.clear();
-    this.evicted.clear();
     // A failed write may have left anything.
     this.checked.clear();
     this.damaged.clear();
@@ -148,6 +149,8 @@ export class AccountCache {
       // Whatever is written of the account comes after it, and if it fails everything here is forgotten.
       if (unsavedRow && !this.deps.isInDoubt()) this.deps.store.commit([unsavedRow]).catch(() => {});
       if (unchecked) this.background.run('check a log', (signal) => this.checkBehind(account, unchecked, signal));
+      this.evicted.get(account)?.deref()?.supersede(loaded.state.view);
+      this.evicted.delete(account);
       this.residents.add(loaded.state);
       this.stateOf.set(loaded.state.view, loaded.state);
     } catch (error) {
@@ -189,9 +192,9 @@ export class AccountCache {
 
   private revive(account: string): AccountState | undefined {
     const view = this.evicted.get(account)?.deref();
-    this.evicted.delete(account);
     const state = view && this.stateOf.get(view);
-    if (!state) return undefined;
+    if (!state || !this.isCurrent(state)) return undefined;
+    this.evicted.delete(account);
     this.collected.unregister(view);
     this.residents.add(state);
     return state;

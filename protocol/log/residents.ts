@@ -95,6 +95,10 @@ export class Residents {
     this.all.delete(account);
   }
 
+  states(): AccountState[] {
+    return Array.from(this.all.values(), ({ state }) => state);
+  }
+
   clear(): void {
     for (const resident of this.all.values()) leave(resident);
     this.all.clear();

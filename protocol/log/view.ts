@@ -67,6 +67,7 @@ export class FoldedView implements AccountView {
   private savedBatch = 0;
   /** Unsaved records that the last `trim` had to keep. It does not look at them again before a batch is saved. */
   private pinned = 0;
+  private successor: FoldedView | undefined;
 
   constructor(
     readonly account: string,
@@ -91,6 +92,14 @@ export class FoldedView implements AccountView {
     this.read = read;
   }
 
+  /**
+   * The account was loaded again after a failed write. A request that still holds this view must see what it writes next,
+   * so every read of `AccountView` goes to the new view from now on.
+   */
+  supersede(successor: FoldedView): void {
+    this.successor = successor;
+  }
+
   /** Records, shown or not. */
   get size(): number {
     return this.outlines.size;
@@ -103,23 +112,27 @@ export class FoldedView implements AccountView {
   }
 
   get changes(): ViewChanges {
+    if (this.successor) return this.successor.changes;
     this.followers ??= new Followers(this.outlines);
     return this.followers;
   }
 
   get<K extends RecordKind>(kind: K, id: string): Records[K] | undefined {
+    if (this.successor) return this.successor.get(kind, id);
     const outline = this.outlines.get(kind, id);
     if (outline === undefined || outline.hidden) return undefined;
     return this.plain(kind, outline) as Records[K];
   }
 
   *list<K extends RecordKind>(kind: K): Iterable<Records[K]> {
+    if (this.successor) return yield* this.successor.list(kind);
     const ids = this.outlines.inOrder(kind);
     const length = ids.length;
     for (let index = 0; index < length; index++) yield this.get(kind, ids[index] as string) as Records[K];
   }
 
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] } {
+    if (this.successor) return this.successor.items(history);
     const items = this.outlines.itemsOf(history);
     const pick = <K extends 'dataset' | 'collection'>(kind: K, ids: Iterable<string>) =>
       Array.from(ids, (id) => this.get(kind, id)).filter((item) => item !== undefined);
@@ -135,31 +148,38 @@ export class FoldedView implements AccountView {
   }
 
   changedAt(history: string): number {
+    if (this.successor) return this.successor.changedAt(history);
     const outline = this.outlines.get('history', history);
     return outline === undefined || outline.hidden ? 0 : (this.times.get(`history/${history}`) ?? 0);
   }
 
   itemIds(history: string, kind: 'dataset' | 'collection'): string[] {
+    if (this.successor) return this.successor.itemIds(history, kind);
     return [...(this.outlines.itemsOf(history)?.[`${kind}s`] ?? [])];
   }
 
   nextHid(history: string): number {
+    if (this.successor) return this.successor.nextHid(history);
     return (this.outlines.itemsOf(history)?.hidMax ?? 0) + 1;
   }
 
   openJobs(): JobRecord[] {
+    if (this.successor) return this.successor.openJobs();
     return this.outlines.openJobs().map((id) => this.get('job', id) as JobRecord);
   }
 
   usage(): { bytes: number; tags: string[] } {
+    if (this.successor) return this.successor.usage();
     return this.outlines.usage();
   }
 
   usedBytes(): number {
+    if (this.successor) return this.successor.usedBytes();
     return this.outlines.usedBytes();
   }
 
   historiesWithCollisions(): Iterable<string> {
+    if (this.successor) return this.successor.historiesWithCollisions();
     return this.outlines.withCollisions();
   }
 
@@ -170,6 +190,7 @@ export class FoldedView implements AccountView {
 
   /** Ids of the datasets that name this job, created or not. */
   madeBy(job: string): string[] {
+    if (this.successor) return this.successor.madeBy(job);
     const dependents = [...this.outlines.derivedFrom(`job/${job}`)];
     return dependents.filter((name) => name.startsWith('dataset/')).map((name) => name.slice('dataset/'.length));
   }

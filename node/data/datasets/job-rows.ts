@@ -1,4 +1,6 @@
 /** A user's jobs in both orders that lists have, kept up to date from what the view says has changed. */
+
+import type { ViewChanges } from '../../../protocol/account/changes.js';
 import { type AccountView, type JobRecord, lastChange } from '../../../protocol/account/records.js';
 import { Backlog } from '../histories/backlog.js';
 
@@ -69,11 +71,12 @@ function placeOf(rows: readonly JobRow[], row: JobRow, order: JobOrder): number 
   return from;
 }
 
-const known = new WeakMap<AccountView, JobRows>();
+const known = new WeakMap<ViewChanges, JobRows>();
 
 /** Undefined: the view does not tell what changes. */
 export function jobRowsOf(view: AccountView): JobRows | undefined {
   const { changes } = view;
-  if (changes !== undefined && !known.has(view)) known.set(view, new JobRows(view, changes.followJobs()));
-  return known.get(view);
+  if (changes === undefined) return undefined;
+  if (!known.has(changes)) known.set(changes, new JobRows(view, changes.followJobs()));
+  return known.get(changes);
 }

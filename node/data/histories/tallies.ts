@@ -47,17 +47,18 @@ function raise(times: Map<string, number>, id: string, at: number): void {
   if (at > (times.get(id) ?? 0)) times.set(id, at);
 }
 
-const known = new WeakMap<JobActivity, WeakMap<AccountView, Tallies>>();
+/** The key is the view's `changes`, which is replaced when everything derived from the view is outdated. */
+const known = new WeakMap<JobActivity, WeakMap<ViewChanges, Tallies>>();
 
 /** Undefined: the view or the activity does not tell what changes, so nothing can be kept. */
 export function talliesOf(view: AccountView, activity: JobActivity): Tallies | undefined {
-  const found = known.get(activity)?.get(view);
-  if (found !== undefined) return found;
   const { changes } = view;
   if (changes === undefined || activity.follow === undefined) return undefined;
+  const found = known.get(activity)?.get(changes);
+  if (found !== undefined) return found;
   const tallies = new Tallies({ view, changes, activity });
   activity.follow(view.account, tallies);
-  known.set(activity, (known.get(activity) ?? new WeakMap()).set(view, tallies));
+  known.set(activity, (known.get(activity) ?? new WeakMap()).set(changes, tallies));
   return tallies;
 }
 
