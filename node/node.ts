@@ -60,7 +60,7 @@ export interface GalaxyNode extends Part {
 export interface NodeParts
   extends Pick<NodeCore, 'accounts' | 'blobs' | 'log' | 'neighbours'>,
     Pick<Domain, 'histories' | 'datasets' | 'collections' | 'jobs' | 'uploads' | 'toolbox' | 'tables' | 'homes'>,
-    Pick<NodeServices, 'ledger' | 'replication'> {
+    Pick<NodeServices, 'ledger' | 'replication' | 'secondHolder'> {
   clock: Clock;
   monitor: Monitor;
 }
@@ -99,7 +99,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
   const { clock } = core.runtime;
   const site = new Site({ neighbours, clock }, options);
   const services = await createServices(core, site, (): Promise<void> => shutdown.disconnect());
-  const { domain, ledger, replication, drain } = services;
+  const { domain, ledger, replication, secondHolder, drain } = services;
   watchNode(monitor, services);
   const { identity, describe, ...reports } = createReports(services, monitor, site.nodeUrl);
   const api = await entries.createDoors({
@@ -107,6 +107,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
     domain,
     identity,
     ...reports,
+    secondHolder,
     siteUrl: site.siteUrl,
     opening: site.opening.ended,
     onRequest: site.onRequest,
@@ -146,6 +147,8 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
     end: () => shutdown.exitAfterResponse(),
     stop: () => shutdown.stopAfterResponse(),
   });
+  for (const [name, handler] of Object.entries(commands))
+    commands[name] = shutdown.track(name, secondHolder.wrap(handler));
   lifecycle.add('control', entries.createControl(core, withAudit(core, commands)));
 
   return {
@@ -155,7 +158,7 @@ async function assemble(core: NodeCore, entries: Entries, monitor: Monitor): Pro
     reload: () => live.reload(),
     describe,
     done: shutdown.done,
-    parts: { ...domain, accounts, blobs, log, clock, ledger, replication, neighbours, monitor },
+    parts: { ...domain, accounts, blobs, log, clock, ledger, replication, secondHolder, neighbours, monitor },
   };
 }
 
@@ -165,7 +168,7 @@ async function createServices(core: NodeCore, site: Site, disconnect: () => Prom
   const sharedFolder = options['storage.sharedFolder'];
   if (sharedFolder !== null) await refuseOwnData(options['uploads.fileSources'], sharedFolder);
 
-  const { ledger, replication } = createReplication(core, () => domain.jobs.uploadsLeft);
+  const { ledger, replication, secondHolder } = createReplication(core, () => domain.jobs.uploadsLeft);
   // Every service that writes is added below and so stops earlier: its last changes still reach the peers.
   lifecycle.add('network', { stop: disconnect });
   const isPaused = (): boolean =>
@@ -173,7 +176,16 @@ async function createServices(core: NodeCore, site: Site, disconnect: () => Prom
   const domain: Domain = await createDomain({ core, ledger, siteUrl: site.siteUrl, isDeletionPaused: isPaused });
   const gate = new DrainGate();
   const drain = await openDrain(core, ledger, site);
-  return { core, domain, ledger, replication, gate, drain, erasure: createErasure(core, domain, isPaused) };
+  return {
+    core,
+    domain,
+    ledger,
+    replication,
+    secondHolder,
+    gate,
+    drain,
+    erasure: createErasure(core, domain, isPaused),
+  };
 }
 
 /** What commands can do with the data folder of a stopped node. */

@@ -403,6 +403,11 @@ export const NODE_OPTIONS = {
     2,
     'Confirmed holders, other than this node, before data is called safe.',
   ),
+  'replication.waitSeconds': liveOption(
+    z.number().min(0).max(20),
+    5,
+    'The longest that the response to a change waits for a second holder to store the change, seconds. 0: responses never wait.',
+  ),
   'replication.paused': liveOption(
     z.boolean(),
     false,

@@ -23,6 +23,7 @@ import { homeErrors } from '../network/homes/home-errors.js';
 import { installAudit } from './http/audit.js';
 import { cookieOptions, installAuth } from './http/auth.js';
 import { installBodies } from './http/bodies.js';
+import { installConfirmedWrites } from './http/confirmed-writes.js';
 import type { ApiDeps } from './http/context.js';
 import type { RequestEffects } from './http/effects.js';
 import { answerOf, apiErrors } from './http/errors.js';
@@ -147,7 +148,12 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
     // A handler that failed after it had begun to stream set a type of its own.
     return reply.code(answer.status).removeHeader('content-length').type('application/json').send(answer.body);
   };
-  app.setErrorHandler((error, request, reply) => fail(error, request, reply));
+  app.setErrorHandler((error, request, reply) => {
+    const view = request.caller?.view;
+    const explained = view && options.waitingIds?.()?.explain(error, view);
+    if (explained === undefined) return fail(error, request, reply);
+    return explained.catch(() => error).then((reason) => fail(reason, request, reply));
+  });
   const { effects } = deps;
   if (effects) app.addHook('preValidation', (request, reply, done) => effects.follow(request, reply, done));
 
@@ -161,6 +167,7 @@ export async function createApiServer(deps: ApiServerDeps, options: ApiServerOpt
   installHandOff(app, context);
   installDetours(app, context);
   installLongAnswers(app, log);
+  if (options.secondHolder) installConfirmedWrites(app, options.secondHolder);
   installAuth(app, deps, options);
   installAdmission(app, deps);
   if (deps.audit) installAudit(app, deps.audit);

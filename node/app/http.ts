@@ -14,6 +14,7 @@ import { nodeStatusRoutes } from '../api/site/node-status.js';
 import { preferredNodeRoutes } from '../api/site/preferred-node.js';
 import { reachabilityRoutes } from '../api/site/reachability.js';
 import { missingToolsOfUsers } from '../commands/workflows.js';
+import type { SecondHolder } from '../network/replication/second-holder.js';
 import type { NodeStatus } from '../status/node-status.js';
 import type { Overview } from '../status/overview.js';
 import { createWeb } from '../web/web.js';
@@ -28,6 +29,7 @@ export interface DoorsDeps {
   status: NodeStatus;
   overview: Overview;
   canStop: ControlHandler;
+  secondHolder?: SecondHolder;
   siteUrl: () => string;
   /** Requests wait for it. */
   opening: Promise<void>;
@@ -53,8 +55,10 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
       listen: options.listen,
       opening: deps.opening,
       monitor: core.monitor,
+      secondHolder: deps.secondHolder,
       networkUrl,
       detour: () => core.neighbours.now.detour,
+      waitingIds: () => core.neighbours.now.waitingIds,
       signer,
       origins: () => {
         const network = networkUrl();

@@ -6,6 +6,7 @@ import { lastExecutor } from '../jobs/handover/across-homes.js';
 import type { Elsewhere, RunsElsewhere } from '../jobs/handover/remote-runs.js';
 import type { HomeFollower } from '../network/homes/homes.js';
 import type { Waiting } from '../network/homes/waiting.js';
+import type { WaitingIds } from '../network/homes/waiting-ids.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderWatch } from '../network/replication/holder-watch.js';
 import type { Replication } from '../network/replication/replication.js';
@@ -21,6 +22,7 @@ export interface AdoptionDeps {
   blobReplicator: Pick<BlobReplicator, 'survey'>;
   holders: Pick<HolderWatch, 'isLost'>;
   waiting: Pick<Waiting, 'look'>;
+  waitingIds?: Pick<WaitingIds, 'arrives' | 'left'>;
   elsewhere: Pick<Elsewhere, 'look'>;
 }
 
@@ -32,6 +34,7 @@ export class Adoption implements HomeFollower {
 
   /** Hears each command of the coordinator before it is carried out. */
   note(command: Command): void {
+    if (command.what === 'adopt') this.deps.waitingIds?.arrives(command.account, command.from);
     if (command.what === 'adopt' && this.deps.holders.isLost(command.from)) this.inherited.add(command.account);
     else this.inherited.delete(command.account);
   }
@@ -54,6 +57,7 @@ export class Adoption implements HomeFollower {
 
   released(account: string): Promise<void> {
     const { jobs, scheduler } = this.deps.domain;
+    this.deps.waitingIds?.left(account);
     scheduler.release(account);
     return jobs.across.release(account);
   }

@@ -9,6 +9,7 @@ import type { NetworkRecord } from '../network/network-record.js';
 import { writeNetworkRecord } from '../network/network-record.js';
 import type { Ledger } from '../network/replication/ledger.js';
 import type { Replication } from '../network/replication/replication.js';
+import type { SecondHolder } from '../network/replication/second-holder.js';
 import { Network, type NodeLoad } from '../peers/network.js';
 import type { Welcome } from '../peers/registration.js';
 import type { NodeCore } from './core.js';
@@ -21,6 +22,7 @@ export interface JoinedDeps {
   record: NetworkRecord;
   ledger: Ledger;
   replication: Replication;
+  secondHolder?: SecondHolder;
   gate: DrainGate;
   erasure?: NodeErasure | undefined;
   digest: () => NodeLoad;

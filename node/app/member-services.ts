@@ -17,6 +17,7 @@ import { Homecoming } from '../network/homes/failback.js';
 import { Homes } from '../network/homes/homes.js';
 import { OtherHomes } from '../network/homes/other-homes.js';
 import { Waiting } from '../network/homes/waiting.js';
+import { WaitingIds } from '../network/homes/waiting-ids.js';
 import { BlobReplicator } from '../network/replication/blob-replicator.js';
 import { bringAway } from '../network/replication/bring-away.js';
 import { HolderWatch } from '../network/replication/holder-watch.js';
@@ -71,6 +72,7 @@ export class JoinedParts implements NetworkListener, Part {
   private readonly assignments: Assignments;
   readonly atWork: AtWork;
   readonly waiting: Waiting;
+  readonly waitingIds: WaitingIds;
   private readonly elsewhere: Elsewhere;
   private readonly lifecycle: Lifecycle;
 
@@ -153,11 +155,20 @@ export class JoinedParts implements NetworkListener, Part {
       clock,
       logger,
     });
+    const member = (node: number) => network.members.list().find(({ nodeNumber }) => nodeNumber === node)?.peerId;
+    this.waitingIds = new WaitingIds({
+      self: core.key.peerId,
+      log,
+      waiting: this.waiting,
+      peers: network.peers,
+      member,
+    });
     this.adoption = new Adoption({
       ...{ core, domain: deps.domain, network, replication },
       blobReplicator: this.blobReplicator,
       holders: this.holders,
       waiting: this.waiting,
+      waitingIds: this.waitingIds,
       elsewhere: { look: () => this.elsewhere.look() },
     });
     this.homes = new Homes({
@@ -182,7 +193,6 @@ export class JoinedParts implements NetworkListener, Part {
       registered: () => registration.registered,
     });
     const isLeaving = () => deps.digest().state !== 'serving' || this.absence.isGoing;
-    const member = (node: number) => network.members.list().find(({ nodeNumber }) => nodeNumber === node)?.peerId;
     this.homecoming = new Homecoming(
       {
         ...{ log, leases, homes: this.homes, uploads, coordinator: handover, clock, logger },
@@ -213,6 +223,7 @@ export class JoinedParts implements NetworkListener, Part {
     this.accountCalls = new AccountCalls({
       ...{ host, passwords, entrance, landings, courier: lanes, clock, log: logger },
       visitors: core.accounts.visitors,
+      secondHolder: deps.secondHolder,
       copies: deps.domain.histories.sharing.copies,
       member,
       homeOf: (account) => this.homeOf(account),

@@ -18,6 +18,7 @@ import type { HomeGate } from '../network/homes/home-gate.js';
 import type { Homes } from '../network/homes/homes.js';
 import type { OtherHomes } from '../network/homes/other-homes.js';
 import { describeWaiting } from '../network/homes/waiting.js';
+import type { WaitingIds } from '../network/homes/waiting-ids.js';
 import type { NetworkFigures, NetworkNeighbours, Preference } from '../network/neighbours.js';
 import type { NetworkFacts } from '../network/network-facts.js';
 import { isHeldElsewhere } from '../network/replication/blob-finder.js';
@@ -98,6 +99,10 @@ export class Joined implements NetworkNeighbours, Part {
 
   get erasures(): ErasureAuthority | undefined {
     return this.parts.erasures;
+  }
+
+  get waitingIds(): WaitingIds {
+    return this.parts.waitingIds;
   }
 
   get served(): HomeGate {

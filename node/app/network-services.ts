@@ -13,6 +13,7 @@ import { ReceiptFile } from '../network/drain/receipt-file.js';
 import type { NetworkRecord } from '../network/network-record.js';
 import { Ledger } from '../network/replication/ledger.js';
 import { Replication } from '../network/replication/replication.js';
+import { SecondHolder } from '../network/replication/second-holder.js';
 import type { NodeCore } from './core.js';
 import type { NodeErasure } from './erasure.js';
 import type { JoinedDeps } from './member-peers.js';
@@ -41,7 +42,14 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
       live.follow(() => ({ copies: options['replication.copies'] })),
     ),
   );
-  return { ledger, replication };
+  const secondHolder = lifecycle.add(
+    'second holder',
+    new SecondHolder(
+      { log, mayPlace: () => true, clock },
+      live.follow(() => ({ waitMs: options['replication.waitSeconds'] * 1000 })),
+    ),
+  );
+  return { ledger, replication, secondHolder };
 }
 
 export function openDrain(core: NodeCore, ledger: Ledger, site: Pick<Site, 'lastPolledAt'>): Promise<Drain> {
@@ -68,6 +76,7 @@ export interface NodeServices {
   domain: Domain;
   ledger: Ledger;
   replication: Replication;
+  secondHolder: SecondHolder;
   gate: DrainGate;
   drain: Drain;
   erasure: NodeErasure;
@@ -102,6 +111,7 @@ export async function startMember(
     replication,
     gate,
     erasure: services.erasure,
+    secondHolder: services.secondHolder,
     digest: () => currentLoad(services),
     onClone,
     acceptTunnel: async (stream) => {
@@ -111,6 +121,7 @@ export async function startMember(
     },
   });
   neighbours.use(joined);
+  services.secondHolder.use(joined.logReplicator);
   membership.members = joined.network.members;
   joined.network.registration.onChange(() => drain.wake());
   // A resumed drain must close its gate before peers can connect.

@@ -9,7 +9,11 @@ import { NodeStatus } from '../status/node-status.js';
 import { Overview } from '../status/overview.js';
 import type { NodeServices } from './network-services.js';
 
-export function createReports({ core, domain, replication, drain }: NodeServices, monitor: Monitor, url: () => string) {
+export function createReports(
+  { core, domain, replication, secondHolder, drain }: NodeServices,
+  monitor: Monitor,
+  url: () => string,
+) {
   const { options, key, blobs, membership, neighbours } = core;
   const { clock } = core.runtime;
   const { toolbox, jobs } = domain;
@@ -25,6 +29,7 @@ export function createReports({ core, domain, replication, drain }: NodeServices
     deletion: domain.deletion,
     scrub: domain.scrub,
     replication,
+    secondHolder,
     network: () => neighbours.now.facts(),
     isGoingAway: () => neighbours.now.absence?.isGoing ?? false,
     drain: () => drain.status(),

@@ -26,6 +26,7 @@ import type { Leaving } from './drain/leaving.js';
 import type { ErasureAuthority } from './erasure/authority.js';
 import type { DetourLine } from './failover/detours.js';
 import { CurrentHomes, type HomeGate } from './homes/home-gate.js';
+import type { WaitingIds } from './homes/waiting-ids.js';
 import type { NetworkFacts } from './network-facts.js';
 import type { SentCount } from './replication/blob-replicator.js';
 import { CurrentHolders } from './replication/current-holders.js';
@@ -82,6 +83,8 @@ export interface NetworkAccounts {
     LibrariesElsewhere;
   /** Finds the owner of an item at another home, and fetches that account's latest entries. */
   readonly otherHomes: AtOtherHomes;
+  /** Absent while the node stands alone. */
+  readonly waitingIds?: Pick<WaitingIds, 'explain'>;
   /** Records the start of an account's request; call the result when it ends. `isWork` is false for a page's GET. */
   asks(account: string, isWork: boolean): () => void;
   /** The node that an account at home here prefers; with `node` its user chooses it. Errors: `directory/…`. */

@@ -14,6 +14,7 @@ import type { Visitors, VisitorsElsewhere } from '../accounts/visitors.js';
 import type { LandingQuestion, Landings, LandingsElsewhere } from '../data/landings/landings.js';
 import type { CopyRestrictions } from '../data/sharing/copy-restrictions.js';
 import type { LogCourier } from '../network/homes/gathering.js';
+import type { SecondHolder } from '../network/replication/second-holder.js';
 
 export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, VisitorsElsewhere, LandingsElsewhere {
   constructor(
@@ -24,6 +25,7 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
       visitors: Pick<Visitors, 'takeIn'>;
       landings: Pick<Landings, 'answer'>;
       copies?: Pick<CopyRestrictions, 'inLibrariesOf'>;
+      secondHolder?: Pick<SecondHolder, 'wrap'> | undefined;
       courier: Pick<LogCourier, 'pull'>;
       /** The PeerId of the member with this number. */
       member: (node: number) => string | undefined;
@@ -37,7 +39,7 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
 
   async serve(): Promise<void> {
     const { passwords, entrance, visitors, landings, courier } = this.deps;
-    await serveCalls(this.deps, 'account', [
+    const calls = [
       answer(accountCalls.sendLink, async ({ account }) => {
         this.mustBeHome(account);
         await passwords.mailTo(account);
@@ -68,7 +70,10 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
         await this.deps.copies.inLibrariesOf(account, changes);
         return {};
       }),
-    ]);
+    ];
+    // The calling node answers its user next, and cannot wait for entries that this node wrote.
+    const confirmed = calls.map(({ def, handle }) => ({ def, handle: this.deps.secondHolder?.wrap(handle) ?? handle }));
+    await serveCalls(this.deps, 'account', confirmed);
   }
 
   async sendLink(account: string): Promise<void> {

@@ -35,6 +35,7 @@ export interface NodeStatusDeps {
     status(): ReplicationStatus;
     durability(view: AccountView, dataset: DatasetRecord): Promise<DatasetDurability>;
   };
+  secondHolder?: { isAvailable(account?: string): boolean };
   /** Undefined on a node that is alone. */
   network: () => NetworkFacts | undefined;
   /** Whether it is on its way out for a while. */
@@ -102,6 +103,8 @@ export interface NodeReport {
     atRisk: { objects: number; bytes: number; oldestAgeMs: number };
     /** Changes (names, jobs, tags) that fewer than `wanted` others have. */
     logEntriesAtRisk: number;
+    /** False while no holder responds, so that changes are accepted at this node alone. Absent on a standalone node. */
+    hasSecondHolder?: boolean;
   };
   disk: { objects: number; bytes: number; freeBytes: number };
   /** What nothing refers to any more: how much is still here, and who holds its deletion up. */
@@ -140,7 +143,7 @@ export class NodeStatus {
   }
 
   report({ admin, account }: { admin: boolean; account?: string | undefined }): NodeReport {
-    const { clock, identity, version, url, jobs, blobs, deletion, replication } = this.deps;
+    const { clock, identity, version, url, jobs, blobs, deletion, replication, secondHolder } = this.deps;
     const network = this.deps.network();
     const drain = this.deps.drain?.();
     const copies = replication.status();
@@ -183,6 +186,7 @@ export class NodeStatus {
           oldestAgeMs: copies.atRisk.oldestAgeMs,
         },
         logEntriesAtRisk: copies.logAtRisk,
+        ...(network && secondHolder && { hasSecondHolder: secondHolder.isAvailable(account) }),
       },
       disk: { objects: disk.blobs, bytes: disk.bytes, freeBytes: disk.freeBytes },
       deletion: deletion?.status() ?? null,

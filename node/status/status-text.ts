@@ -52,6 +52,8 @@ export function statusText(report: NodeReport, problems: readonly { file: string
     );
     if (report.repair) lines.push(...repairText(report.repair), ...comparisonText(report.repair));
     if (copies.paused) lines.push('Copying is paused (replication.paused).');
+    else if (copies.hasSecondHolder === false)
+      lines.push('No other holder responds: new changes are on this node only.');
   }
   lines.push(
     `Jobs: ${jobs.running} of ${counted(jobs.slots, 'slot')} ${jobs.slots === 1 ? 'runs' : 'run'}, ${jobs.queued} ${jobs.queued === 1 ? 'waits' : 'wait'}`,

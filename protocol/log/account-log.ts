@@ -43,6 +43,8 @@ export interface Applied {
   entries: Entry[];
   /** True when they were written by this process. */
   own: boolean;
+  /** Where this process's own entries end in its journal. */
+  journal?: { writer: WriterId; position: number };
 }
 
 export interface AccountLog extends Part {
@@ -73,6 +75,8 @@ export interface AccountLog extends Part {
   /** What others show an account, or `EVERYBODY`, in her lists; in order of ids. */
   listedFor(whom: string, kind: RecordKind): AsyncIterable<Listed>;
   vector(account: string): Promise<Vector>;
+  /** The nodes that have written to the account, the one with the highest epoch first. */
+  writingNodes?(account: string): Promise<string[]>;
   /**
    * About `maxBytes` of entries of a segment from `from` on, as far as a signed head covers them (so at least one step,
    * at most one message); no entries when there are none after `from`; undefined when this process has none of it.

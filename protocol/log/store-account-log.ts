@@ -156,9 +156,10 @@ class StoreAccountLog implements AccountLog {
         return { entries: [], view: state.view };
       }
       const { entries, segment, ops, needed } = this.memory.whole(() => this.stageOwn(state, lease, payloads));
+      const journal = this.writtenBy(Number.POSITIVE_INFINITY);
       this.needs.tell(needed);
       await this.memory.commit(state, segment, ops.concat(also));
-      this.emit({ account, entries, own: true });
+      this.emit({ account, entries, own: true, journal });
       return { entries, view: state.view };
     });
   }
@@ -192,6 +193,11 @@ class StoreAccountLog implements AccountLog {
 
   vector(account: string): Promise<Vector> {
     return this.reader.vector(account);
+  }
+
+  async writingNodes(account: string): Promise<string[]> {
+    const segments = await this.memory.work(account, async (state) => [...state.segments.values()], 'read');
+    return [...new Set(segments.sort((a, b) => b.key.epoch - a.key.epoch).map(({ node }) => node))];
   }
 
   read(key: SegmentKey, from: number, maxBytes: number, through?: number): Promise<SegmentRun | undefined> {

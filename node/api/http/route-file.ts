@@ -8,6 +8,8 @@ import type { MonitorDoor } from '../../../protocol/ops/monitor/monitor.js';
 import type { RoomLimits } from '../../../protocol/runtime/http/connection-room.js';
 import type { Signer } from '../../../protocol/trust/identity.js';
 import type { DetourLine } from '../../network/failover/detours.js';
+import type { WaitingIds } from '../../network/homes/waiting-ids.js';
+import type { SecondHolder } from '../../network/replication/second-holder.js';
 import type { AuthOptions } from './auth.js';
 import type { ApiDeps } from './context.js';
 
@@ -28,6 +30,10 @@ export interface ApiServerOptions extends AuthOptions {
   opening?: Promise<void>;
   /** Answers /healthz, /readyz and /metrics. */
   monitor?: MonitorDoor | undefined;
+  /** Without it, responses do not wait for a second holder. */
+  secondHolder?: Pick<SecondHolder, 'mark' | 'wait'> | undefined;
+  /** Once this node belongs to a network. */
+  waitingIds?: () => Pick<WaitingIds, 'explain'> | undefined;
   /** Further route files: those of other issues, and tests. */
   routes?: readonly RouteFile[];
 }

@@ -22,6 +22,11 @@ export const homeErrors = defineErrors('homes', {
     say: 'Your account is just moving to another node.',
     mend: 'Try again in a few seconds.',
   },
+  'waits-elsewhere': {
+    kind: 'unavailable',
+    say: 'The item {id} has not reached this node. If you made it at {node}, it waits at {node}, which does not respond.',
+    mend: 'Try again when that node is back.',
+  },
   incomplete: {
     kind: 'unavailable',
     say: 'A part of the log of account {account} that exists could not be brought here yet.',

@@ -12,14 +12,17 @@ import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Random } from '../../../protocol/runtime/random.js';
 import { backoffMs } from '../../../protocol/runtime/waiting/backoff.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import { LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
 import { ForeignSegments } from './foreign-segments.js';
-import { canReach, type Holders, type LogLane, type LogPush, type SegmentLane } from './holders.js';
+import { canReach, type Holders, holderOf, type LogLane, type LogPush, type SegmentLane } from './holders.js';
 import { paddedPush, SharedPushes } from './journal-push.js';
 import type { Ledger } from './ledger.js';
+import { PartnerProgress } from './partner-progress.js';
 import { place, siblingsFor } from './placement.js';
+import type { LogPartner, LogPartners } from './second-holder.js';
 
 export interface LogReplicatorOptions {
   peerId: string;
@@ -44,15 +47,18 @@ interface Worker {
   journal: Wakeup;
   foreign: Wakeup;
   controller: AbortController;
+  progress: PartnerProgress;
+  isSibling: boolean;
 }
 
-export class LogReplicator implements Part {
+export class LogReplicator implements LogPartners, Part {
   private readonly background: Background;
   private readonly workers = new Map<string, Worker>();
   private readonly releases: (() => void)[] = [];
   private readonly foreign: ForeignSegments;
   private readonly pushes: SharedPushes;
   private readonly toCount: Wakeup;
+  private readonly progressed = new Listeners();
   private paused: boolean;
 
   constructor(
@@ -97,12 +103,14 @@ export class LogReplicator implements Part {
   async stop(): Promise<void> {
     for (const release of this.releases.splice(0)) release();
     for (const worker of this.workers.values()) worker.controller.abort(new Error('stopping'));
+    this.progressed.tell();
     await this.background.stop();
   }
 
   /** With `replication.paused` entries wait here as bytes do; what was sent stays confirmed. */
   setPaused(paused: boolean): void {
     this.paused = paused;
+    this.progressed.tell();
     this.wakeAll();
   }
 
@@ -121,6 +129,22 @@ export class LogReplicator implements Part {
 
   partners(): string[] {
     return [...this.workers.keys()];
+  }
+
+  progress(): LogPartner[] {
+    if (this.paused) return [];
+    return [...this.workers]
+      .filter(([, { controller }]) => !controller.signal.aborted)
+      .map(([peer, { progress, isSibling }]) => ({
+        peer,
+        isSibling,
+        isResponding: progress.isResponding,
+        positionOf: (writer) => progress.positionOf(writer),
+      }));
+  }
+
+  onProgress(listener: () => void): () => void {
+    return this.progressed.add(listener);
   }
 
   /** Sends at once what waits, for instance when an account is sealed. */
@@ -187,6 +211,7 @@ export class LogReplicator implements Part {
       this.workers.delete(peer);
     }
     for (const peer of wanted) if (!this.workers.has(peer)) this.startWorker(peer);
+    this.progressed.tell();
   }
 
   private async count(signal: AbortSignal): Promise<void> {
@@ -234,8 +259,23 @@ export class LogReplicator implements Part {
 
   /** Two loops, because a large account that was adopted takes minutes, and new entries must not wait for it. */
   private startWorker(peer: string): void {
-    const { clock } = this.deps;
-    const worker = { journal: new Wakeup(clock), foreign: new Wakeup(clock), controller: new AbortController() };
+    const { clock, lane, log, holders } = this.deps;
+    const progress = new PartnerProgress({
+      probe: (signal) => lane.position(peer, log.writer, signal),
+      isConnected: () => holderOf(holders, peer)?.connected === true,
+      onChange: () => this.progressed.tell(),
+      background: this.background,
+      clock,
+    });
+    const holder = holderOf(holders, peer);
+    const isSibling = holder?.kind === 'node' && holder.domain === holders.domain;
+    const worker = {
+      journal: new Wakeup(clock),
+      foreign: new Wakeup(clock),
+      controller: new AbortController(),
+      progress,
+      isSibling,
+    };
     this.workers.set(peer, worker);
     const run = (what: string, wakeup: Wakeup, send: Send) =>
       this.background.run(`${what} to ${peer}`, (signal) =>
@@ -243,21 +283,30 @@ export class LogReplicator implements Part {
       );
     const asked = new Set<string>();
     run('log', worker.journal, (width, signal) =>
-      this.sendWhatWaits(peer, asked, width, signal).catch((error: unknown) => {
+      this.sendWhatWaits(peer, progress, asked, width, signal).catch((error: unknown) => {
         // Ask again where the holder stands: it may have restarted or been set up anew.
         asked.clear();
+        progress.failed(error);
         throw error;
       }),
     );
     run('entries of others', worker.foreign, (width, signal) => this.foreign.sendNext(peer, signal, width));
   }
 
-  private async sendWhatWaits(peer: string, asked: Set<string>, width: number, signal: AbortSignal): Promise<boolean> {
+  private async sendWhatWaits(
+    peer: string,
+    progress: PartnerProgress,
+    asked: Set<string>,
+    width: number,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const { lane, ledger, log } = this.deps;
     let sent = false;
     for (const { writer, last } of await log.writers()) {
       if (!asked.has(writer)) {
-        const { position, storeId } = await this.limited(signal, (limit) => lane.position(peer, writer, limit));
+        const { position, storeId } = await this.limited(signal, (limit) =>
+          progress.track(writer, lane.position(peer, writer, limit)),
+        );
         await this.confirm(writer, peer, position, storeId);
         asked.add(writer);
       }
@@ -265,10 +314,11 @@ export class LogReplicator implements Part {
       if (position >= last) continue;
       const push = await this.pushes.next(writer, position, width);
       if (push === undefined) continue;
-      const answer = await this.limited(signal, (limit) => this.push(peer, push, last, limit));
+      const answer = await this.limited(signal, (limit) => progress.track(writer, this.push(peer, push, last, limit)));
       await this.confirm(writer, peer, answer.position, answer.storeId);
       sent = true;
     }
+    if (asked.size > 0) progress.succeeded();
     return sent;
   }
 

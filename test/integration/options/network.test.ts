@@ -169,6 +169,22 @@ it('how long a node is waited for, and what its leaving means', () =>
     },
   }));
 
+it('replication.waitSeconds switches the wait for a second holder off and on', () =>
+  playScript({
+    nodes: 2,
+    async play(scene) {
+      const home = scene.node('Uppsala');
+      const { account = '' } = await scene.user('anna', home);
+      const { secondHolder, accounts } = home.parts;
+      for (const seconds of [0, 5]) {
+        await handsOf(scene).set('replication.waitSeconds', seconds, home);
+        const mark = secondHolder.mark();
+        const isConfirmed = accounts.signOutEverywhere(account).then(() => secondHolder.wait(mark));
+        expect(await scene.world.until(isConfirmed)).toBe(seconds > 0);
+      }
+    },
+  }));
+
 it.each([
   ['node', NODE_OPTIONS],
   ['coordinator', COORDINATOR_OPTIONS],

@@ -16,6 +16,9 @@ function drawSafety({ copies, network: joined, waitingElsewhere }) {
   else if (atRisk.objects === 0)
     sentence = `All files are in ${others} too; ${counted(logEntriesAtRisk, 'change')} not yet.`;
   else sentence = `${bytes(atRisk.bytes)} are not copied to enough other places yet.`;
+  if (copies.hasSecondHolder === false && !copies.paused) {
+    sentence += ' No other place takes copies now, so new changes are on this machine only.';
+  }
   say('safety-say', sentence);
   for (const id of ['safety-bar', 'safety-figures', 'safety-words']) show(id, Boolean(joined));
   fill('safety-bar', [safe.bytes, atRisk.bytes], () => {

@@ -1,0 +1,97 @@
+/**
+ * How far one log partner has confirmed this node's journals, and whether it responds.
+ *
+ *   new         no call has ended yet            → responding, silent, failing
+ *   responding  it confirms, or is merely busy   → silent, failing
+ *   silent      it does not answer a probe       → responding at any answer, failing
+ *   failing     a call failed or was refused     → responding when it stores entries again
+ *
+ * A slow push alone does not show that a partner is gone. So the partner is probed meanwhile, with a call that needs no fsync.
+ */
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
+
+const PROBE_AFTER_MS = 1000;
+const PROBE_DEADLINE_MS = 3500;
+
+type PartnerState = 'new' | 'responding' | 'silent' | 'failing';
+
+export class PartnerProgress {
+  private state: PartnerState = 'new';
+  /** The positions by writer. The ledger has them one fsync later, which a response need not wait for. */
+  private readonly positions = new Map<string, number>();
+
+  constructor(
+    private readonly deps: {
+      probe: (signal: AbortSignal) => Promise<unknown>;
+      isConnected: () => boolean;
+      onChange: () => void;
+      background: Pick<Background, 'run'>;
+      clock: Clock;
+    },
+  ) {}
+
+  get isResponding(): boolean {
+    return this.state === 'responding' || (this.state === 'new' && this.deps.isConnected());
+  }
+
+  positionOf(writer: string): number {
+    return this.positions.get(writer) ?? 0;
+  }
+
+  /** Awaits a call that reports the partner's position in a journal, and probes the partner while the call is slow. */
+  async track<T extends { position: number }>(writer: string, call: Promise<T>): Promise<T> {
+    const { clock, background } = this.deps;
+    let probing: AbortController | undefined;
+    const cancel = clock.after(PROBE_AFTER_MS, () => {
+      probing = new AbortController();
+      const { signal } = probing;
+      background.run('probe a slow log partner', () => this.probeUntil(signal));
+    });
+    try {
+      const answer = await call;
+      this.positions.set(writer, answer.position);
+      this.heard();
+      return answer;
+    } finally {
+      cancel();
+      probing?.abort();
+    }
+  }
+
+  /** Records that the partner has stored everything that one round sent. */
+  succeeded(): void {
+    if (this.state !== 'responding') this.transition('responding');
+  }
+
+  failed(error: unknown): void {
+    if (!isBusy(error)) this.transition('failing');
+  }
+
+  private async probeUntil(ended: AbortSignal): Promise<void> {
+    const { clock, probe } = this.deps;
+    while (!ended.aborted) {
+      const isAlive = await within(clock, PROBE_DEADLINE_MS, ended, probe).then(() => true, isBusy);
+      if (ended.aborted) return;
+      if (isAlive) this.heard();
+      else if (this.state !== 'failing') this.transition('silent');
+      await sleep(clock, PROBE_AFTER_MS, ended).catch(() => {});
+    }
+  }
+
+  /** A partner with a full disk still answers questions, so an answer alone does not end `failing`. */
+  private heard(): void {
+    this.transition(this.state === 'failing' ? 'failing' : 'responding');
+  }
+
+  private transition(state: PartnerState): void {
+    this.state = state;
+    this.deps.onChange();
+  }
+}
+
+function isBusy(error: unknown): boolean {
+  return isDomainError(error) && error.kind === 'too-many';
+}

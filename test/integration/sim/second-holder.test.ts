@@ -1,0 +1,128 @@
+/** Responses wait for a second holder. All times here are simulated. */
+import { expect, it } from 'vitest';
+import { playScript, type Scene } from '../../sim/mends/scene.js';
+import { apiOf } from '../../support/scene-api.js';
+
+const play = (script: (scene: Scene) => Promise<void>) => playScript({ nodes: 4, hasWeb: true, play: script });
+
+async function setUp(scene: Scene) {
+  const { world } = scene;
+  const home = scene.node('Uppsala');
+  const anna = await scene.user('anna', home);
+  const api = await apiOf(scene, anna);
+  const holders = world.machines.filter((machine) => machine !== home);
+  const write = () => api(home, 'POST', '/api/histories', { name: 'new' });
+  const setDisks = (ms: number) => {
+    for (const holder of holders) holder.diskMs = { min: ms, max: ms };
+  };
+  return { world, home, anna, api, write, setDisks };
+}
+
+it('an answered write survives the immediate loss of its node, at 150 ms of round trip', () =>
+  play(async (scene) => {
+    const { world, home, anna, api, write } = await setUp(scene);
+    world.network.delay = () => 75;
+    await write();
+    const { body, tookMs } = await write();
+    scene.cutOff(home);
+    scene.lose(home);
+    await world.pass(20_000);
+    await world.until(anna.comeBack());
+    expect((await api(scene.homeOf(anna), 'GET', `/api/histories/${body.id}`)).status).toBe(200);
+    expect(tookMs).toBeGreaterThanOrEqual(150);
+    expect(tookMs).toBeLessThan(300);
+  }));
+
+it('busy holders delay every write up to the bound, and no read', () =>
+  play(async (scene) => {
+    const { world, home, api, write, setDisks } = await setUp(scene);
+    setDisks(4000);
+    for (let count = 0; count < 3; count++) expect((await write()).tookMs).toBeCloseTo(5000, -2);
+    expect((await api(home, 'GET', '/api/histories')).tookMs).toBeLessThan(50);
+    await world.until(home.command('option', { name: 'replication.waitSeconds', value: 1 }));
+    expect((await write()).tookMs).toBeCloseTo(1000, -2);
+    await world.until(home.command('option', { name: 'replication.paused', value: true }));
+    expect((await write()).tookMs).toBeLessThan(50);
+    await world.until(home.command('option', { name: 'replication.paused', value: false }));
+    setDisks(1);
+  }));
+
+it('a command waits too, also while the coordinator is down', () =>
+  play(async (scene) => {
+    const { world, home, setDisks } = await setUp(scene);
+    world.coordinator.kill();
+    await world.pass(10_000);
+    setDisks(300);
+    for (const disabled of [true, false]) {
+      const since = world.time.now;
+      await world.until(home.command('user-disable', { login: 'anna', disabled }));
+      expect(world.time.now - since).toBeGreaterThan(300);
+    }
+    setDisks(1);
+    await scene.restart(world.coordinator);
+  }));
+
+it.each(['cut off', 'full'])('the node stops waiting while all holders are %s, and says so', (fault) =>
+  play(async (scene) => {
+    const { world, home, api, write } = await setUp(scene);
+    world.network.delay = () => 75;
+    const setFull = (isFull: boolean) => {
+      for (const machine of world.machines) machine.isFull = isFull && machine !== home;
+    };
+    const copies = async () => (await api(home, 'GET', '/api/node/status')).body.copies;
+    setFull(fault === 'full');
+    const repair = fault === 'full' ? () => setFull(false) : scene.cutOff(home);
+    expect((await write()).tookMs).toBeLessThan(5100);
+    await world.pass(5000);
+    for (let count = 0; count < 10; count++) {
+      expect((await write()).tookMs).toBeLessThan(50);
+      await world.pass(3000);
+    }
+    expect(await copies()).toMatchObject({ hasSecondHolder: false });
+    expect(await copies()).not.toMatchObject({ logEntriesAtRisk: 0 });
+    repair();
+    await world.pass(90_000);
+    expect((await write()).tookMs).toBeGreaterThanOrEqual(150);
+    expect(await copies()).toMatchObject({ hasSecondHolder: true });
+  }),
+);
+
+it("an id that waits at an absent node gives 503 with that node's name, to its owner only", () =>
+  play(async (scene) => {
+    const { world, home, anna, api, write } = await setUp(scene);
+    const other = scene.node('Lyon');
+    const bert = await apiOf(scene, await scene.user('bert', other));
+    const reconnect = scene.cutOff(home);
+    const history = (await write()).body.id;
+    const targets = [{ destination: { type: 'hdas' }, elements: [{ src: 'pasted', paste_content: 'a', ext: 'txt' }] }];
+    const { body } = await api(home, 'POST', '/api/tools/fetch', { history_id: history, targets });
+    const idIn = (list: unknown) => (list as { id: string }[])[0]?.id;
+    const paths = [`/api/histories/${history}`, `/api/datasets/${idIn(body.outputs)}`, `/api/jobs/${idIn(body.jobs)}`];
+    await world.pass(20_000);
+    await world.until(anna.comeBack());
+    const get = (path: string) => api(scene.homeOf(anna), 'GET', path);
+    for (const path of paths) {
+      expect(await get(path), path).toMatchObject({
+        status: 503,
+        body: { err_msg: expect.stringContaining('Uppsala') },
+      });
+      expect((await bert(other, 'GET', path)).status, path).toBe(404);
+    }
+    expect((await get('/api/histories/0123456789abcdef')).status).toBe(404);
+    reconnect();
+    await world.pass(45_000);
+    for (const path of paths) expect((await get(path)).status, path).toBe(200);
+    expect((await get('/api/datasets/0123456789abcdef')).status).toBe(404);
+  }));
+
+it('the first write after a full disk is answered with what it made', () =>
+  play(async (scene) => {
+    const { home, api, write } = await setUp(scene);
+    for (let round = 0; round < 2; round++) {
+      home.isFull = true;
+      expect((await write()).status).toBe(507);
+      await api(home, 'GET', '/api/histories');
+      home.isFull = false;
+      expect(await write()).toMatchObject({ status: 200, body: { name: 'new' } });
+    }
+  }));

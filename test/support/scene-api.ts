@@ -1,0 +1,16 @@
+/** A user's HTTP requests in a simulated scene that has `hasWeb`. */
+import type { Scene } from '../sim/mends/scene.js';
+import type { NodeMachine } from '../sim/node-machine.js';
+import type { User } from '../sim/user.js';
+
+/** Returns a function that sends a request with her API key. `tookMs` is simulated time. */
+export async function apiOf({ world, web }: Scene, user: User) {
+  if (web === undefined) throw new Error('this script needs hasWeb');
+  const key = await world.until(user.ask('makes an API key', ({ accounts }, account) => accounts.keys.create(account)));
+  await world.pass(1000);
+  return async (at: NodeMachine | undefined, method: string, path: string, body?: object) => {
+    const since = world.time.now;
+    const response = await world.until(web.call(method, path, { key, body, at }));
+    return { ...response, body: response.body as Record<string, unknown>, tookMs: world.time.now - since };
+  };
+}
