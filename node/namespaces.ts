@@ -11,6 +11,8 @@ export const NODE_NAMESPACE = {
   unmerged: 'unmerged',
   /** E-mail that waits to be sent. */
   mail: 'mail',
+  /** How far the standalone log has been copied into the institution's. */
+  institution: 'institution',
   audit: 'audit',
   broadcasts: 'broadcasts',
   landings: 'landings',

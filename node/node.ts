@@ -175,6 +175,7 @@ async function createServices(core: NodeCore, site: Site, disconnect: () => Prom
     isDeletionPaused({ drain: drain.state, isMember: membership.record !== undefined, isAlone: neighbours.isAlone });
   const domain: Domain = await createDomain({ core, ledger, siteUrl: site.siteUrl, isDeletionPaused: isPaused });
   const gate = new DrainGate();
+  core.institutions.lease.isFrozen = () => gate.frozen;
   const drain = await openDrain(core, ledger, site);
   return {
     core,

@@ -9,6 +9,7 @@
  * and whoever has to know of a new home is told of it then.
  * Accounts are never merged by e-mail: a second claim of an address is refused, whoever makes it.
  */
+
 import { z } from 'zod';
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import { erasureErrors } from '../../protocol/calls/erasure.js';
@@ -18,6 +19,7 @@ import { readJson, type Store, type StoreOp } from '../../protocol/runtime/store
 import { Listeners } from '../../protocol/runtime/waiting/listeners.js';
 import { Turns } from '../../protocol/runtime/waiting/turns.js';
 import type { Signer } from '../../protocol/trust/identity.js';
+import { isInstitutionLog } from '../../protocol/trust/institution.js';
 import { issueLease } from '../../protocol/trust/lease.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import { NAMESPACES } from '../namespaces.js';
@@ -97,6 +99,7 @@ export class Directory {
    * lost). Errors: `directory/email-taken`, `directory/username-taken`, `directory/account-exists`.
    */
   async claim(claim: Claim, home: string): Promise<Account> {
+    if (isInstitutionLog(claim.account)) throw directoryErrors('account-exists', { account: claim.account });
     const names = [`email/${fold(claim.email)}`, `username/${fold(claim.username)}`, `account/${claim.account}`];
     return this.turns.take(names, async () => {
       const before = await this.byId(claim.account);

@@ -24,6 +24,7 @@ import type { Random } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { checkSegmentLease } from '../../protocol/trust/guest-lease.js';
 import type { Signer } from '../../protocol/trust/identity.js';
+import { isInstitutionLog, isStandaloneLog } from '../../protocol/trust/institution.js';
 import type { Lease } from '../../protocol/trust/lease.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import type { Directory } from '../directory/directory.js';
@@ -92,7 +93,8 @@ export class Repository implements Part {
         log,
         // Home of nobody: it writes no entry of its own.
         leases: { current: () => undefined },
-        isErased: this.deps.isErased,
+        // Only a node that went back to 0.2.0 sends its standalone log, which nobody else needs.
+        isErased: (account) => isStandaloneLog(account) || this.deps.isErased?.(account) === true,
         trust: createSegmentTrust({ signer, coordinator: () => signer.peerId }),
         withReceived: (key, node) => {
           // A copy of the home's folder writes under the home's lease as well, and the home has none of that.
@@ -163,6 +165,8 @@ export class Repository implements Part {
     const { directory, registry } = this.deps;
     return {
       mayRead: (peer, account) => {
+        // Any member may host the institution's users, or have a user who reads their data.
+        if (isInstitutionLog(account)) return this.refusal(peer);
         const home = directory.homeOf(account);
         if (home === peer) return undefined;
         const partners = home === undefined ? [] : (registry.get(home)?.logPartners ?? []);

@@ -33,6 +33,8 @@ import { isRevoked, LIFE_MS_MAX, type Session, type SessionIssuers, Sessions } f
 import type { Directory, DirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
 import { HomedAccounts, type Sought } from './homed-accounts.js';
+import type { Institutions } from './institution/institutions.js';
+import type { RightsStore } from './institution/rights.js';
 import { Quotas } from './quotas.js';
 import { Roles } from './roles.js';
 import { Usage } from './usage.js';
@@ -53,6 +55,9 @@ export interface AccountsDeps extends Pick<AdmissionDeps, 'audit' | 'isOwnUser'>
   /** Whether people may work here without an account of their own. Left out: no. */
   visitors?: Pick<VisitorsDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
   isErased?: (account: string) => boolean;
+  /** If absent, roles, groups and quotas are rows of the store. */
+  rights?: RightsStore;
+  institutions?: Institutions;
   log?: Logger;
   hasher?: Hasher | undefined;
 }
@@ -333,6 +338,12 @@ export class Accounts implements Part {
     await this.keys.revokeAll(account);
     await this.identities.unlink(account);
     await this.append(account, 'account.purged', { id: account });
+  }
+
+  /** Brings the rights that decide a request up to date: those of this node's institution, and of the user's. */
+  async refreshRights(account: string | undefined): Promise<void> {
+    const { institutions } = this.deps;
+    await Promise.all([institutions?.refresh(), account && institutions?.refresh(account)]);
   }
 
   /** Removes an erased account from this node's administrators, roles, groups and quotas. */

@@ -13,6 +13,11 @@ export const accountErrors = defineErrors('accounts', {
     mend: 'Wait a few minutes and try again.',
   },
   busy: { kind: 'unavailable', say: 'Too many sign-ins wait to be checked.', mend: 'Try again in a few seconds.' },
+  'institution-frozen': {
+    kind: 'unavailable',
+    say: "This node is being drained, and no longer changes its institution's rights or libraries.",
+    mend: 'Make the change at another node of the institution, or cancel the drain.',
+  },
   'no-registration': {
     kind: 'forbidden',
     say: 'User registration is disabled. Please contact the local Galaxy administrator for an account.',

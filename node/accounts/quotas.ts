@@ -1,110 +1,126 @@
 /**
- * How much the accounts at home here may keep: Galaxy's quotas, made by this node's administrators. Like its roles they
- * are the node's own: an account that moves is under the quotas of its next home.
+ * Galaxy's quotas: how much a user may keep. The quotas of her own institution apply, wherever she is hosted. Methods without an
+ * account work on the quotas of this node's institution.
  *
- * What applies to an account is the largest amount that is given to it or its groups with `=`, or else the default; and
- * to that come all of `+` and `-`. Namespace `quota`: id → JSON.
+ * Her limit is the largest amount that is given to her or her groups with `=`, or else the default, plus all of `+` and `-`.
  */
-import { z } from 'zod';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
+import { defaultQuota, quotaSets, type UserKind } from './institution/quota-choice.js';
+import {
+  groupsIn,
+  listed,
+  ownQuotaName,
+  type Right,
+  type Rights,
+  type RightsChange,
+  type RightsStore,
+  withoutUser,
+} from './institution/rights.js';
+import { distinctName } from './institution/rights-entries.js';
+import { RowRights } from './institution/row-rights.js';
 import { type Roles, refuseTaken } from './roles.js';
 
-const entityId = z.string().regex(/^[0-9a-f]{16}$/);
-const quotaRow = z.object({
-  id: entityId,
-  name: z.string(),
-  description: z.string(),
-  /** Bytes; null: unlimited. */
-  amount: z.number().int().nonnegative().nullable(),
-  operation: z.enum(['=', '+', '-']),
-  defaultFor: z.enum(['registered', 'unregistered']).nullable(),
-  users: z.array(entityId),
-  groups: z.array(entityId),
-  deleted: z.boolean(),
-});
-export type Quota = Readonly<z.output<typeof quotaRow>>;
+export { OWN_QUOTA_DESCRIPTION, ownQuotaName } from './institution/rights.js';
 
-const NS = 'quota';
+export type Quota = Right<'quota'>;
+
 const UNITS = ['', 'K', 'M', 'G', 'T', 'P', 'E'];
 
 export class Quotas {
-  private readonly quotas = new Map<string, Quota>();
+  private readonly rights: RightsStore;
 
-  constructor(private readonly deps: { store: Store; ids: { next(): string }; roles: Pick<Roles, 'groupsOf'> }) {}
+  constructor(
+    private readonly deps: {
+      store: Store;
+      ids: { next(): string };
+      roles: Pick<Roles, 'groupsOf'>;
+      rights?: RightsStore;
+    },
+  ) {
+    this.rights = deps.rights ?? new RowRights(deps.store);
+  }
 
-  async start(): Promise<void> {
-    for await (const [id, value] of this.deps.store.iterate(NS)) {
-      this.quotas.set(id, quotaRow.parse(JSON.parse(Buffer.from(value).toString('utf8'))));
-    }
+  start(): Promise<void> {
+    return this.rights.start();
   }
 
   get(id: string): Quota | undefined {
-    return this.quotas.get(id);
+    return this.rights.own().quota.get(id);
   }
 
   /** In order of creation. */
   list({ deleted }: { deleted: boolean }): Quota[] {
-    return [...this.quotas.values()].filter((one) => one.deleted === deleted).sort((a, b) => (a.id < b.id ? -1 : 1));
+    return listed(this.rights.own().quota, deleted);
   }
 
-  /** Bytes that an account may have; undefined: as many as there are. */
-  limitOf(account: string, kind: 'registered' | 'unregistered' = 'registered'): number | undefined {
-    if (this.quotas.size === 0) return undefined;
-    const groups = new Set(this.deps.roles.groupsOf(account).map(({ id }) => id));
-    const active = this.list({ deleted: false });
+  /** Bytes that an account may have; undefined: as many as there are. If her institution is unknown, this node's quotas apply. */
+  limitOf(account: string, kind: UserKind = 'registered'): number | undefined {
+    const own = this.rights.own();
+    const rights = this.rights.of(account) ?? own;
+    if (rights.quota.size === 0) return undefined;
+    const memberships = rights === own ? this.deps.roles.groupsOf(account) : groupsIn(rights, account);
+    const groups = new Set(memberships.map(({ id }) => id));
+    const active = listed(rights.quota, false);
     const given = active.filter(({ users, groups: of }) => users.includes(account) || of.some((id) => groups.has(id)));
-    return limitOf(
-      given,
-      active.find(({ defaultFor }) => defaultFor === kind),
-    );
+    const node = this.rights.nodeOf(account);
+    const byDefault = defaultQuota(active, kind, node);
+    const limits = quotaSets(given, node).flatMap((set) => limitOf(set, byDefault) ?? []);
+    return limits.length === 0 ? undefined : Math.min(...limits);
   }
 
   /** Errors: `accounts/quota-exists`, `accounts/too-many`. */
-  async create(wish: Omit<Quota, 'id' | 'deleted'>): Promise<Quota> {
-    refuseTaken('quota', this.quotas, wish.name);
-    return this.put({ ...wish, id: this.deps.ids.next(), deleted: false });
+  async create(fields: Omit<Quota, 'id' | 'deleted'>): Promise<Quota> {
+    const after = { ...fields, id: this.deps.ids.next(), deleted: false };
+    await this.rights.update((own) => {
+      refuseTaken('quota', own.quota, after.name);
+      return [{ kind: 'quota', id: after.id, after }, ...formerDefaults(own, after)];
+    });
+    return after;
   }
 
   /** Errors: `accounts/no-quota`, `accounts/quota-exists`. */
   async change(id: string, change: Partial<Omit<Quota, 'id'>>): Promise<Quota> {
-    const before = this.quotas.get(id);
+    const before = this.get(id);
     if (before === undefined) throw accountErrors('no-quota', { id });
-    if (change.name !== undefined) refuseTaken('quota', this.quotas, change.name, id);
-    return this.put({ ...before, ...change });
+    // An administrator who says whom an imported quota is for says so for the whole institution.
+    const isAssigned = Boolean(change.users ?? change.groups ?? change.defaultFor);
+    const after = { ...before, ...change, ...(isAssigned && before.importedFrom ? { importedFrom: null } : {}) };
+    await this.rights.update((own) => {
+      refuseTaken('quota', own.quota, after.name, id);
+      const displaced = after.importedFrom && !before.deleted ? [] : formerDefaults(own, after);
+      return [{ kind: 'quota', id, before, after }, ...displaced, ...duplicatesOf(own, id)];
+    });
+    return after;
   }
 
-  async remove(id: string): Promise<void> {
-    await this.deps.store.commit([{ ns: NS, key: id, delete: true }]);
-    this.quotas.delete(id);
+  remove(id: string): Promise<void> {
+    return this.rights.update((own) => [{ kind: 'quota', id }, ...duplicatesOf(own, id)]);
   }
 
-  /** The user's own quota goes entirely, because its description holds her address. */
+  /** Removes the user from all quotas, and purges her own. */
   async removeUser(account: string): Promise<void> {
-    for (const { id, name, users } of this.quotas.values()) {
-      if (name === ownQuotaName(account)) await this.remove(id);
-      else if (users.includes(account)) await this.change(id, { users: users.filter((user) => user !== account) });
-    }
-  }
-
-  private async put(quota: Quota): Promise<Quota> {
-    // There is one default: it passes from one quota to another.
-    const others = quota.defaultFor === null || quota.deleted ? [] : [...this.quotas.values()];
-    const changed = [
-      quota,
-      ...others
-        .filter(({ id, defaultFor }) => id !== quota.id && defaultFor === quota.defaultFor)
-        .map((other) => ({ ...other, defaultFor: null })),
-    ];
-    await this.deps.store.commit(changed.map((one) => ({ ns: NS, key: one.id, value: JSON.stringify(one) })));
-    for (const one of changed) this.quotas.set(one.id, one);
-    return quota;
+    const hers = [...this.rights.own().quota.values()].find(({ name }) => name === ownQuotaName(account));
+    if (hers !== undefined) await this.remove(hers.id);
+    await this.rights.update((own) => withoutUser(own, 'quota', account));
   }
 }
 
-/** The name of the quota that `galaxy-node user quota` sets. */
-export function ownQuotaName(account: string): string {
-  return `User ${account}`;
+/** A new default replaces the other defaults of its kind. */
+function formerDefaults(own: Rights, quota: Quota): RightsChange[] {
+  if (quota.defaultFor === null || quota.deleted) return [];
+  return [...own.quota.values()]
+    .filter(({ id, defaultFor }) => id !== quota.id && defaultFor === quota.defaultFor)
+    .map((before) => ({ kind: 'quota', id: before.id, before, after: { ...before, defaultFor: null } }));
+}
+
+/** Two nodes may each have set a user's own quota. Changing or removing it purges the other, which would still apply. */
+function duplicatesOf(own: Rights, id: string): RightsChange[] {
+  const quota = own.quota.get(id);
+  if (!quota?.users.some((user) => quota.name === ownQuotaName(user))) return [];
+  return [...own.quota.values()]
+    .filter((other) => other.name === distinctName(quota.name, other.id))
+    .map((other) => ({ kind: 'quota', id: other.id }));
 }
 
 type Amount = Pick<Quota, 'amount' | 'operation'>;

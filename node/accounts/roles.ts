@@ -1,160 +1,148 @@
 /**
- * Roles and groups that administrators of this node make: who belongs to what, for permissions and quotas. They are the
- * node's own, as its administrators are, and stand in no log: docs/decisions/022-roles-are-the-nodes.md. Everybody has a role of her own
- * besides, called as her account, and users make roles by sharing (kinds/role.ts).
- *
- * | namespace | key | value                                                                  |
- * |-----------|-----|------------------------------------------------------------------------|
- * | role      | id  | JSON: Role                                                             |
- * | group     | id  | JSON: Group                                                            |
+ * The roles and groups that administrators create, for permissions and quotas. They belong to an institution
+ * (docs/decisions/078-institution-log.md), and methods without an account work on those of this node's institution. Each user
+ * also has a private role with her account's id, and creates roles by sharing (kinds/role.ts).
  */
-import { z } from 'zod';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
+import { groupsIn, listed, type Right, type Rights, type RightsStore, withoutUser } from './institution/rights.js';
+import { RowRights } from './institution/row-rights.js';
 
-const entityId = z.string().regex(/^[0-9a-f]{16}$/);
-const members = z.array(entityId);
+export type Role = Right<'role'>;
+export type Group = Right<'group'>;
 
-const roleRow = z.object({
-  id: entityId,
-  name: z.string(),
-  description: z.string(),
-  type: z.string(),
-  users: members,
-  deleted: z.boolean(),
-});
-const groupRow = z.object({
-  id: entityId,
-  name: z.string(),
-  users: members,
-  roles: members,
-  deleted: z.boolean(),
-});
-export type Role = Readonly<z.output<typeof roleRow>>;
-export type Group = Readonly<z.output<typeof groupRow>>;
-
-const NS = { role: 'role', group: 'group' } as const;
 /** There may be so many of each: they are held in memory. */
 const ENTRIES_MAX = 10_000;
 
 export class Roles {
-  private readonly roles = new Map<string, Role>();
-  private readonly groups = new Map<string, Group>();
-  /** Account → its roles; made anew when something changes. */
-  private given = new Map<string, ReadonlySet<string>>();
+  private readonly rights: RightsStore;
+  /** The roles of each account, cached for as long as the snapshot is current. */
+  private readonly given = new WeakMap<Rights, Map<string, string[]>>();
 
-  constructor(private readonly deps: { store: Store; ids: { next(): string } }) {}
-
-  async start(): Promise<void> {
-    const { store } = this.deps;
-    for await (const [id, value] of store.iterate(NS.role)) this.roles.set(id, read(roleRow, value));
-    for await (const [id, value] of store.iterate(NS.group)) this.groups.set(id, read(groupRow, value));
+  constructor(private readonly deps: { store: Store; ids: { next(): string }; rights?: RightsStore }) {
+    this.rights = deps.rights ?? new RowRights(deps.store);
   }
 
-  /** What an account has of this node's roles, itself or by its groups. */
-  of(account: string): ReadonlySet<string> {
-    const known = this.given.get(account);
-    if (known) return known;
-    const ids = [...this.roles.values()].filter(({ users }) => users.includes(account)).map(({ id }) => id);
-    const byGroups = this.groupsOf(account).flatMap(({ roles }) => roles);
-    const found = new Set([...ids, ...byGroups].filter((id) => this.roles.get(id)?.deleted === false));
-    if (this.given.size >= ENTRIES_MAX) this.given.clear();
-    this.given.set(account, found);
+  start(): Promise<void> {
+    return this.rights.start();
+  }
+
+  /** The roles that a user has, directly or through groups, as they count for the data of `owner`. */
+  of(account: string, owner = account): ReadonlySet<string> {
+    const found = new Set<string>();
+    // Only these logs are refreshed for a request. An old copy of another could still list a removed member.
+    for (const rights of new Set([this.rights.own(), this.rights.of(account), this.rights.of(owner)])) {
+      for (const id of rights ? this.givenIn(rights, account) : []) {
+        if (this.rights.defining(id, owner) === rights) found.add(id);
+      }
+    }
     return found;
   }
 
-  /** As rules for jobs name them. */
+  /** The names for this node's job rules. Another institution's role of the same name must not match them. */
   namesOf(account: string): { roles: string[]; groups: string[] } {
-    const roles = [...this.of(account)].flatMap((id) => this.roles.get(id)?.name ?? []);
+    const roles = this.givenIn(this.rights.own(), account).flatMap((id) => this.get(id)?.name ?? []);
     return { roles, groups: this.groupsOf(account).map(({ name }) => name) };
   }
 
   groupsOf(account: string): Group[] {
-    return [...this.groups.values()].filter(({ deleted, users }) => !deleted && users.includes(account));
+    return groupsIn(this.rights.own(), account);
   }
 
-  get(id: string): Role | undefined {
-    return this.roles.get(id);
+  /** With `owner`, this returns the role that the id means in the permissions of her data. */
+  get(id: string, owner?: string): Role | undefined {
+    return (owner === undefined ? this.rights.own() : this.rights.defining(id, owner))?.role.get(id);
   }
 
   group(id: string): Group | undefined {
-    return this.groups.get(id);
+    return this.rights.own().group.get(id);
   }
 
   /** In order of creation. */
   list({ deleted }: { deleted: boolean }): Role[] {
-    return [...this.roles.values()].filter((role) => role.deleted === deleted).sort(byId);
+    return listed(this.rights.own().role, deleted);
+  }
+
+  /** The active roles of a user's own institution, wherever she is hosted. */
+  listFor(account: string): Role[] {
+    const rights = this.rights.of(account);
+    return rights ? listed(rights.role, false) : [];
   }
 
   listGroups({ deleted }: { deleted: boolean }): Group[] {
-    return [...this.groups.values()].filter((group) => group.deleted === deleted).sort(byId);
+    return listed(this.rights.own().group, deleted);
   }
 
   /** Errors: `accounts/name-taken`, `accounts/too-many`. */
-  async create(wish: Omit<Role, 'id' | 'deleted'>): Promise<Role> {
-    refuseTaken('role', this.roles, wish.name);
-    return this.putRole({ ...wish, id: this.deps.ids.next(), deleted: false });
-  }
-
-  /** `ownRole`: with a role of its name. Both are made or none. */
-  async createGroup(wish: Omit<Group, 'id' | 'deleted'>, { ownRole = false } = {}): Promise<Group> {
-    const { name } = wish;
-    refuseTaken('group', this.groups, name);
-    const role = { name, description: `Role for group ${name}`, type: 'admin', users: [] };
-    const roles = ownRole ? [...wish.roles, (await this.create(role)).id] : wish.roles;
-    return this.putGroup({ ...wish, roles, id: this.deps.ids.next(), deleted: false });
-  }
-
-  async change(id: string, change: Partial<Omit<Role, 'id'>>): Promise<Role> {
-    const before = this.roles.get(id);
-    if (before === undefined) throw accountErrors('no-role', { id });
-    if (change.name !== undefined) refuseTaken('role', this.roles, change.name, id);
-    return this.putRole({ ...before, ...change });
-  }
-
-  async changeGroup(id: string, change: Partial<Omit<Group, 'id'>>): Promise<Group> {
-    const before = this.groups.get(id);
-    if (before === undefined) throw accountErrors('no-group', { id });
-    if (change.name !== undefined) refuseTaken('group', this.groups, change.name, id);
-    return this.putGroup({ ...before, ...change });
-  }
-
-  /** For good. What asks for the role is open to its owner alone. */
-  async remove(id: string): Promise<void> {
-    await this.deps.store.commit([{ ns: NS.role, key: id, delete: true }]);
-    this.roles.delete(id);
-    this.given = new Map();
-  }
-
-  async removeUser(account: string): Promise<void> {
-    const without = <T extends Role | Group>(one: T) => ({ ...one, users: one.users.filter((id) => id !== account) });
-    for (const role of this.roles.values()) if (role.users.includes(account)) await this.putRole(without(role));
-    for (const group of this.groups.values()) if (group.users.includes(account)) await this.putGroup(without(group));
-  }
-
-  async removeGroup(id: string): Promise<void> {
-    await this.deps.store.commit([{ ns: NS.group, key: id, delete: true }]);
-    this.groups.delete(id);
-    this.given = new Map();
-  }
-
-  private async putRole(role: Role): Promise<Role> {
-    await this.put(NS.role, role);
-    this.roles.set(role.id, role);
-    this.given = new Map();
+  async create(fields: Omit<Role, 'id' | 'deleted'>): Promise<Role> {
+    const role = { ...fields, id: this.deps.ids.next(), deleted: false };
+    await this.rights.update((own) => [creation(own, 'role', role)]);
     return role;
   }
 
-  private async putGroup(group: Group): Promise<Group> {
-    await this.put(NS.group, group);
-    this.groups.set(group.id, group);
-    this.given = new Map();
+  /** `ownRole` also creates a role of the group's name. Both are created, or neither. */
+  async createGroup(fields: Omit<Group, 'id' | 'deleted'>, { ownRole = false } = {}): Promise<Group> {
+    const { name } = fields;
+    const role = { name, description: `Role for group ${name}`, type: 'admin', users: [], deleted: false };
+    const created = ownRole ? [{ ...role, id: this.deps.ids.next() }] : [];
+    const roles = [...fields.roles, ...created.map(({ id }) => id)];
+    const group = { ...fields, roles, id: this.deps.ids.next(), deleted: false };
+    await this.rights.update((own) => [
+      creation(own, 'group', group),
+      ...created.map((one) => creation(own, 'role', one)),
+    ]);
     return group;
   }
 
-  private put(ns: string, value: Role | Group): Promise<void> {
-    return this.deps.store.commit([{ ns, key: value.id, value: JSON.stringify(value) }]);
+  change(id: string, change: Partial<Omit<Role, 'id'>>): Promise<Role> {
+    return this.edit('role', id, change);
   }
+
+  changeGroup(id: string, change: Partial<Omit<Group, 'id'>>): Promise<Group> {
+    return this.edit('group', id, change);
+  }
+
+  /** Purges the role. Data that asks for it is then open to its owner alone. */
+  remove(id: string): Promise<void> {
+    return this.rights.update(() => [{ kind: 'role', id }]);
+  }
+
+  removeGroup(id: string): Promise<void> {
+    return this.rights.update(() => [{ kind: 'group', id }]);
+  }
+
+  removeUser(account: string): Promise<void> {
+    return this.rights.update((own) => [...withoutUser(own, 'role', account), ...withoutUser(own, 'group', account)]);
+  }
+
+  /** The change is compared with the record as the caller saw it, so concurrent changes of its members are all kept. */
+  private async edit<K extends 'role' | 'group'>(kind: K, id: string, change: Partial<Right<K>>): Promise<Right<K>> {
+    const before = this.rights.own()[kind].get(id) as (Right<K> & Right) | undefined;
+    if (before === undefined) throw accountErrors(kind === 'role' ? 'no-role' : 'no-group', { id });
+    const after = { ...before, ...change };
+    await this.rights.update((own) => {
+      refuseTaken(kind, own[kind], after.name, id);
+      return [{ kind, id, before, after }];
+    });
+    return after;
+  }
+
+  private givenIn(rights: Rights, account: string): string[] {
+    const cache = this.given.get(rights) ?? new Map<string, string[]>();
+    const known = cache.get(account);
+    if (known) return known;
+    const direct = [...rights.role.values()].filter(({ users }) => users.includes(account)).map(({ id }) => id);
+    const byGroups = groupsIn(rights, account).flatMap(({ roles }) => roles);
+    const found = [...new Set([...direct, ...byGroups])].filter((id) => rights.role.get(id)?.deleted === false);
+    if (cache.size >= ENTRIES_MAX) cache.clear();
+    this.given.set(rights, cache.set(account, found));
+    return found;
+  }
+}
+
+function creation(own: Rights, kind: 'role' | 'group', after: Right) {
+  refuseTaken(kind, own[kind], after.name);
+  return { kind, id: after.id, after };
 }
 
 /** Errors: `accounts/name-taken`, `accounts/quota-exists`, `accounts/too-many`. */
@@ -169,12 +157,4 @@ export function refuseTaken(
     if (one.name !== name || one.id === except) continue;
     throw kind === 'quota' ? accountErrors('quota-exists', { name }) : accountErrors('name-taken', { kind, name });
   }
-}
-
-function read<S extends z.ZodType>(schema: S, value: Uint8Array): z.output<S> {
-  return schema.parse(JSON.parse(Buffer.from(value).toString('utf8')));
-}
-
-function byId(a: { id: string }, b: { id: string }): number {
-  return a.id < b.id ? -1 : 1;
 }

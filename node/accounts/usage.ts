@@ -1,12 +1,20 @@
 /** What an account uses, and how much it may keep. Derived from its log, never counted up. */
+
 import { type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { niceSize } from '../../protocol/runtime/text/amounts.js';
 import { accountErrors } from './errors.js';
+import type { Institutions } from './institution/institutions.js';
 import type { Quotas } from './quotas.js';
 
 export class Usage {
-  constructor(private readonly deps: { accountLog: Pick<AccountLog, 'view'>; quotas: Pick<Quotas, 'limitOf'> }) {}
+  constructor(
+    private readonly deps: {
+      accountLog: Pick<AccountLog, 'view'>;
+      quotas: Pick<Quotas, 'limitOf'>;
+      institutions?: Pick<Institutions, 'refresh'>;
+    },
+  ) {}
 
   /** Bytes that she may keep; undefined: as many as there are. */
   limitOf(view: AccountView): number | undefined {
@@ -16,6 +24,7 @@ export class Usage {
 
   /** Before something is begun that takes room; `more`: bytes that are known to come. Errors: `accounts/over-quota`. */
   async requireRoom(account: string, more = 0): Promise<void> {
+    await this.deps.institutions?.refresh(account);
     const view = await this.deps.accountLog.view(account);
     const limit = this.limitOf(view);
     if (limit === undefined) return;

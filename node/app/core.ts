@@ -26,6 +26,8 @@ import { upgradeFolder } from '../../protocol/runtime/store/migrations/upgrade.j
 import { levelStores, type Store, type Stores } from '../../protocol/runtime/store/store.js';
 import { loadNodeKey, type NodeKey } from '../../protocol/trust/identity.js';
 import { KEY_FILES } from '../../protocol/trust/init-folder.js';
+import { isInstitutionLog } from '../../protocol/trust/institution.js';
+import type { MemberList } from '../../protocol/trust/members.js';
 import { IdSource } from '../../protocol/wire/ids.js';
 import { Accounts } from '../accounts/accounts.js';
 import { restrictsUsers } from '../accounts/admission/policy.js';
@@ -36,9 +38,12 @@ import { KeyRing } from '../accounts/auth/key-ring.js';
 import type { Hasher } from '../accounts/auth/passwords.js';
 import type { SessionIssuers } from '../accounts/auth/session.js';
 import { HeldLeases } from '../accounts/held-leases.js';
+import { InstitutionLease } from '../accounts/institution/institution-lease.js';
+import { Institutions } from '../accounts/institution/institutions.js';
+import { LogRights } from '../accounts/institution/log-rights.js';
 import { LocalDirectory } from '../accounts/local-directory.js';
 import { LocalLeases } from '../accounts/local-leases.js';
-import { isOwnUser, type OwnUserFacts } from '../accounts/own-users.js';
+import { isOwnUser } from '../accounts/own-users.js';
 import { admitsVisitors, visitorsIn } from '../accounts/visitors.js';
 import { HandlerPool, type HandlerPoolOptions } from '../jobs/handler/handler-pool.js';
 import type { Executor } from '../jobs/run-spec.js';
@@ -109,6 +114,7 @@ export interface NodeCore {
   guests: GuestLeases;
   unmerged: Unmerged;
   origins: Origins;
+  institutions: Institutions;
   neighbours: CurrentNeighbours;
   localDirectory: LocalDirectory;
   keyRing: KeyRing;
@@ -128,7 +134,7 @@ export interface NodeCore {
 /** Whether this node belongs to a network; changes once, when it joins. */
 export class Membership {
   /** The network's member list, once the network client exists. */
-  members: OwnUserFacts['members'];
+  members: MemberList | undefined;
   private isListed: (peer: string) => boolean = () => false;
 
   constructor(private current: NetworkRecord | undefined) {}
@@ -189,7 +195,7 @@ export async function openNodeCore(
 
     const { store, lineage, info } = storage;
     const { unclaimed, ...ownership } = await openOwnership(base, storage);
-    const data = await openData(base, storage, ownership);
+    const data = await openData(base, storage, { ...ownership, unclaimed });
     const isOwn = (account: string) =>
       isOwnUser(account, {
         self: ownership.membership.record,
@@ -197,7 +203,7 @@ export async function openNodeCore(
         origin: data.origins.of(account),
         members: ownership.membership.members,
       });
-    const accounts = createAccounts(base, storage, { ...ownership, unclaimed }, data.log, isOwn);
+    const accounts = createAccounts(base, storage, { ...ownership, unclaimed }, data, isOwn);
     await lifecycle.start();
     return { ...base, store, lineage, info, ...ownership, ...data, ...accounts, isOwnUser: isOwn };
   } catch (error) {
@@ -255,7 +261,7 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
       store,
       isErased: tombstones.has,
       own: new LocalLeases({ signer: key, clock }),
-      isOwn: (account) => membership.record === undefined || unclaimed.has(account),
+      isOwn: (account) => !isInstitutionLog(account) && (membership.record === undefined || unclaimed.has(account)),
     }),
   );
   const guests = lifecycle.add('guest leases', new GuestLeases({ store, held: leases, isErased: tombstones.has }));
@@ -271,13 +277,14 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
 async function openData(
   { options, live, runtime, folder, key, lifecycle }: CoreBase,
   { store, storeFolder, sharedFolder, blobFolder }: Storage,
-  { membership, leases, guests, tombstones }: Pick<Ownership, 'tombstones' | 'membership' | 'leases' | 'guests'>,
+  { membership, leases, guests, tombstones, unclaimed }: Ownership,
 ) {
   const { clock, random, logger } = runtime;
   const coordinator = () => membership.record?.coordinator;
   const origins = new Origins({ leases, coordinator });
   const trust = createSegmentTrust({ signer: key, coordinator, origin: (account) => origins.of(account) });
   const unmerged = new Unmerged({ store, leases });
+  const lease = new InstitutionLease({ signer: key, clock, membership });
   const log = lifecycle.add(
     'account log',
     await openAccountLog(
@@ -286,9 +293,9 @@ async function openData(
         clock,
         random,
         log: logger,
-        leases: guests,
+        leases: { current: (account) => (isInstitutionLog(account) ? lease : guests).current(account) },
         trust,
-        isErased: tombstones.has,
+        isErased: (account) => tombstones.has(account) || lease.isRetired(account),
         withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
       },
       { folder: storeFolder, viewRecordsMax: viewRecordsIn(options['storage.memoryBytes']) },
@@ -306,14 +313,19 @@ async function openData(
       })),
     ),
   );
-  return { origins, unmerged, log, blobs };
+  const originOf = (account: string) => (unclaimed.has(account) ? key.peerId : origins.of(account));
+  const institutions = lifecycle.add(
+    'institutions',
+    new Institutions({ self: key.peerId, store, log, lease, membership, originOf, logger }),
+  );
+  return { origins, unmerged, log, blobs, institutions };
 }
 
 function createAccounts(
   { options, live, runtime, key, lifecycle }: CoreBase,
   { store, lineage, sealer }: Storage,
   { membership, ids, unclaimed, guests, neighbours, tombstones }: Ownership,
-  log: AccountLog,
+  { log, institutions }: Pick<NodeCore, 'log' | 'institutions'>,
   isOwnUser: NodeCore['isOwnUser'],
 ) {
   const { clock, random, logger } = runtime;
@@ -362,6 +374,8 @@ function createAccounts(
         trust: sessionTrust,
         audit,
         isOwnUser,
+        institutions,
+        rights: new LogRights({ self: key.peerId, store, institutions }),
         isErased: tombstones.has,
       },
       live.follow(() => ({

@@ -67,7 +67,7 @@ export function createSharing(core: NodeCore) {
   const { clock } = core.runtime;
   const community = live.follow(
     (): Community => ({
-      rolesOf: (account: string) => accounts.roles.of(account),
+      rolesOf: (account, owner) => accounts.roles.of(account, owner),
       admitsVisitors: options['sharing.visitors'],
       isReadById: (owner) => options['sharing.readById'] && core.isOwnUser(owner),
       onRead: (read) => void core.audit.record({ type: 'read', ...read }),
@@ -79,6 +79,7 @@ export function createSharing(core: NodeCore) {
     clock,
     community,
     named: (username: string) => accounts.named(username),
+    refreshRights: (owner: string) => core.institutions.refresh(owner),
     otherHomes: () => neighbours.now.otherHomes,
     elsewhere: () => neighbours.now.accountCalls,
   };

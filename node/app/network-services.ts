@@ -101,6 +101,7 @@ export async function startMember(
   core.keyRing.use(record.networkKey);
   ids.setNodeNumber(record.nodeNumber);
   identity.name = record.name;
+  await core.institutions.join();
   // Loaded by members only: a node that stands alone starts sooner and smaller without libp2p.
   const { Joined } = await import('./member.js');
   const joined = await Joined.create({

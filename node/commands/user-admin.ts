@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { counted, niceSize } from '../../protocol/runtime/text/amounts.js';
 import type { Accounts } from '../accounts/accounts.js';
 import { type PurgeDeps, purgeUser } from '../accounts/purge-user.js';
-import { ownQuotaName, parseAmount, type Quotas } from '../accounts/quotas.js';
+import { OWN_QUOTA_DESCRIPTION, ownQuotaName, parseAmount, type Quotas } from '../accounts/quotas.js';
 import { summaryOf, type UserSummary, userSummaries } from '../accounts/user-summary.js';
 import { jobCount } from '../data/datasets/job-queries.js';
 import { commandErrors, parseArguments } from './users.js';
@@ -133,14 +133,14 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
 }
 
 /** It is a quota as Galaxy's admin pages know them. Its name holds the account's id, which never changes. */
-async function setOwnQuota(quotas: Quotas, { id, email }: UserSummary, text: string): Promise<void> {
+async function setOwnQuota(quotas: Quotas, { id }: UserSummary, text: string): Promise<void> {
   const name = ownQuotaName(id);
   const own = allOf(quotas).find((quota) => quota.name === name);
   if (text === 'default') {
     if (own !== undefined) await quotas.remove(own.id);
     return;
   }
-  const wish = { amount: bytesOf(text), operation: '=' as const, description: `For ${email}`, users: [id] };
+  const wish = { amount: bytesOf(text), operation: '=' as const, description: OWN_QUOTA_DESCRIPTION, users: [id] };
   if (own !== undefined) await quotas.change(own.id, { ...wish, deleted: false });
   else await quotas.create({ ...wish, name, defaultFor: null, groups: [] });
 }

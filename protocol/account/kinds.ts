@@ -17,6 +17,7 @@ import { landing } from './kinds/landing.js';
 import { library, libraryFolder } from './kinds/library.js';
 import { notification } from './kinds/notification.js';
 import { page, pageRevision } from './kinds/page.js';
+import { group, institutionRole, quota } from './kinds/rights.js';
 import { role } from './kinds/role.js';
 import { toolRequest } from './kinds/tool-request.js';
 import { upload } from './kinds/upload.js';
@@ -51,6 +52,9 @@ export const KINDS = {
   workflowVersion,
   invocation,
   genomeBuild,
+  institutionRole,
+  group,
+  quota,
 };
 
 export type RecordKind = keyof typeof KINDS;

@@ -45,8 +45,14 @@ export async function addressInLog(store: Store, account: string): Promise<strin
   }
 }
 
-export async function deleteLog(store: Store, account: string): Promise<void> {
+/** Deletes the records and indexes of a log, and keeps its segments. */
+export function deleteFoldedRows(store: Store, account: string): Promise<void> {
+  return deleteLog(store, account, ['position', 'segment', 'head', 'entry']);
+}
+
+export async function deleteLog(store: Store, account: string, kept: readonly string[] = []): Promise<void> {
   for (const [name, place] of Object.entries(ACCOUNT_IS_IN)) {
+    if (kept.includes(name)) continue;
     const ns = LOG_NAMESPACE[name as keyof typeof LOG_NAMESPACE];
     if (ns === LOG_NAMESPACE.record) await indexTransferredLibraries(store, account);
     if (place === 'key prefix') await deleteRows(store, ns, rowsOf(account));

@@ -3,6 +3,7 @@
  * takes an account over asks holders what they have and reads it. Runs are verified by whoever receives them
  * (account-log.ts), so this file only carries, bounds and authorises. See docs/protocol/log.md.
  */
+
 import { z } from 'zod';
 import { type SegmentKey, segmentKeyText } from '../account/entry.js';
 import { type Clock, nextTurn } from '../runtime/clock.js';
@@ -11,6 +12,7 @@ import type { Logger } from '../runtime/logging/logger.js';
 import type { Host } from '../runtime/p2p/host.js';
 import type { Store } from '../runtime/store/store.js';
 import { Turns } from '../runtime/waiting/turns.js';
+import { isInstitutionLog } from '../trust/institution.js';
 import { checkLease } from '../trust/lease.js';
 import { LIMITS } from '../wire/limits.js';
 import { answer, call, defineCall, serveCalls } from '../wire/rpc.js';
@@ -364,7 +366,8 @@ async function checkOrigin(
   { key, lease }: z.output<typeof wireRun>,
   mayStore: (segment: { account: string; node: string }) => Promise<string | undefined>,
 ): Promise<void> {
-  if (key.epoch !== 0) return;
+  // The lease for an institution's log proves by itself who may write.
+  if (key.epoch !== 0 || isInstitutionLog(key.account)) return;
   const segment = segmentKeyText(key);
   const { node } = checkLease(lease, { coordinator: undefined });
   const reason = await mayStore({ account: key.account, node }).catch(async (error: unknown) => {

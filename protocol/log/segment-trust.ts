@@ -3,6 +3,7 @@
 import type { SegmentKey } from '../account/entry.js';
 import { checkSegmentLease } from '../trust/guest-lease.js';
 import type { Signer } from '../trust/identity.js';
+import { checkInstitutionLease, isInstitutionLog } from '../trust/institution.js';
 import { openToken, signToken } from '../trust/signed.js';
 import { logErrors } from './errors.js';
 import { segmentHeadSchema } from './segment.js';
@@ -27,6 +28,10 @@ export function createSegmentTrust({ signer, coordinator, origin }: SegmentTrust
       const { lease, standIn } = checkSegmentLease(token, { coordinator: coordinator() });
       if (lease.account !== key.account || lease.epoch !== key.epoch) {
         throw logErrors('wrong-lease', { account: key.account, epoch: key.epoch });
+      }
+      if (isInstitutionLog(key.account)) {
+        checkInstitutionLease(lease, { coordinator: coordinator() });
+        return { node: lease.node };
       }
       const maker = lease.epoch === 0 ? origin?.(lease.account) : undefined;
       if (maker !== undefined && maker !== lease.node) throw logErrors('other-origin', { account: lease.account });

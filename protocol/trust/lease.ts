@@ -21,6 +21,8 @@ export const leaseSchema = z.object({
   origin: peerIdSchema.optional(),
   /** PeerId of the node that an operator chose for the account: a coordinator that has lost its directory reads it here. */
   preferred: peerIdSchema.optional(),
+  /** The node's credential, in a lease for its institution's log (institution.ts). */
+  credential: z.string().max(4096).optional(),
   issuedAt: timeSchema,
 });
 export type Lease = z.output<typeof leaseSchema>;

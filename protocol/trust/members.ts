@@ -66,6 +66,7 @@ type Item = { kind: 'member'; item: Member } | { kind: 'revoked'; item: Revoked 
 export class MemberList {
   private readonly members = new Map<string, Member>();
   private readonly revocations = new Map<string, Revoked>();
+  private readonly numbers = new Map<number, string>();
   /** The tokens of both maps. */
   private readonly known = new Set<string>();
   private readonly listeners = new Listeners<MemberChange>();
@@ -114,6 +115,11 @@ export class MemberList {
 
   get(peer: string): Member | undefined {
     return this.members.get(peer);
+  }
+
+  byNumber(nodeNumber: number): Credential | undefined {
+    const credential = this.get(this.numbers.get(nodeNumber) ?? '')?.credential;
+    return credential?.nodeNumber === nodeNumber ? credential : undefined;
   }
 
   /** The name of a member's institution, also after the member was revoked. */
@@ -268,6 +274,7 @@ export class MemberList {
     this.known.add(item.item.token);
     if (item.kind === 'member') {
       this.members.set(item.item.credential.peerId, item.item);
+      this.numbers.set(item.item.credential.nodeNumber, item.item.credential.peerId);
     } else {
       this.revocations.set(item.item.revocation.peerId, item.item);
       this.members.delete(item.item.revocation.peerId);

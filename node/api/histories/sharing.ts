@@ -182,7 +182,7 @@ function permissionChange(
   const manage = body['manage_ids[]'] ?? body.manage_ids ?? body.manage;
   for (const role of [...(access ?? []), ...(manage ?? [])]) {
     const isKnown = caller.admin || role === view.account || role === caller.account;
-    if (!isKnown && !accounts.roles.get(role) && !view.get('role', role)) {
+    if (!isKnown && !accounts.roles.get(role, view.account) && !view.get('role', role)) {
       throw apiErrors('bad-parameter', { parameter: `The role ${role}`, reason: 'is none that you can choose' });
     }
   }
@@ -198,7 +198,12 @@ function roleNames(accounts: ApiDeps['accounts'], view: AccountView, { access, m
 
 /** A user's own role is named by her address, which only her own log says here. */
 export function nameOfRole(accounts: ApiDeps['accounts'], view: AccountView, id: string): string {
-  return accounts.roles.get(id)?.name ?? view.get('role', id)?.name ?? view.get('account', id)?.email ?? 'A user';
+  return (
+    accounts.roles.get(id, view.account)?.name ??
+    view.get('role', id)?.name ??
+    view.get('account', id)?.email ??
+    'A user'
+  );
 }
 
 /** Replaces the ids that `findPeople` stored by the users' present addresses, and leaves out purged users. */

@@ -84,6 +84,7 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     const key = keyOf(request);
     if (key !== undefined) request.caller = await callerByKey(deps, request, key, options);
     else await callerBySession(deps, request, reply, options);
+    if (request.caller !== ANONYMOUS) await deps.accounts.refreshRights(request.caller.account);
     const links = deps.accounts.links.of(request.cookies[LINKS_COOKIE], scriptOf(request.caller));
     request.caller = { ...request.caller, request: request.id, ...(links ? { links } : {}) };
   });

@@ -44,7 +44,7 @@ export function givenRoles(
   };
   for (const role of Object.values(roles).flat()) {
     const isKnown = caller.admin || role === view.account || role === caller.account;
-    if (!isKnown && !accounts.roles.get(role) && !view.get('role', role)) {
+    if (!isKnown && !accounts.roles.get(role, view.account) && !view.get('role', role)) {
       throw apiErrors('bad-parameter', { parameter: `The role ${role}`, reason: 'is none that you can choose' });
     }
   }

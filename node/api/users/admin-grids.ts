@@ -70,7 +70,7 @@ export const adminGridRoutes: Routes<Uses> = (app, deps) => {
         .groupsOf(row.id)
         .map(({ name }) => name)
         .join(', ');
-      row.roles = [...roles.of(row.id)].map((id) => roles.get(id)?.name ?? id).join(', ');
+      row.roles = roles.namesOf(row.id).roles.join(', ');
     }
     return { rows, rows_total };
   });

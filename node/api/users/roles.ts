@@ -39,7 +39,9 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
   app.get('/api/roles', async (request) => {
     const { view, admin } = requireCaller(request);
     if (admin && isDeleted(request)) return roles.list({ deleted: true }).map(roleAnswer);
-    return choosableRoles(accounts, view).map(roleAnswer);
+    // An administrator from another institution also sees the roles that she manages here.
+    const managed = admin ? roles.list({ deleted: false }) : [];
+    return [...new Set([...choosableRoles(accounts, view), ...managed])].map(roleAnswer);
   });
 
   app.post('/api/roles', async (request) => {
@@ -188,14 +190,14 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
 
 type NamedRole = Pick<Role, 'id' | 'name' | 'description' | 'type'>;
 
-/** What a user may choose for her datasets: her own role, those that came of sharing, and this node's. */
+/** What a user may choose for her datasets: her own role, those that came of sharing, and her institution's. */
 export function choosableRoles(accounts: ApiDeps['accounts'], view: AccountView | undefined): NamedRole[] {
   const own = view?.get('account', view.account);
   const shared = view ? [...view.list('role')] : [];
   return [
     ...(own ? [{ id: own.id, name: own.email, description: ownRole(own.email), type: 'private' }] : []),
     ...shared.map(({ id, name }) => ({ id, name, description: 'Made by sharing', type: 'sharing' })),
-    ...accounts.roles.list({ deleted: false }),
+    ...(view ? accounts.roles.listFor(view.account) : accounts.roles.list({ deleted: false })),
   ];
 }
 

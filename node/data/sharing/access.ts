@@ -35,8 +35,8 @@ export interface Reader {
 
 /** The node's own part in access decisions: what no account log holds. */
 export interface Community {
-  /** The roles that this node's administrators gave an account, directly or through its groups. */
-  rolesOf(account: string): ReadonlySet<string>;
+  /** The roles that administrators gave an account, directly or through its groups, as they count for `owner`'s data. */
+  rolesOf(account: string, owner?: string): ReadonlySet<string>;
   /** Whether visitors may read what is published or shared by link. */
   admitsVisitors: boolean;
   /** Whether an id alone opens this owner's unrestricted data, as in 0.2.0 (`sharing.readById`). */
@@ -275,5 +275,9 @@ export function hasRole(
   role: string,
   { rolesOf }: Pick<Community, 'rolesOf'>,
 ): boolean {
-  return role === account || rolesOf(account).has(role) || (view.get('role', role)?.users.includes(account) ?? false);
+  return (
+    role === account ||
+    rolesOf(account, view.account).has(role) ||
+    (view.get('role', role)?.users.includes(account) ?? false)
+  );
 }

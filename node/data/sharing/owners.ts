@@ -2,9 +2,11 @@
  * Things that are not the caller's own: whose they are, and what is published or shared with her. Asked of the account log's
  * lists, so that no account is read that has nothing to do with it.
  */
+
 import { EVERYBODY } from '../../../protocol/account/kind.js';
 import { type AccountView, isPurged, type Records, type ShownKind } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { isInstitutionLog } from '../../../protocol/trust/institution.js';
 import { type Community, isServed, type Reader } from './access.js';
 
 /** What one list of others' things looks at. */
@@ -31,6 +33,8 @@ export interface OwnersDeps {
   /** The account with a public name. Left out: looked for in the logs. */
   named?: (username: string) => Promise<string | undefined>;
   otherHomes?: () => AtOtherHomes;
+  /** Updates the log of the owner's institution, whose roles decide who may read her data. */
+  refreshRights?: (owner: string) => Promise<void>;
 }
 
 /** Adds a read to the audit log, unless the reader is the owner. */
@@ -51,7 +55,8 @@ export class Owners {
 
   /** As it is at her home, wherever that is. */
   async viewOf(account: string): Promise<AccountView> {
-    await this.deps.otherHomes?.().refresh(account);
+    if (!isInstitutionLog(account)) await this.deps.otherHomes?.().refresh(account);
+    await this.deps.refreshRights?.(account);
     return this.deps.log.view(account);
   }
 

@@ -1,0 +1,65 @@
+/** Finds the node and the institution at which a user signed up. Her present home does not matter. */
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
+import { checkSegmentLease } from '../../../protocol/trust/guest-lease.js';
+import type { MemberList } from '../../../protocol/trust/members.js';
+import { nodeNumberOf } from '../../../protocol/wire/ids.js';
+
+export interface AffiliationsDeps {
+  /** This node's PeerId. */
+  self: string;
+  membership: {
+    /** Undefined while this node is standalone. */
+    readonly record: { name: string; nodeNumber: number; coordinator: string; credential: string } | undefined;
+    readonly members: Pick<MemberList, 'byNumber' | 'institutionOf'> | undefined;
+  };
+  /** The node that registered an account, if this node did or a lease that it was granted says so. */
+  originOf: (account: string) => string | undefined;
+  log: Pick<AccountLog, 'vector' | 'read'>;
+}
+
+const LEARNED_MAX = 100_000;
+
+export class Affiliations {
+  private readonly learned = new Map<string, string>();
+
+  constructor(private readonly deps: AffiliationsDeps) {}
+
+  /** PeerId of the node at which the user signed up. */
+  nodeOf(account: string): string | undefined {
+    const { self, membership, originOf } = this.deps;
+    if (membership.record === undefined) return self;
+    return originOf(account) ?? this.learned.get(account) ?? this.creatorOf(account);
+  }
+
+  /** PeerId of the member that generated an id. Undefined if it did so before it joined, or has been revoked. */
+  creatorOf(id: string): string | undefined {
+    const { self, membership } = this.deps;
+    const number = nodeNumberOf(id);
+    return number === membership.record?.nodeNumber ? self : membership.members?.byNumber(number)?.peerId;
+  }
+
+  institutionOfNode(peer: string | undefined): string | undefined {
+    const { self, membership } = this.deps;
+    if (peer === undefined) return undefined;
+    return peer === self ? membership.record?.name : membership.members?.institutionOf(peer);
+  }
+
+  /** If the id does not tell where the user signed up, this reads it from the leases in her log. */
+  async learn(account: string): Promise<void> {
+    if (this.nodeOf(account) !== undefined) return;
+    const { log, membership } = this.deps;
+    const vector = await log.vector(account);
+    for (const segment of Object.keys(vector).sort().reverse()) {
+      const key = parseSegmentKey(segment);
+      const header = key && (await log.read(key, (vector[segment]?.seq ?? 0) + 1, 1));
+      if (header === undefined) continue;
+      const { lease } = checkSegmentLease(header.lease, { coordinator: membership.record?.coordinator });
+      const origin = lease.epoch === 0 ? lease.node : lease.origin;
+      if (origin === undefined) continue;
+      if (this.learned.size >= LEARNED_MAX) this.learned.clear();
+      this.learned.set(account, origin);
+      return;
+    }
+  }
+}

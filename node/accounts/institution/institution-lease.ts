@@ -1,0 +1,46 @@
+/** Decides which institution's log this node writes, and issues the lease for it. */
+import type { LeaseSource, WriteLease } from '../../../protocol/log/account-log.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import type { Signer } from '../../../protocol/trust/identity.js';
+import { institutionLogId, isStandaloneLog, standaloneLogId } from '../../../protocol/trust/institution.js';
+import { issueLease } from '../../../protocol/trust/lease.js';
+import { accountErrors } from '../errors.js';
+import type { AffiliationsDeps } from './affiliations.js';
+
+export class InstitutionLease implements LeaseSource {
+  readonly standaloneId: string;
+  /** Set once the standalone log has been copied into the institution's. */
+  isStandaloneRetired = false;
+  /** The composition root connects this to the drain, whose inventory must stay complete. */
+  isFrozen: () => boolean = () => false;
+  private lease: WriteLease | undefined;
+  private named: { name: string; id: string } | undefined;
+
+  constructor(private readonly deps: { signer: Signer; clock: Clock; membership: AffiliationsDeps['membership'] }) {
+    this.standaloneId = standaloneLogId(deps.signer.peerId);
+  }
+
+  get id(): string {
+    const name = this.deps.membership.record?.name;
+    if (name === undefined) return this.standaloneId;
+    if (this.named?.name !== name) this.named = { name, id: institutionLogId(name) };
+    return this.named.id;
+  }
+
+  /** Errors: `accounts/institution-frozen`. */
+  current(account: string): WriteLease | undefined {
+    if (account !== this.id) return undefined;
+    if (this.isFrozen()) throw accountErrors('institution-frozen');
+    if (this.lease?.account !== account) {
+      const { signer, clock, membership } = this.deps;
+      const terms = { account, epoch: 0, node: signer.peerId, credential: membership.record?.credential };
+      this.lease = { account, epoch: 0, token: issueLease(signer, terms, clock.now()) };
+    }
+    return this.lease;
+  }
+
+  /** The account log treats a retired log as erased: it reads as empty and is not replicated. */
+  isRetired(account: string): boolean {
+    return isStandaloneLog(account) && (account !== this.standaloneId || this.isStandaloneRetired);
+  }
+}

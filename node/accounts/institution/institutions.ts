@@ -1,0 +1,128 @@
+/**
+ * The institutions' logs at this node. The node writes its own institution's log, and reads the logs of the institutions whose
+ * users it hosts or whose data its users read. See docs/decisions/078-institution-log.md.
+ */
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { institutionLogId, isInstitutionLog } from '../../../protocol/trust/institution.js';
+import { Affiliations, type AffiliationsDeps } from './affiliations.js';
+import type { InstitutionLease } from './institution-lease.js';
+import { retireStandaloneLog, type StandaloneLogDeps } from './standalone-log.js';
+
+/** Fetches what other members have of an institution's log. */
+export interface InstitutionFetcher {
+  /** Waits briefly, unless the copy here is recent. It never rejects. */
+  refresh(id: string, maxAgeMs?: number): Promise<void>;
+}
+
+export interface InstitutionsDeps extends StandaloneLogDeps, Omit<AffiliationsDeps, 'log'> {
+  logger: Logger;
+}
+
+export class Institutions implements Part {
+  readonly affiliations: Affiliations;
+  readonly lease: InstitutionLease;
+  /** Undefined until the network client has started. */
+  fetcher: InstitutionFetcher | undefined;
+  private ownId: string;
+  private joining: Promise<void> = Promise.resolve();
+  private readonly views = new Map<string, AccountView>();
+  private readonly listeners = new Listeners<string>();
+  private readonly background: Background;
+  private unsubscribe: (() => void) | undefined;
+
+  constructor(private readonly deps: InstitutionsDeps) {
+    this.affiliations = new Affiliations(deps);
+    this.lease = deps.lease;
+    this.ownId = deps.lease.id;
+    this.background = new Background({ log: deps.logger });
+  }
+
+  async start(): Promise<void> {
+    await this.join();
+    this.unsubscribe = this.deps.log.onApplied(({ account }) => {
+      if (this.views.has(account)) this.background.run("reload an institution's log", () => this.load(account));
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.unsubscribe?.();
+    await this.background.stop();
+  }
+
+  /** Switches to the log of the institution that the node has joined. Reads use the standalone log until that is done. */
+  join(): Promise<void> {
+    this.joining = retireStandaloneLog(this.deps).then(async () => {
+      await this.load(this.lease.id);
+      this.ownId = this.lease.id;
+    });
+    return this.joining;
+  }
+
+  /** The id of the log that this node writes. It changes when the node joins a network, so no entry may contain it. */
+  get id(): string {
+    return this.ownId;
+  }
+
+  /** The name of the institution at which a user signed up. Undefined at a standalone node, and if it is not known here. */
+  nameOf(account: string): string | undefined {
+    return this.affiliations.institutionOfNode(this.affiliations.nodeOf(account));
+  }
+
+  /** The log of a user's institution. For the id of an institution's log, this returns that id. */
+  idOf(account: string): string | undefined {
+    return isInstitutionLog(account) ? account : this.idOfNode(this.affiliations.nodeOf(account));
+  }
+
+  idOfNode(peer: string | undefined): string | undefined {
+    if (peer === this.deps.self) return this.id;
+    const name = this.affiliations.institutionOfNode(peer);
+    return name === undefined ? undefined : institutionLogId(name);
+  }
+
+  /** The local copy of a log. Another institution's is undefined until `refresh` or `view` has been called for it. */
+  loaded(id = this.id): AccountView | undefined {
+    return this.views.get(id);
+  }
+
+  /** A log with the changes that other nodes made up to a few seconds ago, as far as its holders can be reached. */
+  async view(id = this.id, maxAgeMs?: number): Promise<AccountView> {
+    await this.refresh(id, maxAgeMs);
+    return this.deps.log.view(id);
+  }
+
+  /** Updates and loads the log of a user's institution, or the institution's log with this id. */
+  async refresh(account = this.id, maxAgeMs?: number): Promise<void> {
+    if (!isInstitutionLog(account)) await this.affiliations.learn(account);
+    const id = this.idOf(account);
+    if (id === undefined) return;
+    await this.fetcher?.refresh(id, maxAgeMs);
+    if (!this.views.has(id)) await this.load(id);
+  }
+
+  /** Appends to this node's institution's log. Errors: those of `AccountLog.append`, `accounts/institution-frozen`. */
+  async append(build: Parameters<AccountLog['append']>[1]): ReturnType<AccountLog['append']> {
+    await this.joining;
+    const { id } = this;
+    try {
+      return await this.deps.log.append(id, build);
+    } finally {
+      // After a failed write, the old view may show entries that were not saved.
+      await this.load(id);
+    }
+  }
+
+  /** The listener is called with the id of a loaded log whose view may have changed. */
+  onChange(listener: (id: string) => void): () => void {
+    return this.listeners.add(listener);
+  }
+
+  /** The account log replaces a view that it has evicted, so the view is requested again after each change. */
+  private async load(id: string): Promise<void> {
+    this.views.set(id, await this.deps.log.view(id));
+    this.listeners.tell(id);
+  }
+}

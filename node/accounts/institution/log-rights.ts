@@ -1,0 +1,61 @@
+/** Keeps roles, groups and quotas in the institutions' logs. */
+import type { Store } from '../../../protocol/runtime/store/store.js';
+import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import type { Institutions } from './institutions.js';
+import type { Rights, RightsChange, RightsStore } from './rights.js';
+import { draftsOf, rightsIn } from './rights-entries.js';
+import { importRows } from './rights-migration.js';
+
+export class LogRights implements RightsStore {
+  /** By log id. A snapshot is built when it is first needed after a change. */
+  private readonly snapshots = new Map<string, Rights>();
+  private readonly writing = new Limit(1);
+  private started: Promise<void> | undefined;
+
+  constructor(private readonly deps: { self: string; store: Store; institutions: Institutions }) {
+    deps.institutions.onChange((id) => this.snapshots.delete(id));
+  }
+
+  start(): Promise<void> {
+    this.started ??= importRows(this.deps);
+    return this.started;
+  }
+
+  own(): Rights {
+    const rights = this.snapshot(this.deps.institutions.id);
+    if (rights === undefined) throw new Error("the institution's log was read before it was started");
+    return rights;
+  }
+
+  of(account: string): Rights | undefined {
+    return this.snapshot(this.deps.institutions.idOf(account));
+  }
+
+  /**
+   * A role's id contains the number of the node that created it, and the coordinator has signed that node's institution. If the
+   * number is no member's, the owner's institution decides. In neither case can a third institution claim the id.
+   */
+  defining(role: string, owner: string): Rights | undefined {
+    const { institutions } = this.deps;
+    return this.snapshot(institutions.idOfNode(institutions.affiliations.creatorOf(role)) ?? institutions.idOf(owner));
+  }
+
+  nodeOf(account: string): string | undefined {
+    return this.deps.institutions.affiliations.nodeOf(account);
+  }
+
+  update(decide: (own: Rights) => RightsChange[]): Promise<void> {
+    return this.writing.run(async () => {
+      const drafts = decide(this.own()).flatMap(draftsOf);
+      if (drafts.length > 0) await this.deps.institutions.append(() => drafts);
+    });
+  }
+
+  private snapshot(id: string | undefined): Rights | undefined {
+    const view = id === undefined ? undefined : this.deps.institutions.loaded(id);
+    if (view === undefined) return undefined;
+    const rights = this.snapshots.get(view.account) ?? rightsIn((kind) => view.list(kind), this.deps.self);
+    this.snapshots.set(view.account, rights);
+    return rights;
+  }
+}

@@ -1,0 +1,91 @@
+/**
+ * Moves roles, groups and quotas between the rows of 0.2.0 and the institution's log.
+ *
+ * `upgrade --undo` leaves the log in place, and writes each row twice. The second copy is a baseline: the next upgrade imports
+ * only what changed under the older version, and so does not revert what other nodes of the institution did meanwhile.
+ */
+import type { StoredRecord } from '../../../protocol/account/patch.js';
+import type { Records } from '../../../protocol/account/records.js';
+import { toPlain } from '../../../protocol/log/merge.js';
+import { below, LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import { readJson, type Store, type StoreOp } from '../../../protocol/runtime/store/store.js';
+import type { Institutions } from './institutions.js';
+import { defaultQuota } from './quota-choice.js';
+import { OWN_QUOTA_DESCRIPTION, ownQuotaName, RIGHTS_KINDS, type Right, type Rights } from './rights.js';
+import { draftsOf, RECORD_KINDS, type RightsRecordKind, rightsIn } from './rights-entries.js';
+import { readRows, rowOp } from './row-rights.js';
+
+const BASELINE = 'exported.';
+/** Rows had no size limit. Three texts of this length fit an entry even if each character is escaped. */
+const TEXT_LENGTH_MAX = 3000;
+
+/** Runs at each start, because only the running node can sign entries. The rows are deleted in the batch of the entries. */
+export async function importRows(deps: {
+  self: string;
+  store: Store;
+  institutions: Pick<Institutions, 'append'>;
+}): Promise<void> {
+  const rows = await readRows(deps.store);
+  const baseline = await readRows(deps.store, BASELINE);
+  const changes = RIGHTS_KINDS.flatMap((kind) =>
+    [...new Set([...rows[kind].keys(), ...baseline[kind].keys()])].map((id) => {
+      const [before, after] = [baseline, rows].map((rights) => imported(rights[kind].get(id), deps.self));
+      return { kind, id, before, after };
+    }),
+  );
+  if (changes.length === 0) return;
+  const also = changes.flatMap(({ kind, id }) => [rowOp({ kind, id }), rowOp({ kind, id }, BASELINE)]);
+  await deps.institutions.append(() => ({ drafts: changes.flatMap(draftsOf), also }));
+}
+
+function imported(row: Right | undefined, self: string): Right | undefined {
+  if (row === undefined) return undefined;
+  const bounded = Object.entries(row).map(([field, value]) => [
+    field,
+    typeof value === 'string' ? value.slice(0, TEXT_LENGTH_MAX) : value,
+  ]);
+  const isOwnQuota = 'amount' in row && row.users.some((user) => row.name === ownQuotaName(user));
+  return {
+    ...Object.fromEntries(bounded),
+    ...(isOwnQuota && { description: OWN_QUOTA_DESCRIPTION }),
+    importedFrom: self,
+  };
+}
+
+/** Writes the rights in the log `id` as rows, for the node `self`. */
+export async function exportRows(store: Store, id: string, self: string): Promise<void> {
+  const baseline = await readRows(store, BASELINE);
+  // The node has not started since an earlier export, so the rows are newer than the log.
+  if (RIGHTS_KINDS.some((kind) => baseline[kind].size > 0)) return;
+  const rights = await storedRights(store, id, self);
+  const rows = { role: rights.role.values(), group: rights.group.values(), quota: quotasOfNode(rights, self) };
+  const ops: StoreOp[] = [];
+  for (const kind of RIGHTS_KINDS) {
+    for (const { importedFrom: _, ...after } of rows[kind]) {
+      const change = { kind, id: after.id, after };
+      ops.push(rowOp(change), rowOp(change, BASELINE));
+    }
+  }
+  await store.commit(ops);
+}
+
+/** The older version would add up the quotas imported from several nodes, and expects one default of each kind. */
+function quotasOfNode(rights: Rights, self: string): Right<'quota'>[] {
+  const active = [...rights.quota.values()].filter(({ deleted }) => !deleted);
+  return [...rights.quota.values()].flatMap((quota) => {
+    if (quota.defaultFor !== null && quota === defaultQuota(active, quota.defaultFor, self)) return [quota];
+    if ((quota.importedFrom ?? self) !== self) return [];
+    return [quota.deleted ? quota : { ...quota, defaultFor: null }];
+  });
+}
+
+async function storedRights(store: Store, id: string, self: string): Promise<Rights> {
+  const records: Record<RightsRecordKind, unknown[]> = { institutionRole: [], group: [], quota: [] };
+  for (const kind of Object.values(RECORD_KINDS)) {
+    for await (const [, bytes] of store.iterate(LOG_NAMESPACE.record, below(`${id}/${kind}`))) {
+      const record = toPlain(readJson(bytes) as StoredRecord);
+      if (record !== undefined) records[kind].push(record);
+    }
+  }
+  return rightsIn((kind) => records[kind] as Records[RightsRecordKind][], self);
+}

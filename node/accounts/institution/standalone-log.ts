@@ -1,0 +1,75 @@
+/**
+ * Copies what a node wrote while it was standalone into the log of the institution that it has joined. The entries have to be
+ * written again, because the id of a log and the credential of its writer are part of each segment's hash chain.
+ */
+import type { Draft } from '../../../protocol/account/entry.js';
+import { deleteFoldedRows } from '../../../protocol/erasure/log-rows.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { parseSegmentKey } from '../../../protocol/log/namespaces.js';
+import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { NODE_NAMESPACE } from '../../namespaces.js';
+import type { InstitutionLease } from './institution-lease.js';
+import { isRightsEntry } from './rights-entries.js';
+
+const KEY = 'standalone-log';
+const ENTRIES_PER_BATCH = 200;
+
+/** The number of entries copied so far, then `copied`, then `retired`. Each value is committed with the work that it records. */
+type Progress = number | 'copied' | 'retired';
+
+export interface StandaloneLogDeps {
+  self: string;
+  store: Store;
+  log: AccountLog;
+  lease: InstitutionLease;
+}
+
+/** Resumes after a crash, and does nothing at a node that is still standalone. */
+export async function retireStandaloneLog(deps: StandaloneLogDeps): Promise<void> {
+  const { store, log, lease } = deps;
+  if (lease.id === lease.standaloneId) return;
+  const progress = readJson<Progress>(await store.get(NODE_NAMESPACE.institution, KEY)) ?? 0;
+  const isUsed = typeof progress === 'number' ? (await copy(deps, progress)) > 0 : progress === 'copied';
+  lease.isStandaloneRetired = true;
+  await log.unload?.(lease.standaloneId);
+  if (!isUsed) return;
+  // The entries stay, because after `upgrade --undo` the older version needs one for each position of a journal.
+  await deleteFoldedRows(store, lease.standaloneId);
+  await store.commit([progressOp('retired')]);
+}
+
+async function copy({ self, log, lease }: StandaloneLogDeps, copied: number): Promise<number> {
+  // Appends that began before the node joined must be on disk before they can be read.
+  await log.seal(lease.standaloneId);
+  const drafts: Draft[] = [];
+  const write = (progress: Progress) =>
+    log.append(lease.id, () => ({ drafts: drafts.splice(0), also: [progressOp(progress)] }));
+  let count = 0;
+  for await (const { type, payload } of entriesInOrder(log, lease.standaloneId)) {
+    if (++count <= copied) continue;
+    drafts.push({ type, payload: isRightsEntry(type) ? { ...payload, importedFrom: self } : payload });
+    if (drafts.length === ENTRIES_PER_BATCH) await write(count);
+  }
+  if (count > 0) await write('copied');
+  return count;
+}
+
+/** One node wrote all segments, one after the other, so their first entries give their order. */
+async function* entriesInOrder(log: AccountLog, id: string): AsyncIterable<Draft> {
+  const segments = [];
+  for (const [name, { seq: last }] of Object.entries(await log.vector(id))) {
+    const key = parseSegmentKey(name);
+    if (key) segments.push({ key, last, time: (await log.entry(key, 1))?.time ?? '' });
+  }
+  for (const { key, last } of segments.sort((a, b) => (a.time < b.time ? -1 : 1))) {
+    for (let seq = 1; seq <= last; seq++) {
+      const entry = await log.entry(key, seq);
+      if (entry === undefined) throw new Error(`entry ${seq} of this node's standalone log is missing`);
+      yield entry;
+    }
+  }
+}
+
+function progressOp(progress: Progress) {
+  return { ns: NODE_NAMESPACE.institution, key: KEY, value: JSON.stringify(progress) };
+}

@@ -1,0 +1,104 @@
+/**
+ * Roles, groups and quotas, which are records of an institution's log. An entry carries only the fields and members that
+ * changed, so that concurrent edits at two nodes merge and neither restores a member whom the other removed.
+ */
+import { z } from 'zod';
+import type { JsonObject } from '../entry.js';
+import { defineKind, entityId, entry, type Folded, upsert } from '../kind.js';
+
+/** True adds a member, and null removes one. */
+const memberChanges = z.record(entityId, z.literal(true).nullable()).optional();
+type Members = { [id: string]: true };
+
+export const MEMBER_FIELDS = ['users', 'roles', 'groups'] as const;
+
+const common = z.object({
+  id: entityId,
+  isNew: z.literal(true).optional(),
+  name: z.string().optional(),
+  users: memberChanges,
+  deleted: z.boolean().optional(),
+  purged: z.literal(true).optional(),
+  /** PeerId of the node that had the record to itself, before it was upgraded or joined. */
+  importedFrom: z.string().max(64).nullable().optional(),
+});
+
+interface RightsRecord extends Folded {
+  name: string;
+  users: Members;
+  deleted: boolean;
+  purged: boolean;
+  importedFrom?: string | null;
+}
+
+const defaults = { name: '', users: {}, deleted: false, purged: false };
+
+function saved<S extends z.ZodObject>(kind: string, said: string, schema: S) {
+  return entry({
+    said,
+    schema,
+    patches: (parsed) => {
+      const payload = parsed as JsonObject & { id: string };
+      const omit = ['isNew', 'purged', ...MEMBER_FIELDS];
+      const keys = Object.fromEntries(MEMBER_FIELDS.map((field) => [field, (payload[field] ?? {}) as JsonObject]));
+      const once = payload.purged ? ['purged'] : [];
+      return [{ ...upsert(kind, payload, { creates: payload.isNew === true, omit }), keys, once }];
+    },
+    thing: 'settings',
+    blobs: 'none',
+  });
+}
+
+export interface InstitutionRoleRecord extends RightsRecord {
+  description: string;
+  type: string;
+}
+
+export const institutionRole = defineKind<InstitutionRoleRecord, object>()({
+  defaults: { ...defaults, description: '', type: 'admin' },
+  entries: {
+    'institution_role.saved': saved(
+      'institutionRole',
+      "an institution's role is created, changed or purged",
+      common.extend({ description: z.string().optional(), type: z.string().optional() }),
+    ),
+  },
+});
+
+export interface GroupRecord extends RightsRecord {
+  roles: Members;
+}
+
+export const group = defineKind<GroupRecord, object>()({
+  defaults: { ...defaults, roles: {} },
+  entries: {
+    'group.saved': saved(
+      'group',
+      "an institution's group is created, changed or purged",
+      common.extend({ roles: memberChanges }),
+    ),
+  },
+});
+
+export const quotaTerms = z.object({
+  description: z.string(),
+  /** Bytes; null: unlimited. */
+  amount: z.number().int().nonnegative().nullable(),
+  operation: z.enum(['=', '+', '-']),
+  defaultFor: z.enum(['registered', 'unregistered']).nullable(),
+});
+
+export interface QuotaRecord extends RightsRecord, z.output<typeof quotaTerms> {
+  groups: Members;
+}
+
+export const quota = defineKind<QuotaRecord, object>()({
+  defaults: { ...defaults, description: '', amount: 0, operation: '=', defaultFor: null, groups: {} },
+  entries: {
+    'quota.saved': saved(
+      'quota',
+      "an institution's quota is created, changed or purged",
+      common.extend({ ...quotaTerms.partial().shape, groups: memberChanges }),
+    ),
+  },
+});

@@ -1,0 +1,63 @@
+/**
+ * Identifies an institution's log, and decides who may write it.
+ *
+ * The log is stored and exchanged as an account's, under an id that is derived from the institution's name. Each node of the
+ * institution writes its own segments, under a lease of epoch 0 that encloses the node's credential. An older peer ignores the
+ * credential and stores such a segment as one of an account that is not in the directory, so it can hold copies.
+ */
+import { hash } from 'node:crypto';
+import { nodeNumberOf } from '../wire/ids.js';
+import { credentialSchema } from './credential.js';
+import { trustErrors } from './errors.js';
+import type { Lease } from './lease.js';
+import type { MemberList } from './members.js';
+import { OpenedTokens } from './opened-tokens.js';
+
+/** Account ids begin with their creation time, which reaches these prefixes in 2093. */
+const MEMBER_PREFIX = 'ffe1';
+const STANDALONE_PREFIX = 'ffe2';
+
+const credentials = new OpenedTokens('credential', credentialSchema);
+
+export function institutionLogId(name: string): string {
+  return MEMBER_PREFIX + hash('sha256', name).slice(0, 12);
+}
+
+/** The log that a node uses until it joins a network, where it learns its institution's name. */
+export function standaloneLogId(peerId: string): string {
+  return STANDALONE_PREFIX + hash('sha256', peerId).slice(0, 12);
+}
+
+export function isStandaloneLog(id: string): boolean {
+  return id.startsWith(STANDALONE_PREFIX);
+}
+
+export function isInstitutionLog(id: string): boolean {
+  return id.startsWith(MEMBER_PREFIX) || isStandaloneLog(id);
+}
+
+/**
+ * Checks that a lease for an institution's log names a node of that institution. Segments are kept for ever, so the credential
+ * counts after it has expired and after its node has left. Errors: `trust/wrong-signer`, and those of `openToken`.
+ */
+export function checkInstitutionLease(lease: Lease, trust: { coordinator: string | undefined }): void {
+  const { account, epoch, node } = lease;
+  if (epoch === 0 && account === standaloneLogId(node)) return;
+  const credential =
+    lease.credential === undefined
+      ? undefined
+      : credentials.open(lease.credential, ({ signer }) => signer === trust.coordinator);
+  if (epoch === 0 && credential?.peerId === node && institutionLogId(credential.name) === account) return;
+  throw trustErrors('wrong-signer', { kind: "lease for an institution's log", signer: node });
+}
+
+/**
+ * The name of the institution at which a user signed up; hosting never changes it. `origin` is the node that registered the
+ * account, as the directory and its leases record it. Without one, the node number in the id decides.
+ */
+export function institutionOfAccount(
+  { account, origin }: { account: string; origin?: string | undefined },
+  members: Pick<MemberList, 'byNumber' | 'institutionOf'>,
+): string | undefined {
+  return origin === undefined ? members.byNumber(nodeNumberOf(account))?.name : members.institutionOf(origin);
+}
