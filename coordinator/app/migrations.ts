@@ -1,11 +1,20 @@
 /** The migrations of a coordinator's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
+
 import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
+import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
-import { type Migration, obstaclesIn } from '../../protocol/runtime/store/migrations/migration.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
+import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
 import type { CoordinatorOptions } from '../options.js';
 
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
 const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [];
+
+const checkInstitutionLogs: Step = {
+  doing: "checking the institutions' logs",
+  run: (deps) =>
+    dropForgedSegments(deps, { coordinator: DataFolder.open(deps.folder.path, 'coordinator').info.peerId }),
+};
 
 export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'repository.s3.endpoint'>): Migration[] {
   const inBucket =
@@ -23,7 +32,7 @@ export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'reposit
     {
       to: 3,
       versionBefore: '0.2.0',
-      forward: [indexAccounts],
+      forward: [checkInstitutionLogs, indexAccounts],
       back: [],
       filesAway: async () => [],
       obstacles: (store) => obstaclesIn(store, FORMAT_3_OBSTACLES),

@@ -33,6 +33,7 @@ import { Providing } from '../peers/providing.js';
 import type { Welcome } from '../peers/registration.js';
 import { Adoption } from './member-adoption.js';
 import { createDetours, type JoinedDetours } from './member-failover.js';
+import { createInstitutionParts } from './member-institutions.js';
 import { createLending } from './member-lending.js';
 import { DHT_BLOB_BYTES_MIN, type JoinedDeps, type NetworkListener } from './member-peers.js';
 
@@ -68,6 +69,7 @@ export class JoinedParts implements NetworkListener, Part {
   private readonly writtenUntil: WrittenUntil;
   /** As the coordinator named it last. */
   private repository: { peer: string; storeId: string } | undefined;
+  private readonly institutions: ReturnType<typeof createInstitutionParts>;
   private readonly adoption: Adoption;
   private readonly assignments: Assignments;
   readonly atWork: AtWork;
@@ -86,8 +88,22 @@ export class JoinedParts implements NetworkListener, Part {
     const { clock, random, logger } = runtime;
     this.network = network;
     this.lifecycle = new Lifecycle({ log: logger });
+    const grace = live.follow(() => ({ graceMs: options['replication.graceMinutes'] * 60_000 }));
+    this.holders = new HolderWatch({ peers: network.peers, clock, log: logger }, grace);
+    this.institutions = createInstitutionParts(deps, network, this.holders, (id, blobs) =>
+      this.adoption.answerFor(id, blobs),
+    );
     this.logReplicator = new LogReplicator(
-      { log, ledger, leases: core.guests, lane: network.lanes, holders: network.peers, clock, random, logger },
+      {
+        log,
+        ledger,
+        leases: this.institutions.custody,
+        lane: network.lanes,
+        holders: network.peers,
+        clock,
+        random,
+        logger,
+      },
       live.follow(() => ({
         maySendTo: options['replication.maySendTo'],
         peerId: core.key.peerId,
@@ -96,8 +112,6 @@ export class JoinedParts implements NetworkListener, Part {
         paused: options['replication.paused'],
       })),
     );
-    const grace = live.follow(() => ({ graceMs: options['replication.graceMinutes'] * 60_000 }));
-    this.holders = new HolderWatch({ peers: network.peers, clock, log: logger }, grace);
     const limits = () => ({
       hours: options['replication.hours'],
       maxBytesPerSecond: options['replication.maxBytesPerSecond'],
@@ -181,6 +195,7 @@ export class JoinedParts implements NetworkListener, Part {
       courier: network.lanes,
       holders: network.peers,
       followers: [this.adoption],
+      fetchRightsOf: this.institutions.fetchRightsOf,
       // Nothing goes to log partners in a pause; a new home is given the tail directly.
       flushLog: async (signal) => (this.isPaused() ? undefined : this.logReplicator.flushed(signal)),
       clock,
@@ -318,6 +333,8 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('watch over holders', this.holders);
       this.lifecycle.add('log replicator', this.logReplicator);
       this.lifecycle.add('blob replicator', this.blobReplicator);
+      this.lifecycle.add("custody of institutions' logs", this.institutions.custody);
+      this.lifecycle.add("follower of institutions' logs", this.institutions.follower);
       this.lifecycle.add('inventories', this.inventories);
       this.lifecycle.add('report of the log', this.writtenUntil);
       this.lifecycle.add(

@@ -1,12 +1,18 @@
 /** The migrations of a node's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
+
 import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
 import { sharedPlaces } from '../../protocol/blobs/shared-folder.js';
+import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
+import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { counted } from '../../protocol/runtime/text/amounts.js';
+import { institutionLogId, standaloneLogId } from '../../protocol/trust/institution.js';
+import { exportRows } from '../accounts/institution/rights-migration.js';
 import { JOB_NAMESPACES } from '../jobs/namespaces.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
+import { readNetworkRecord } from '../network/network-record.js';
 import { BlobTable } from '../network/replication/blob-table.js';
 
 function ledgerStep(doing: string, change: (table: BlobTable) => Promise<void>): Step {
@@ -39,6 +45,25 @@ async function unfinishedChanges(store: Store): Promise<string[]> {
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
 const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [];
 
+const checkInstitutionLogs: Step = {
+  doing: "checking the institutions' logs",
+  async run(deps) {
+    const coordinator = (await readNetworkRecord(deps.store))?.coordinator;
+    const { peerId } = DataFolder.open(deps.folder.path, 'node').info;
+    await dropForgedSegments(deps, { coordinator, ownLog: standaloneLogId(peerId) });
+  },
+};
+
+const exportRights: Step = {
+  doing: 'writing out roles, groups and quotas',
+  async run({ store, folder }) {
+    const { peerId } = DataFolder.open(folder.path, 'node').info;
+    const name = (await readNetworkRecord(store))?.name;
+    // A node that has not started since it joined still has its rights in the standalone log.
+    await exportRows(store, [...(name === undefined ? [] : [institutionLogId(name)]), standaloneLogId(peerId)], peerId);
+  },
+};
+
 export const NODE_MIGRATIONS: readonly Migration[] = [
   {
     to: 2,
@@ -62,8 +87,8 @@ export const NODE_MIGRATIONS: readonly Migration[] = [
   {
     to: 3,
     versionBefore: '0.2.0',
-    forward: [indexAccounts],
-    back: [],
+    forward: [checkInstitutionLogs, indexAccounts],
+    back: [exportRights],
     filesAway: async () => [],
     obstacles: (store) => obstaclesIn(store, FORMAT_3_OBSTACLES),
   },

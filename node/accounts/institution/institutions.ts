@@ -16,6 +16,8 @@ import { retireStandaloneLog, type StandaloneLogDeps } from './standalone-log.js
 export interface InstitutionFetcher {
   /** Waits briefly, unless the copy here is recent. It never rejects. */
   refresh(id: string, maxAgeMs?: number): Promise<void>;
+  /** Whether any node of the institution is known to run a version that writes the log. */
+  hasUpgradedNode(id: string): boolean;
 }
 
 export interface InstitutionsDeps extends StandaloneLogDeps, Omit<AffiliationsDeps, 'log'> {

@@ -2,7 +2,7 @@
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import type { Institutions } from './institutions.js';
-import type { Rights, RightsChange, RightsStore } from './rights.js';
+import { RIGHTS_KINDS, type Rights, type RightsChange, type RightsStore } from './rights.js';
 import { draftsOf, rightsIn } from './rights-entries.js';
 import { importRows } from './rights-migration.js';
 
@@ -28,7 +28,12 @@ export class LogRights implements RightsStore {
   }
 
   of(account: string): Rights | undefined {
-    return this.snapshot(this.deps.institutions.idOf(account));
+    const { institutions } = this.deps;
+    const id = institutions.idOf(account);
+    const rights = this.snapshot(id);
+    if (id === undefined || rights === undefined || RIGHTS_KINDS.some((kind) => rights[kind].size > 0)) return rights;
+    // An institution that still runs 0.2.0 has written no log, which must not read as "no quota".
+    return institutions.fetcher?.hasUpgradedNode(id) === false ? undefined : rights;
   }
 
   /**
@@ -46,8 +51,9 @@ export class LogRights implements RightsStore {
 
   update(decide: (own: Rights) => RightsChange[]): Promise<void> {
     return this.writing.run(async () => {
-      const drafts = decide(this.own()).flatMap(draftsOf);
-      if (drafts.length > 0) await this.deps.institutions.append(() => drafts);
+      const changes = decide(this.own());
+      if (changes.length === 0) return;
+      await this.deps.institutions.append((view) => changes.flatMap((change) => draftsOf(view, change)));
     });
   }
 

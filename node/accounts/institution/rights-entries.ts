@@ -1,12 +1,14 @@
 /** Converts between roles, groups and quotas and the entries and records of an institution's log. All functions are pure. */
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
-import { MEMBER_FIELDS } from '../../../protocol/account/kinds/rights.js';
-import type { Records } from '../../../protocol/account/records.js';
+import { MEMBER_FIELDS, type Members } from '../../../protocol/account/kinds/rights.js';
+import type { AccountView, Records } from '../../../protocol/account/records.js';
 import { RIGHTS_SCHEMAS, type Right, type Rights, type RightsChange, rightsFrom } from './rights.js';
 
 export const RECORD_KINDS = { role: 'institutionRole', group: 'group', quota: 'quota' } as const;
 const ENTRY_TYPES = { role: 'institution_role.saved', group: 'group.saved', quota: 'quota.saved' };
 export type RightsRecordKind = (typeof RECORD_KINDS)[keyof typeof RECORD_KINDS];
+
+type MemberFields = { [F in (typeof MEMBER_FIELDS)[number]]?: Members };
 
 /** Keeps an entry well below its limit of 64 KiB. */
 const MEMBERS_PER_ENTRY = 1000;
@@ -16,7 +18,7 @@ export function isRightsEntry(type: string): boolean {
 }
 
 /** The entries for a change. They name only what differs. */
-export function draftsOf({ kind, id, before, after }: RightsChange): Draft[] {
+export function draftsOf(view: Pick<AccountView, 'get'>, { kind, id, before, after }: RightsChange): Draft[] {
   const draft = (fields: JsonObject) => ({ type: ENTRY_TYPES[kind], payload: { ...fields, id } });
   if (after === undefined) return [draft({ purged: true })];
   const old = (before ?? {}) as JsonObject;
@@ -24,7 +26,9 @@ export function draftsOf({ kind, id, before, after }: RightsChange): Draft[] {
   const members: Draft[] = [];
   for (const [field, value] of Object.entries(after)) {
     if (Array.isArray(value)) {
-      const changes = memberChanges(new Set(old[field] as string[] | undefined), new Set(value));
+      const record: MemberFields | undefined = view.get(RECORD_KINDS[kind], id);
+      const stored = record?.[field as keyof MemberFields] ?? {};
+      const changes = memberChanges(stored, new Set(old[field] as string[] | undefined), new Set(value));
       while (changes.length > 0)
         members.push(draft({ [field]: Object.fromEntries(changes.splice(0, MEMBERS_PER_ENTRY)) }));
     } else if (value !== undefined && value !== old[field]) {
@@ -34,10 +38,11 @@ export function draftsOf({ kind, id, before, after }: RightsChange): Draft[] {
   return Object.keys(fields).length > 0 ? [draft(fields), ...members] : members;
 }
 
-function memberChanges(before: ReadonlySet<string>, after: ReadonlySet<string>): (readonly [string, true | null])[] {
+function memberChanges(stored: Members, before: ReadonlySet<string>, after: ReadonlySet<string>) {
+  const next = Object.values(stored).reduce((end, position) => Math.max(end, position + 1), 0);
   const removed = [...before].filter((id) => !after.has(id));
   const added = [...after].filter((id) => !before.has(id));
-  return [...removed.map((id) => [id, null] as const), ...added.map((id) => [id, true] as const)];
+  return [...removed.map((id) => [id, null] as const), ...added.map((id, index) => [id, next + index] as const)];
 }
 
 /** The rights that a log's records describe, as the node `self` shows them. */
@@ -51,8 +56,10 @@ export function rightsIn(list: (kind: RightsRecordKind) => Iterable<Records[Righ
   });
 }
 
-function memberLists(record: { [F in (typeof MEMBER_FIELDS)[number]]?: object }) {
-  return Object.fromEntries(MEMBER_FIELDS.map((field) => [field, Object.keys(record[field] ?? {})]));
+function memberLists(record: MemberFields) {
+  const inOrder = (members: Members) =>
+    Object.keys(members).sort((a, b) => (members[a] ?? 0) - (members[b] ?? 0) || (a < b ? -1 : 1));
+  return Object.fromEntries(MEMBER_FIELDS.map((field) => [field, inOrder(record[field] ?? {})]));
 }
 
 /**

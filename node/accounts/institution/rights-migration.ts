@@ -35,7 +35,7 @@ export async function importRows(deps: {
   );
   if (changes.length === 0) return;
   const also = changes.flatMap(({ kind, id }) => [rowOp({ kind, id }), rowOp({ kind, id }, BASELINE)]);
-  await deps.institutions.append(() => ({ drafts: changes.flatMap(draftsOf), also }));
+  await deps.institutions.append((view) => ({ drafts: changes.flatMap((change) => draftsOf(view, change)), also }));
 }
 
 function imported(row: Right | undefined, self: string): Right | undefined {
@@ -52,12 +52,12 @@ function imported(row: Right | undefined, self: string): Right | undefined {
   };
 }
 
-/** Writes the rights in the log `id` as rows, for the node `self`. */
-export async function exportRows(store: Store, id: string, self: string): Promise<void> {
+/** Writes the rights in these logs as rows, for the node `self`. */
+export async function exportRows(store: Store, logs: readonly string[], self: string): Promise<void> {
   const baseline = await readRows(store, BASELINE);
   // The node has not started since an earlier export, so the rows are newer than the log.
   if (RIGHTS_KINDS.some((kind) => baseline[kind].size > 0)) return;
-  const rights = await storedRights(store, id, self);
+  const rights = await storedRights(store, logs, self);
   const rows = { role: rights.role.values(), group: rights.group.values(), quota: quotasOfNode(rights, self) };
   const ops: StoreOp[] = [];
   for (const kind of RIGHTS_KINDS) {
@@ -79,13 +79,15 @@ function quotasOfNode(rights: Rights, self: string): Right<'quota'>[] {
   });
 }
 
-async function storedRights(store: Store, id: string, self: string): Promise<Rights> {
-  const records: Record<RightsRecordKind, unknown[]> = { institutionRole: [], group: [], quota: [] };
-  for (const kind of Object.values(RECORD_KINDS)) {
-    for await (const [, bytes] of store.iterate(LOG_NAMESPACE.record, below(`${id}/${kind}`))) {
-      const record = toPlain(readJson(bytes) as StoredRecord);
-      if (record !== undefined) records[kind].push(record);
+async function storedRights(store: Store, logs: readonly string[], self: string): Promise<Rights> {
+  const records = new Map<string, StoredRecord>();
+  for (const prefix of logs.flatMap((id) => Object.values(RECORD_KINDS).map((kind) => `${id}/${kind}`))) {
+    for await (const [, bytes] of store.iterate(LOG_NAMESPACE.record, below(prefix))) {
+      const record = readJson(bytes) as StoredRecord;
+      records.set(record.id, record);
     }
   }
-  return rightsIn((kind) => records[kind] as Records[RightsRecordKind][], self);
+  const list = (kind: string): unknown[] =>
+    [...records.values()].flatMap((one) => (one.kind === kind && toPlain(one)) || []);
+  return rightsIn((kind) => list(kind) as Records[RightsRecordKind][], self);
 }

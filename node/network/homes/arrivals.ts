@@ -43,6 +43,8 @@ export interface ArrivalsDeps {
   gathering: Pick<Gathering, 'bring'>;
   merges: Pick<Merges, 'go' | 'forget' | 'settle'>;
   followers: readonly HomeFollower[];
+  /** Fetches the log of the account's institution, and rejects while that is not possible. */
+  fetchRightsOf?: (account: string) => Promise<void>;
   background: Background;
   clock: Clock;
   logger: Logger;
@@ -135,7 +137,8 @@ export class Arrivals {
     const { log, leases, followers, logger } = this.deps;
     // Granted before and cut in two by a crash: the log was whole when it was granted.
     const wasWhole = leases.knownEpoch(account) === lease.epoch;
-    const brought = await this.deps.gathering.bring(account, from, signal);
+    const rights = wasWhole ? undefined : this.deps.fetchRightsOf?.(account);
+    const [brought] = await Promise.all([this.deps.gathering.bring(account, from, signal), rights]);
     const isEmpty = Object.keys(await log.vector(account)).length === 0;
     // Claimed by this node and never written: the answer to the claim was lost. Its first sign-in creates it.
     const isNew = isEmpty && from === undefined && brought.repositoryAnswered && this.deps.isOwnClaim(lease.token);

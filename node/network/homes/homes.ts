@@ -56,6 +56,8 @@ export interface HomesDeps {
   courier: LogCourier;
   holders: Holders;
   followers: readonly HomeFollower[];
+  /** Fetches the log of the account's institution, and rejects while that is not possible. */
+  fetchRightsOf?: (account: string) => Promise<void>;
   /** Everything this node wrote is with its log partners (or the deadline passed). */
   flushLog: (signal: AbortSignal) => Promise<void>;
   clock: Clock;

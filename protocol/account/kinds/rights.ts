@@ -6,9 +6,9 @@ import { z } from 'zod';
 import type { JsonObject } from '../entry.js';
 import { defineKind, entityId, entry, type Folded, upsert } from '../kind.js';
 
-/** True adds a member, and null removes one. */
-const memberChanges = z.record(entityId, z.literal(true).nullable()).optional();
-type Members = { [id: string]: true };
+/** A number adds a member at that position in the list, and null removes one. */
+const memberChanges = z.record(entityId, z.number().int().nonnegative().nullable()).optional();
+export type Members = { [id: string]: number };
 
 export const MEMBER_FIELDS = ['users', 'roles', 'groups'] as const;
 

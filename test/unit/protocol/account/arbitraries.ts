@@ -41,8 +41,8 @@ const files = fc.array(
   { maxLength: 2 },
 );
 
-const memberChanges = optional(fc.dictionary(id(9), fc.constantFrom(true as const, null), { noNullPrototype: true }));
-const rights = {
+const memberChanges = optional(fc.dictionary(id(9), fc.constantFrom(0, 1, null), { noNullPrototype: true }));
+const savedRight = {
   id: id(10),
   isNew: optional(fc.constant(true as const)),
   name: optional(name),
@@ -360,9 +360,9 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
   }),
   'user_tool.updated': fc.record({ id: id(8), active: optional(fc.boolean()), hidden: optional(fc.boolean()) }),
   'role.created': fc.record({ id: id(10), createdAt: time, name, users: fc.array(id(9), { maxLength: 2 }) }),
-  'institution_role.saved': fc.record({ ...rights, description: optional(name) }),
-  'group.saved': fc.record({ ...rights, roles: memberChanges }),
-  'quota.saved': fc.record({ ...rights, amount: optional(fc.option(time)), groups: memberChanges }),
+  'institution_role.saved': fc.record({ ...savedRight, description: optional(name) }),
+  'group.saved': fc.record({ ...savedRight, roles: memberChanges }),
+  'quota.saved': fc.record({ ...savedRight, amount: optional(fc.option(time)), groups: memberChanges }),
   'upload.carried': fc.record({
     id: fc.constantFrom('a'.repeat(32), 'b'.repeat(32)),
     file: fc.option(fc.record({ blob: optional(name), offset: time, metadata: fc.constant({}), carriedAt: time })),

@@ -1,0 +1,43 @@
+/**
+ * Version 0.2.0 stores segments of an institution's log without checking their writer's credential. The upgrade makes that check
+ * and deletes the segments that fail it, so that no member can plant roles at a holder before the holder is upgraded.
+ */
+import { LOG_NAMESPACE } from '../log/namespaces.js';
+import { segmentRow } from '../log/rows.js';
+import { isDomainError } from '../runtime/errors.js';
+import type { StepDeps } from '../runtime/store/migrations/migration.js';
+import { readJson, type StoreOp } from '../runtime/store/store.js';
+import { checkInstitutionLease, isInstitutionLog, isStandaloneLog } from '../trust/institution.js';
+import { checkLease } from '../trust/lease.js';
+import { deleteLog } from './log-rows.js';
+
+/** Runs before the logs are folded again. `ownLog` is this node's standalone log; those of other nodes are obsolete. */
+export async function dropForgedSegments(
+  { store, log }: Pick<StepDeps, 'store' | 'log'>,
+  { coordinator, ownLog }: { coordinator: string | undefined; ownLog?: string },
+): Promise<void> {
+  const { segment, position, entry, head } = LOG_NAMESPACE;
+  for await (const [name, bytes] of store.iterate(segment)) {
+    const [id = ''] = name.split('/');
+    if (isStandaloneLog(id) && id !== ownLog) {
+      await deleteLog(store, id);
+    } else if (isInstitutionLog(id) && !isGenuine(segmentRow.parse(readJson(bytes)).lease, coordinator)) {
+      log.warn({ segment: name }, "a segment of an institution's log was deleted, because an outsider wrote it");
+      const ops: StoreOp[] = [];
+      for (const ns of [segment, position, entry, head]) {
+        for await (const [key] of store.iterate(ns, { gte: name, lt: `${name}0` })) ops.push({ ns, key, delete: true });
+      }
+      await store.commit(ops);
+    }
+  }
+}
+
+function isGenuine(lease: string, coordinator: string | undefined): boolean {
+  try {
+    checkInstitutionLease(checkLease(lease, { coordinator }), { coordinator });
+    return true;
+  } catch (error) {
+    if (isDomainError(error)) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,239 @@
+/** Roles, groups and quotas follow a user to any node, and only her institution defines them. */
+import { expect, it } from 'vitest';
+import type { NodeCore } from '../../../node/app/core.js';
+import { institutionLogId } from '../../../protocol/trust/institution.js';
+import { playScript, type Scene, type Script } from '../../sim/mends/scene.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
+
+const MB = 2 ** 20;
+const GB = 2 ** 30;
+const UPPSALA = institutionLogId('Uppsala');
+const SIBLINGS = { Lyon: { institution: 'Uppsala' } };
+
+const play = (script: Script['play'], setups: Script['setups'] = {}) =>
+  playScript({ nodes: 5, hasWeb: true, setups, play: script });
+
+const at = <T>(scene: Scene, node: NodeMachine, work: (core: NodeCore) => Promise<T>) =>
+  scene.world.until(node.ask(() => work(node.services.core)));
+
+const quota = (name: string, amount: number, more: object) => ({
+  name,
+  amount,
+  description: '',
+  operation: '=' as const,
+  defaultFor: null,
+  users: [],
+  groups: [],
+  ...more,
+});
+const role = (name: string, users: string[]) => ({ name, description: '', type: 'admin', users });
+
+async function person(scene: Scene, name: string, node: NodeMachine) {
+  const user = await scene.user(name, node);
+  const id = user.account as string;
+  const key = await at(scene, node, ({ accounts }) => accounts.keys.create(id));
+  const call = (method: string, path: string, more: { body?: object; at?: NodeMachine } = {}) =>
+    scene.world.until((scene.web as NonNullable<Scene['web']>).call(method, path, { key, ...more }));
+  return {
+    user,
+    id,
+    call,
+    quota: async (more = {}) =>
+      ((await call('GET', '/api/users/current', more)).body as { quota_bytes: number }).quota_bytes,
+    read: async (dataset: string, more = {}) => (await call('GET', `/api/datasets/${dataset}`, more)).status,
+  };
+}
+
+/** At Uppsala, a group has a role and 1 GB, and a colleague's dataset asks for the role. Everybody else has 1 MB. */
+async function lab(scene: Scene, colleagueAt = 'Uppsala') {
+  const uppsala = scene.node('Uppsala');
+  const ada = await person(scene, 'ada', uppsala);
+  const ben = await person(scene, 'ben', scene.node(colleagueAt));
+  for (const node of scene.world.nodes.filter(({ name, institution }) => name === institution)) {
+    await at(scene, node, ({ accounts }) => accounts.quotas.create(quota('all', MB, { defaultFor: 'registered' })));
+  }
+  const group = await at(scene, uppsala, async ({ accounts }) => {
+    const created = await accounts.roles.createGroup(
+      { name: 'lab', users: [ada.id, ben.id], roles: [] },
+      { ownRole: true },
+    );
+    await accounts.quotas.create(quota('lab', GB, { groups: [created.id] }));
+    return created;
+  });
+  await scene.world.pass(10_000);
+  const dataset = await scene.dataset(ben.user);
+  const body = { action: 'set_permissions', access: group.roles };
+  expect(await ben.call('PUT', `/api/datasets/${dataset}/permissions`, { body })).toMatchObject({ status: 200 });
+  await scene.until('Uppsala is safe', () => uppsala.isAllSafe);
+  const setMembers = (node: NodeMachine, users: string[]) =>
+    at(scene, node, ({ accounts }) => accounts.roles.changeGroup(group.id, { users }));
+  return { uppsala, ada, ben, group, dataset, setMembers };
+}
+
+async function holdersOfLog(scene: Scene): Promise<NodeMachine[]> {
+  const holders = [];
+  for (const node of scene.world.nodes) {
+    if (Object.keys(await at(scene, node, ({ log }) => log.vector(UPPSALA))).length > 0) holders.push(node);
+  }
+  return holders;
+}
+
+async function nodeWithoutLog(scene: Scene): Promise<NodeMachine> {
+  const holders = await holdersOfLog(scene);
+  return scene.world.nodes.find((node) => !holders.includes(node)) as NodeMachine;
+}
+
+it.each(['runs', 'is down'])(
+  'a host applies her rights, and a removal within 10 s, while the coordinator %s',
+  (state) =>
+    play(async (scene) => {
+      const { uppsala, ada, ben, group, dataset, setMembers } = await lab(scene);
+      const host = await nodeWithoutLog(scene);
+      await scene.rehome(ada.user, host);
+      expect(host.parts.accounts.quotas.limitOf(ada.id)).toBe(GB);
+      expect(host.services.core.institutions.nameOf(ada.id)).toBe('Uppsala');
+      expect(await ada.read(dataset)).toBe(200);
+      expect((await ada.call('GET', '/api/roles')).body).toContainEqual(
+        expect.objectContaining({ id: group.roles[0] }),
+      );
+
+      if (state === 'is down') scene.world.coordinator.kill();
+      await setMembers(uppsala, [ben.id]);
+      await scene.world.pass(10_000);
+      expect([await ada.read(dataset, { at: host }), await ada.quota({ at: host })]).toEqual([403, MB]);
+      if (state === 'is down') await scene.restart(scene.world.coordinator);
+    }),
+);
+
+it.each(['drained', 'lost', 'revoked'])("roles and quotas outlive the institution's last node when it is %s", (end) =>
+  play(async (scene) => {
+    const { uppsala, ada, ben, dataset } = await lab(scene);
+    if (end === 'revoked') await scene.revoke(uppsala);
+    if (end === 'drained') await scene.drain(uppsala);
+    else scene.lose(uppsala);
+    for (const { user } of [ada, ben]) await scene.world.until(user.comeBack());
+    expect([await ada.read(dataset), await ada.quota()]).toEqual([200, GB]);
+  }),
+);
+
+it('a host replaces the lost copies of the log of an institution that has left', () =>
+  play(async (scene) => {
+    const { uppsala, ada, ben } = await lab(scene);
+    const [, ...partners] = await holdersOfLog(scene);
+    const host = await nodeWithoutLog(scene);
+    for (const { user } of [ada, ben]) await scene.rehome(user, host);
+    await scene.drain(uppsala);
+    for (const partner of partners) scene.lose(partner);
+    await scene.world.pass(120_000);
+    expect((await holdersOfLog(scene)).length).toBe(2);
+    await scene.until('the host is safe', () => host.isAllSafe);
+  }));
+
+it('another institution gains nothing by reusing the id or the name of a role', () =>
+  play(async (scene) => {
+    const { uppsala, ada, ben, group, dataset, setMembers } = await lab(scene);
+    const freiburg = scene.node('Freiburg');
+    const eve = await person(scene, 'eve', freiburg);
+    const payload = { id: group.roles[0] as string, isNew: true, name: 'lab', users: { [eve.id]: 0 } };
+    const drafts = () => [{ type: 'institution_role.saved', payload }];
+    await at(scene, freiburg, ({ institutions }) => institutions.append(drafts));
+    await expect(at(scene, freiburg, ({ log }) => log.append(UPPSALA, drafts))).rejects.toMatchObject({
+      code: 'log/not-home',
+    });
+    await at(scene, freiburg, ({ accounts }) => accounts.quotas.create(quota('more', 9 * GB, { users: [ada.id] })));
+    await scene.rehome(ada.user, freiburg);
+    expect([await eve.read(dataset), await ada.quota()]).toEqual([403, GB]);
+    await scene.rehome(eve.user, uppsala);
+    expect(await eve.read(dataset)).toBe(403);
+    expect(uppsala.parts.accounts.roles.namesOf(eve.id)).toEqual({ roles: [], groups: [] });
+
+    // Uppsala may admit her to its data, but her quota remains Freiburg's.
+    await setMembers(uppsala, [ben.id, eve.id]);
+    await scene.rehome(eve.user, scene.node('Porto'));
+    expect([await eve.read(dataset), await eve.quota()]).toEqual([200, MB]);
+  }));
+
+it('concurrent edits at two nodes of an institution merge without restoring a removed member', () =>
+  play(async (scene) => {
+    const { uppsala, ada, ben, group, setMembers } = await lab(scene, 'Lyon');
+    const lyon = scene.node('Lyon');
+    const cleo = await person(scene, 'cleo', uppsala);
+    await scene.world.pass(10_000);
+    expect(await cleo.quota()).toBe(MB);
+    const reconnect = scene.cutOff(lyon);
+    await setMembers(uppsala, [ben.id]);
+    await scene.world.pass(1000);
+    await setMembers(lyon, [ada.id, ben.id, cleo.id]);
+    expect(lyon.isAllSafe).toBe(false);
+    reconnect();
+    await scene.world.pass(30_000);
+    expect([await ada.quota(), await ben.quota(), await cleo.quota()]).toEqual([MB, GB, GB]);
+    for (const node of [uppsala, lyon])
+      expect(node.parts.accounts.roles.group(group.id)?.users).toEqual([ben.id, cleo.id]);
+  }, SIBLINGS));
+
+it("the rows of two nodes of an institution are imported without widening anybody's rights", () =>
+  play(async (scene) => {
+    const [uppsala, lyon] = [scene.node('Uppsala'), scene.node('Lyon')];
+    const [ada, cleo] = [await person(scene, 'ada', uppsala), await person(scene, 'cleo', lyon)];
+    for (const [node, member, bytes] of [
+      [uppsala, ada, MB],
+      [lyon, cleo, GB],
+    ] as const) {
+      await at(scene, node, ({ store, ids }) => {
+        const row = (ns: string, fields: object, id = ids.next()) => ({
+          ns,
+          key: id,
+          value: JSON.stringify({ ...fields, id, deleted: false }),
+        });
+        return store.commit([
+          row('role', role('gpu', [member.id])),
+          row('quota', quota('all', bytes, { defaultFor: 'registered' })),
+          row('quota', quota('extra', MB, { operation: '+', users: [ada.id] })),
+        ]);
+      });
+      await scene.restart(node);
+      await scene.world.pass(20_000);
+    }
+    expect([await ada.quota(), await cleo.quota()]).toEqual([2 * MB, GB]);
+    const matchesRule = (node: NodeMachine) =>
+      [ada, cleo].map(({ id }) => node.parts.accounts.roles.namesOf(id).roles.includes('gpu'));
+    expect([matchesRule(uppsala), matchesRule(lyon)]).toEqual([
+      [true, false],
+      [false, true],
+    ]);
+    expect(lyon.parts.accounts.roles.list({ deleted: false })).toHaveLength(2);
+
+    await scene.world.until(uppsala.command('default-quota', { amount: '5MB' }));
+    await scene.world.pass(10_000);
+    expect([await ada.quota(), await cleo.quota()]).toEqual([6 * MB, 5 * MB]);
+  }, SIBLINGS));
+
+it('a standalone node takes its roles and quotas into the network that it joins', () =>
+  play(async (scene) => {
+    const { world } = scene;
+    const late = world.addNode();
+    await world.until(late.start());
+    const { account, cohort } = await at(scene, late, async ({ accounts }) => {
+      const { account } = await accounts.signUp({
+        email: 'ida@example.org',
+        username: 'ida',
+        password: 'a long password',
+      });
+      await accounts.quotas.create(quota('all', MB, { defaultFor: 'registered' }));
+      return { account, cohort: await accounts.roles.create(role('cohort', [account])) };
+    });
+    await scene.restart(late);
+    await world.until(late.command('default-quota', { amount: '1GB' }));
+    await world.until(world.join(late));
+    await world.pass(10_000);
+    await scene.restart(late);
+    await scene.until('the new member is safe', () => late.isAllSafe);
+    await scene.drain(late);
+    for (const node of world.nodes) {
+      await world.until(world.coordinator.running.rehome({ login: 'ida' }, node.key.peerId));
+      await scene.until('ida has arrived', () => node.parts.homes.status(account).at === 'here');
+      const { roles, quotas } = node.parts.accounts;
+      expect([[...roles.of(account)], quotas.limitOf(account)]).toEqual([[cohort.id], GB]);
+    }
+  }));
