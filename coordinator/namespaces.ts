@@ -18,6 +18,8 @@ export const NAMESPACES = {
   keys: 'keys',
   /** `<home>/<account>`: the accounts of a home without reading all of them. */
   homes: 'homes',
+  /** Account id → what its open and recent work needs; see homes/demands.ts. */
+  demands: 'demands',
   /** Ids of accounts whose home may lack entries that the repository has; see forwarding.ts. */
   forwarding: 'forwarding',
   /** Ids of files whose loss has made the repository another store, until they are back; see losses.ts. */

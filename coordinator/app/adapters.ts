@@ -10,6 +10,7 @@ import { OLDEST_PEER_VERSION } from '../../protocol/wire/versions.js';
 import { dashboardPages } from '../dashboard/pages.js';
 import { Gateway } from '../http/gateway.js';
 import { type HttpDeps, HttpDoor, type HttpOptions } from '../http/server.js';
+import { serveCatalog } from '../peers/catalog.js';
 import { serveDeletion } from '../peers/deletion.js';
 import { serveDirectory } from '../peers/directory.js';
 import { erasureAnswers } from '../peers/erasure.js';
@@ -142,7 +143,8 @@ async function serveCalls(core: CoordinatorCore, networkUrl: () => string): Prom
     log,
   });
   await serveDeletion({ host, judges, calls: erasureAnswers(core), clock, log });
-  await serveHandover({ host, drains, homes, directory, registry, clock, log });
+  await serveCatalog(core);
+  await serveHandover({ host, drains, homes, moves: core.moves, directory, registry, clock, log });
   await serveLobby(
     { lobby, host, invitations, members, reachability, clock, log },
     { network, networkKey: () => networkKey.hex, networkUrl },

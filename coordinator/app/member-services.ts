@@ -17,8 +17,12 @@ import { Sessions } from '../directory/sessions.js';
 import { SignIn } from '../directory/sign-in.js';
 import { Terms } from '../directory/terms.js';
 import { Drains } from '../drains/drains.js';
+import { Demands } from '../homes/demands.js';
+import { gapsFor } from '../homes/fit.js';
 import { Homes } from '../homes/homes.js';
 import { LostHomes } from '../homes/lost-homes.js';
+import { Moves } from '../homes/moves.js';
+import { Catalogs } from '../members/catalogs.js';
 import { Registry } from '../members/registry.js';
 import { Witnesses } from '../members/witnesses.js';
 import { NAMESPACES } from '../namespaces.js';
@@ -89,12 +93,16 @@ export function createHomeServices(
       log,
     }),
   );
+  const catalogs = new Catalogs({ registry });
+  // Nodes repeat their reports, so losing one to a restore must not count as lost history.
+  const demands = new Demands({ store: base.lineage.uncounted, isErased: base.tombstones.has, clock });
   const homes = new Homes(
     {
       directory,
       registry,
       witnesses,
       missing: (account) => missingOf({ heads, registry, repository: later.repository() }, account),
+      gaps: async (account) => gapsFor(await demands.of(account), catalogs),
       logEntries: (account) => logEntries({ repository: later.repository() }, account),
       clock,
       log,
@@ -110,7 +118,11 @@ export function createHomeServices(
       },
     })),
   );
-  return { heads, witnesses, homes };
+  const moves = new Moves(
+    { homes, registry, demands, catalogs, clock },
+    live.follow(() => ({ wellMs: options['liveness.wellMs'], graceMs: options['liveness.graceMinutes'] * 60_000 })),
+  );
+  return { heads, witnesses, homes, catalogs, demands, moves };
 }
 
 /** Sign-in for users; invitations and terms for nodes. */

@@ -5,6 +5,7 @@ import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
+import { dropDemands } from '../homes/demands.js';
 import type { CoordinatorOptions } from '../options.js';
 
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
@@ -33,7 +34,7 @@ export function coordinatorMigrations(options: Pick<CoordinatorOptions, 'reposit
       to: 3,
       versionBefore: '0.2.0',
       forward: [checkInstitutionLogs, indexAccounts],
-      back: [],
+      back: [dropDemands],
       filesAway: async () => [],
       obstacles: (store) => obstaclesIn(store, FORMAT_3_OBSTACLES),
     },

@@ -179,7 +179,7 @@ export function createMaintenance(base: CoreBase, services: MemberServices, { re
 /** The services that erase accounts: at the coordinator itself, and throughout the network. */
 export function createErasures(
   base: CoreBase,
-  { directory, members, registry }: MemberServices,
+  { directory, members, registry, demands }: MemberServices,
   { repository, reports, usage }: { repository: Repository; reports: Reports; usage: Usage },
 ): Erasures {
   const { lifecycle, folder, key, store, tombstones, clock, log: logger } = base;
@@ -201,7 +201,10 @@ export function createErasures(
   });
   const holder: ErasureHolder = {
     personalKeys: [NAMESPACES.emails, NAMESPACES.usernames],
-    forget: (account) => directory.erase(account),
+    forget: async (account) => {
+      await demands.erase(account);
+      return directory.erase(account);
+    },
     unsharedFiles: (account, after) => erasures.unsharedFiles(account, after),
     isNeeded: async (blob) => (await log().needs.of(blob)).neededBy.size > 0,
   };

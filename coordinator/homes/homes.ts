@@ -10,7 +10,7 @@ import { type Account, type Directory, preferredHome } from '../directory/direct
 import type { LatLon } from '../members/location.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import { nearest, type Route, type RoutingNode, weightOfUser } from '../members/routing.js';
+import { type Gap, nearest, type Route, type RoutingNode, weightOfUser } from '../members/routing.js';
 import type { Witnesses } from '../members/witnesses.js';
 import { decideHomecoming, type Homecoming } from './failback.js';
 import { RecentVisitors } from './recent-visitors.js';
@@ -28,6 +28,8 @@ export interface Resolved {
 
 /** Somebody who may not have it moved now asks again after this. */
 const MOVE_AGAIN_MS = 2000;
+
+type GapOf = (peer: string) => Gap;
 
 export interface HomesOptions {
   /** So long a node must have served before accounts go back to it. */
@@ -47,6 +49,8 @@ export class Homes {
       missing: (account: Account) => Promise<number | undefined>;
       /** The length of its log, as far as the repository has it. */
       logEntries: (account: string) => Promise<number>;
+      /** Counts what nodes lack of the account's needs. Without it, all nodes fit alike. */
+      gaps?: (account: string) => Promise<GapOf>;
       clock: Clock;
       log: Logger;
     },
@@ -67,7 +71,7 @@ export class Homes {
     }
     const missing = await this.deps.missing(account);
     const logEntries = await this.deps.logEntries(account.account);
-    const nodes = this.nodes(account.home);
+    const nodes = this.nodesFor(account, await this.deps.gaps?.(account.account));
     const decision = decideRehome({
       nowMs: this.deps.clock.monotonic(),
       ...(client ? { client } : {}),
@@ -111,10 +115,10 @@ export class Homes {
   }
 
   /** For an account whose home is about to let it go back, because its user is not at work. */
-  homecoming(account: Account): Homecoming {
+  homecoming(account: Account, wellMs = this.options.wellMs): Homecoming {
     const preferred = this.deps.registry.get(preferredHome(account) ?? '');
     const question = { home: account.home, preferred, nowMs: this.deps.clock.monotonic() };
-    return decideHomecoming(question, this.options);
+    return decideHomecoming(question, { wellMs });
   }
 
   /** Error: `handover/stays`. */
@@ -140,7 +144,7 @@ export class Homes {
     const home = this.deps.registry.get(account.home);
     const location = home?.location;
     const logEntries = await this.deps.logEntries(account.account);
-    const nodes = this.nodes(account.home);
+    const nodes = this.nodesFor(account, await this.deps.gaps?.(account.account));
     const route = nearest(
       {
         ...(location ? { client: location } : {}),
@@ -152,6 +156,11 @@ export class Homes {
     );
     if (route.node === undefined) throw handoverErrors('no-new-home', { account: account.account });
     return { account: await this.send(account, route.node, nodes), route };
+  }
+
+  /** All nodes, as the choice of a home for this account sees them. */
+  async candidates(account: Account): Promise<RoutingNode[]> {
+    return this.nodesFor(account, await this.deps.gaps?.(account.account));
   }
 
   /** For somebody without an account. */
@@ -175,6 +184,12 @@ export class Homes {
     // Another request of hers was first.
     if (moved.home !== to) registry.arrived(to, account);
     return moved;
+  }
+
+  private nodesFor(account: Account, gapOf: GapOf | undefined): RoutingNode[] {
+    const nodes = this.nodes(account.home);
+    if (gapOf) for (const node of nodes) node.gap = gapOf(node.peerId);
+    return nodes;
   }
 
   private nodes(partnersOf?: string): RoutingNode[] {

@@ -6,12 +6,22 @@
  * the one nearest neighbour within a second. Rejected: drawing among the best few by chance, because then the same
  * question has two answers and nobody can explain either.
  *
+ * For an account, fit comes before cost: first the version, then what her open work needs, then what her recent work needed.
+ *
  * Nodes with the same name are siblings: machines of one institution. Who has to leave her home goes to a sibling of it before
  * any other node. Among siblings the number of their users counts too, since idle ones would otherwise all cost the same.
  */
 
 import type { LatLon } from './location.js';
 import type { Peer, PeerState } from './peer.js';
+
+/** How many of an account's needs a node does not meet. */
+export interface Gap {
+  /** The node runs a version before 0.3.0, which ignores the tool versions and reference data that work was accepted with. */
+  isOld: boolean;
+  open: number;
+  recent: number;
+}
 
 export interface RoutingNode {
   peerId: string;
@@ -35,6 +45,8 @@ export interface RoutingNode {
   measuredRttMs?: number;
   /** This node follows the account's log and so need not fetch it first. */
   hasLog?: boolean;
+  /** Set when a home is chosen for an account. */
+  gap?: Gap;
 }
 
 /** `partners`: of the home in question, by PeerId, when it matters who follows its logs. */
@@ -57,7 +69,7 @@ export function routingNodeOf(peer: Peer, partners?: readonly string[]): Routing
 }
 
 export interface RoutingQuestion {
-  client?: LatLon;
+  client?: LatLon | undefined;
   /** The account's home: first choice while it can take her. */
   home?: string;
   /** The name of the home that she has to leave: its siblings come first. */
@@ -144,7 +156,9 @@ export function nearest(question: RoutingQuestion, nodes: readonly RoutingNode[]
   const home = usable.find((node) => node.peerId === question.home);
   const withRoom = usable.filter((node) => !node.isFull);
   // A long queue is better than a full disk, and that is better than no Galaxy at all.
-  const able = withRoom.length > 0 ? withRoom : usable;
+  const roomy = withRoom.length > 0 ? withRoom : usable;
+  const current = bestFitting(roomy, 'isOld', reasons);
+  const able = bestFitting(current, 'open', reasons);
   for (const node of usable) if (node.isFull) reasons.push(`${node.name}: its disk is full`);
   const free = able.filter((node) => !isOverloaded(node));
   if (question.home !== undefined && home !== undefined && !isOverloaded(home)) {
@@ -156,19 +170,36 @@ export function nearest(question: RoutingQuestion, nodes: readonly RoutingNode[]
   }
   if (home !== undefined) reasons.push(`${home.name}: the home, and overloaded`);
   // Nobody has room: the least bad one is still better than no Galaxy at all.
-  const candidates = free.length > 0 ? free : able;
+  const candidates = bestFitting(free.length > 0 ? free : able, 'recent', reasons);
   const ranked = siblingsFirst(question, candidates);
   const best = ranked[0];
   if (best === undefined) return { node: undefined, reasons: ['no node serves', ...reasons], ranked };
   if (free.length === 0) reasons.push('every node is overloaded');
   const { institution, exclude } = question;
+  const isFitDecisive = roomy.some((node) => node.name === institution && !isOverloaded(node));
   if (best.name === institution) reasons.unshift(`${best.peerId} is a node of the same institution, which comes first`);
   else if (
     nodes.some(({ name, state, peerId }) => name === institution && state === 'serving' && !exclude?.includes(peerId))
   ) {
-    reasons.unshift(`no other node of ${institution} answers, has room and is not overloaded`);
+    reasons.unshift(
+      `no other node of ${institution} answers, has room and is not overloaded${isFitDecisive ? ', and fits as well' : ''}`,
+    );
   }
   return { node: best.peerId, reasons: [`${best.name}: ${best.why}`, ...reasons], ranked };
+}
+
+const GAP_REASONS: Record<keyof Gap, string> = {
+  isOld: 'it runs an older version',
+  open: 'it lacks tools or reference data that open work needs',
+  recent: 'it lacks tools or reference data that recent work needed',
+};
+
+/** Keeps the nodes with the smallest gap in one respect, and adds a reason for each of the others. */
+function bestFitting(nodes: RoutingNode[], respect: keyof Gap, reasons: string[]): RoutingNode[] {
+  const gapOf = (node: RoutingNode) => Number(node.gap?.[respect] ?? 0);
+  const smallest = Math.min(...nodes.map(gapOf));
+  for (const node of nodes) if (gapOf(node) > smallest) reasons.push(`${node.name}: ${GAP_REASONS[respect]}`);
+  return nodes.filter((node) => gapOf(node) === smallest);
 }
 
 /**

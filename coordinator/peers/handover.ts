@@ -9,6 +9,7 @@ import { answer, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Account, Directory } from '../directory/directory.js';
 import type { Drains } from '../drains/drains.js';
 import type { Homes } from '../homes/homes.js';
+import type { Moves } from '../homes/moves.js';
 import type { Registry } from '../members/registry.js';
 
 /** Asked again after a lost answer: where it went the first time. */
@@ -18,6 +19,8 @@ export interface HandoverDeps {
   host: Pick<Host, 'handle'>;
   drains: Drains;
   homes: Homes;
+  /** Without it, an account returns whatever its work needs. */
+  moves?: Pick<Moves, 'decide' | 'carryOut'>;
   directory: Directory;
   registry: Registry;
   clock: Clock;
@@ -54,14 +57,18 @@ export async function serveHandover(deps: HandoverDeps): Promise<void> {
     }),
     answer(handoverCalls.mayGoHome, async ({ accounts }, { peer }) => {
       const known = await Promise.all(accounts.map((id) => directory.byId(id)));
-      const going = known.filter((one) => one?.home === peer && deps.homes.homecoming(one).go);
-      return { accounts: going.map((one) => one?.account ?? '') };
+      const going: string[] = [];
+      for (const one of known) {
+        if (one?.home !== peer || !deps.homes.homecoming(one).go) continue;
+        if (deps.moves === undefined || (await deps.moves.decide(one)).go) going.push(one.account);
+      }
+      return { accounts: going };
     }),
     answer(handoverCalls.goHome, async ({ account: id }, { peer }) => {
       const account = await directory.byId(id);
       if (account === undefined) throw directoryErrors('not-found');
       if (account.home !== peer) return newHome(account, WENT_BEFORE);
-      const { account: now, reasons } = await deps.homes.goHome(account);
+      const { account: now, reasons } = await (deps.moves?.carryOut(account) ?? deps.homes.goHome(account));
       return newHome(now, reasons);
     }),
     answer(handoverCalls.inventory, async ({ page, items, last }, { peer }) => ({

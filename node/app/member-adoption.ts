@@ -1,9 +1,11 @@
 /** What follows an account when it comes to this node or leaves it: copies, revoked keys, jobs and workflows. */
+
 import type { AccountView } from '../../protocol/account/records.js';
 import type { Command } from '../../protocol/calls/register.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import { lastExecutor } from '../jobs/handover/across-homes.js';
 import type { Elsewhere, RunsElsewhere } from '../jobs/handover/remote-runs.js';
+import type { Reporter } from '../network/fit/reporter.js';
 import type { HomeFollower } from '../network/homes/homes.js';
 import type { Waiting } from '../network/homes/waiting.js';
 import type { WaitingIds } from '../network/homes/waiting-ids.js';
@@ -24,6 +26,7 @@ export interface AdoptionDeps {
   waiting: Pick<Waiting, 'look'>;
   waitingIds?: Pick<WaitingIds, 'arrives' | 'left'>;
   elsewhere: Pick<Elsewhere, 'look'>;
+  reporter?: () => Pick<Reporter, 'adopted' | 'released'>;
 }
 
 export class Adoption implements HomeFollower {
@@ -48,6 +51,7 @@ export class Adoption implements HomeFollower {
 
   async adopted(account: string, view: AccountView): Promise<void> {
     const { jobs, scheduler } = this.deps.domain;
+    this.deps.reporter?.().adopted(account);
     await this.takeBack(account);
     await this.deps.waiting.look(account);
     await jobs.across.adopt(account, this.runningElsewhere(view));
@@ -58,6 +62,7 @@ export class Adoption implements HomeFollower {
   released(account: string): Promise<void> {
     const { jobs, scheduler } = this.deps.domain;
     this.deps.waitingIds?.left(account);
+    this.deps.reporter?.().released(account);
     scheduler.release(account);
     return jobs.across.release(account);
   }

@@ -33,6 +33,7 @@ import { Providing } from '../peers/providing.js';
 import type { Welcome } from '../peers/registration.js';
 import { Adoption } from './member-adoption.js';
 import { createDetours, type JoinedDetours } from './member-failover.js';
+import { createFit, type Fit } from './member-fit.js';
 import { createInstitutionParts } from './member-institutions.js';
 import { createLending } from './member-lending.js';
 import { DHT_BLOB_BYTES_MIN, type JoinedDeps, type NetworkListener } from './member-peers.js';
@@ -55,6 +56,7 @@ export class JoinedParts implements NetworkListener, Part {
   readonly network: Network;
   readonly homes: Homes;
   readonly homecoming: Homecoming;
+  readonly fit: Fit;
   readonly detour: JoinedDetours;
   readonly logReplicator: LogReplicator;
   readonly blobReplicator: BlobReplicator;
@@ -183,6 +185,7 @@ export class JoinedParts implements NetworkListener, Part {
       holders: this.holders,
       waiting: this.waiting,
       waitingIds: this.waitingIds,
+      reporter: () => this.fit.reporter,
       elsewhere: { look: () => this.elsewhere.look() },
     });
     this.homes = new Homes({
@@ -206,17 +209,21 @@ export class JoinedParts implements NetworkListener, Part {
       host,
       coordinator: record.coordinator,
       registered: () => registration.registered,
+      beforeMove: (signal) => this.fit.reporter.flush(signal),
     });
     const isLeaving = () => deps.digest().state !== 'serving' || this.absence.isGoing;
     this.homecoming = new Homecoming(
       {
         ...{ log, leases, homes: this.homes, uploads, coordinator: handover, clock, logger },
         isLeaving,
+        onHosted: (account) => this.fit.reporter.repeat(account),
         isAsking: (account) => this.atWork.isAsking(account) || deps.domain.interactive?.runsFor(account) === true,
       },
       live.follow(() => ({ quietMs: options['network.quietMinutes'] * 60_000 })),
     );
     const { homes, homecoming } = this;
+    const isAsking = (account: string) => this.atWork.isAsking(account);
+    this.fit = createFit(deps, { network, homes, homecoming, isAsking, isLeaving });
     const partners = () => this.logReplicator.partners();
     this.detour = createDetours({ ...deps, network, homes, member, logPartners: partners, isLeaving });
     this.assignments = new Assignments({
@@ -284,6 +291,7 @@ export class JoinedParts implements NetworkListener, Part {
           refusals: () => this.blobReplicator.refusals(),
           bytesPerSecond: () => this.blobReplicator.bytesPerSecond(),
         },
+        unserved: this.fit.unserved,
         staying: (signal) => filesThatStay(log, core.key.peerId, signal),
         clock,
         logger,
@@ -318,6 +326,9 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('waiting', this.waiting);
       this.lifecycle.add('homes', this.homes);
       this.lifecycle.add('homecoming', this.homecoming);
+      this.lifecycle.add('catalog calls', this.fit.calls);
+      this.lifecycle.add('report of tools and needs', this.fit.reporter);
+      this.lifecycle.add('urgent moves', this.fit.moves);
       this.lifecycle.add('absence', this.absence);
       this.lifecycle.add('calls on detours', this.detour.calls);
       if (this.erasures) this.lifecycle.add('erasures', this.erasures);

@@ -3,6 +3,7 @@
  * member-services.ts. Part of the composition root (node.ts); built at start, or when a running node joins.
  */
 
+import type { Need } from '../../protocol/account/needs.js';
 import type { OnComing } from '../../protocol/blobs/blob.js';
 import type { Reachability } from '../../protocol/calls/join.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
@@ -127,6 +128,14 @@ export class Joined implements NetworkNeighbours, Part {
       end();
       this.homecoming.asked(account, isWork);
     };
+  }
+
+  nodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]> {
+    return this.parts.fit.calls.nodesWith(needs, signal);
+  }
+
+  seekTools(account: string, needs: readonly Need[]): Promise<void> {
+    return this.parts.fit.moves.seek(account, needs);
   }
 
   async prefer(account: string, node?: string): Promise<Preference> {

@@ -3,6 +3,7 @@
  * root (node.ts). The services get `core.guests` as their leases, so that failed-over accounts work like any other.
  */
 
+import type { Need } from '../../protocol/account/needs.js';
 import { Impersonations } from '../accounts/auth/impersonations.js';
 import { Tickets } from '../accounts/auth/tickets.js';
 import { GenomeBuilds } from '../data/datasets/genome-builds.js';
@@ -76,6 +77,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     ...site,
     audit: core.audit,
     homes: neighbours.homes,
+    seekTools: (account: string, needs: readonly Need[]) => neighbours.now.seekTools(account, needs),
     toolRequests: new ToolRequests({ log, ids, clock }),
     invocations: new Invocations({ log, ids, clock, definition: definitionOf }),
     impersonations: new Impersonations({ accounts, accountLog: log, notifications, ids, clock, log: logger }),

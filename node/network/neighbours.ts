@@ -4,6 +4,7 @@
  * that it needs and reads `now` at each call.
  */
 
+import type { Need } from '../../protocol/account/needs.js';
 import type { OnComing } from '../../protocol/blobs/blob.js';
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import type { Reachability } from '../../protocol/calls/join.js';
@@ -96,6 +97,17 @@ export interface NetworkJobs {
   readonly jobCalls: HomeLine;
 }
 
+/** The tools and reference data of other nodes. */
+export interface NetworkTools {
+  /** The other serving nodes that advertise all of `needs`. Placement rules are not applied. */
+  nodesWith(needs: readonly Need[], signal: AbortSignal): Promise<string[]>;
+  /**
+   * A user asks for tools that this node lacks. If her preferred node has one of them, she returns to it now or as soon as
+   * it is healthy. Error: `homes/moved`, so that the request is repeated there.
+   */
+  seekTools(account: string, needs: readonly Need[]): Promise<void>;
+}
+
 /** How users' requests reach this node, and which peers may forward them. */
 export interface NetworkRouting {
   /** How requests get to other nodes while the coordinator is away; undefined where there are none. */
@@ -143,6 +155,7 @@ export interface Neighbours
   extends NetworkData,
     NetworkAccounts,
     NetworkJobs,
+    NetworkTools,
     NetworkRouting,
     NetworkStatus,
     NetworkStartup,
@@ -187,6 +200,8 @@ export const alone: Neighbours = {
   mayDelete: async () => [],
   logReplicator: { foreignAtRisk: () => 0, isForeignSafe: () => false },
   asks: () => () => {},
+  nodesWith: async () => [],
+  seekTools: async () => {},
   prefer: async (_account, node) => {
     if (node !== undefined) throw directoryErrors('no-such-node');
     return { preferred: null, nodes: [] };

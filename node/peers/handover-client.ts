@@ -18,6 +18,8 @@ export class HandoverClient implements Handover {
       coordinator: string;
       /** Registered with it now: before that it refuses, because it does not know this start yet. */
       registered: () => boolean;
+      /** Brings the coordinator up to date on what accounts need, before it chooses a home. */
+      beforeMove?: (signal: AbortSignal) => Promise<unknown>;
     },
   ) {}
 
@@ -40,7 +42,8 @@ export class HandoverClient implements Handover {
     return (await this.ask(handoverCalls.away, { forMs }, signal)).until;
   }
 
-  rehome(account: string, signal: AbortSignal): Promise<NewHome> {
+  async rehome(account: string, signal: AbortSignal): Promise<NewHome> {
+    await this.deps.beforeMove?.(signal);
     return this.ask(handoverCalls.rehome, { account }, signal);
   }
 
@@ -48,7 +51,8 @@ export class HandoverClient implements Handover {
     return (await this.ask(handoverCalls.mayGoHome, { accounts }, signal)).accounts;
   }
 
-  goHome(account: string, signal: AbortSignal): Promise<NewHome> {
+  async goHome(account: string, signal: AbortSignal): Promise<NewHome> {
+    await this.deps.beforeMove?.(signal);
     return this.ask(handoverCalls.goHome, { account }, signal);
   }
 

@@ -14,6 +14,7 @@ export const PROTOCOLS = {
   http: '/galaxy/http/1',
   handover: '/galaxy/handover/1',
   account: '/galaxy/account/1',
+  catalog: '/galaxy/catalog/1',
   deletion: '/galaxy/deletion/1',
   detour: '/galaxy/detour/1',
   lending: '/galaxy/lending/1',
@@ -105,6 +106,13 @@ export const LIMITS: Record<ProtocolName, ProtocolLimits> = {
     outboundStreamsMax: 8,
     deadlineMs: 15_000,
     callsPerMinuteMax: 600,
+  },
+  catalog: {
+    messageBytesMax: 1 * MiB,
+    inboundStreamsMax: 16,
+    outboundStreamsMax: 8,
+    deadlineMs: 10_000,
+    callsPerMinuteMax: 6_000,
   },
   deletion: {
     messageBytesMax: 512 * KiB,

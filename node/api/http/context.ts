@@ -4,6 +4,7 @@
  */
 
 import type { FastifyInstance } from 'fastify';
+import type { Need } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
@@ -52,6 +53,8 @@ export interface ApiDeps {
   log: Logger;
   /** Where browsers reach this Galaxy: for what is read outside of it, such as e-mail. No request has a say in it. */
   siteUrl: () => string;
+  /** See seek-tools.ts. */
+  seekTools?: (account: string, needs: readonly Need[]) => Promise<void>;
   /** Name and PeerId of this node; every answer carries `X-Galaxy-Node`. */
   identity: { name: string; peerId: string };
   accounts: Accounts;

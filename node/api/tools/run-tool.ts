@@ -1,4 +1,5 @@
 /** Shared by the routes that run tools: reads the tool and its options from a request, and reports invalid parameters. */
+
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { AccountView } from '../../../protocol/account/records.js';
@@ -6,6 +7,7 @@ import { submitToolRun, type ToolRunResult } from '../../jobs/submit/run-tool.js
 import type { Tool } from '../../toolbox/tool.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { seekTools } from '../http/seek-tools.js';
 import { entityId, parse } from '../http/validation.js';
 
 /** `latest`, or a version that is gone, is answered with the newest, as in Galaxy. */
@@ -21,6 +23,19 @@ export function findTool(
   const tool = toolbox.tool(id, wanted) ?? toolbox.tool(id);
   if (tool === undefined) throw apiErrors('not-found', { what: 'tool', id });
   return tool;
+}
+
+/** As `findTool`, for a tool that the caller is about to run. Error: `homes/moved`, if only her own node has it. */
+export async function findToolToRun(
+  deps: Pick<ApiDeps, 'toolbox' | 'userTools' | 'seekTools'>,
+  { caller }: Pick<FastifyRequest, 'caller'>,
+  id: string,
+  version: string | null | undefined,
+): Promise<Tool> {
+  const own = caller.view && deps.userTools.tool(caller.view, caller, id);
+  if (own) return own;
+  await seekTools(deps, { caller }, [{ id, version }]);
+  return findTool(deps, { caller }, id, version);
 }
 
 /** Undefined: nothing ran, and `reply` has said what is wrong with which parameter. */

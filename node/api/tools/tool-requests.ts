@@ -10,7 +10,7 @@ import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendText } from '../http/text.js';
 import { entityId, entityIdParam, flag, parse } from '../http/validation.js';
-import { findTool, runTool } from './run-tool.js';
+import { findToolToRun, runTool } from './run-tool.js';
 
 type Uses =
   | 'toolbox'
@@ -43,7 +43,7 @@ export const toolRequestRoutes: Routes<Uses> = (app, deps) => {
     const body = parse(jobBody, request.body);
     const name = body.tool_uuid ?? body.tool_id;
     if (!name) throw apiErrors('bad-parameter', { parameter: 'tool_id', reason: 'is missing' });
-    const tool = findTool(deps, request, name, body.tool_version);
+    const tool = await findToolToRun(deps, request, name, body.tool_version);
     const history = await histories.target(caller.view, body.history_id ?? undefined);
     const { rerun_remap_job_id: failed } = body;
     const inputs = { ...body.inputs, ...(failed ? { rerun_remap_job_id: failed } : {}) } as JsonObject;

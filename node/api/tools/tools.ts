@@ -28,7 +28,7 @@ import { isListed, sectionsWithTools, testToolIds } from '../serializers/tool-pa
 import { toolTest } from '../serializers/tool-tests.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveItems, submitUpload } from '../uploads/uploads.js';
-import { findTool, runTool } from './run-tool.js';
+import { findTool, findToolToRun, runTool } from './run-tool.js';
 
 /** What the client sends to have a dataset, or all of a collection, converted. */
 const conversionBody = z.object({
@@ -142,7 +142,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
         const items = await resolveItems(deps, caller, planLegacyUpload(inputs, has), inputs, files);
         return await submitUpload(deps, caller, { history: history.id, tool: 'upload1', items }, files);
       }
-      const tool = findTool(deps, request, body.tool_uuid ?? body.tool_id ?? '', body.tool_version);
+      const tool = await findToolToRun(deps, request, body.tool_uuid ?? body.tool_id ?? '', body.tool_version);
       const submitted = await runTool(reply, deps, caller, history.id, tool, inputs, {
         reuses: body.use_cached_job,
       });
@@ -159,12 +159,12 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
     const query = parse(showQuery, request.query);
     const version = query.tool_version ?? query.version;
     if (part === undefined) {
-      return toolbox.describe(findTool(deps, request, query.tool_uuid ?? id, version), {
+      return toolbox.describe(await findToolToRun(deps, request, query.tool_uuid ?? id, version), {
         ioDetails: query.io_details ?? false,
         linkDetails: query.link_details ?? false,
       });
     }
-    const tool = findTool(deps, request, query.tool_uuid ?? id, version);
+    const tool = await findToolToRun(deps, request, query.tool_uuid ?? id, version);
     switch (part) {
       case 'build':
         return buildForm(deps, request, tool, parse(buildBody, request.query));
@@ -226,7 +226,7 @@ export const toolRoutes: Routes<Uses> = (app, deps) => {
     }
     if (part !== 'build') throw apiErrors('no-endpoint', { method: 'POST', path: '/api/tools/…' });
     const body = parse(buildBody, request.body);
-    const tool = findTool(deps, request, body.tool_uuid ?? id, body.tool_version ?? body.version);
+    const tool = await findToolToRun(deps, request, body.tool_uuid ?? id, body.tool_version ?? body.version);
     return buildForm(deps, request, tool, body);
   });
 };

@@ -25,6 +25,7 @@ import { definitionOf, draftsOfVersion } from '../../workflows/versions.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { seekTools, toolsIn } from '../http/seek-tools.js';
 import { entityId, flag, jsonText, parse } from '../http/validation.js';
 import { planTargets } from '../uploads/fetch-request.js';
 import { type RemoteThing, remoteThing, targetsOf } from '../uploads/landing-files.js';
@@ -83,6 +84,7 @@ export async function askedInvocations(
   if (version === undefined)
     throw apiErrors('not-found', { what: 'version of that workflow', id: String(asked.version) });
   const definition = definitionOf(view, version);
+  await seekTools(deps, request, toolsIn(definition));
   const runs = runsIn(asked, definition);
   if (!asked.batch && runs.length !== 1) {
     throw apiErrors('bad-parameter', { parameter: 'batch', reason: 'must be specified to use batch parameters' });

@@ -22,6 +22,7 @@ import type { Workflow, WorkflowChange } from '../../workflows/workflows.js';
 import { requireAccount } from '../http/auth.js';
 import type { ApiDeps, Caller, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
+import { seekTools, toolsIn } from '../http/seek-tools.js';
 import { searched, searchFor, shownTo } from '../http/shown-lists.js';
 import { tagTexts } from '../http/tag-texts.js';
 import { sendText } from '../http/text.js';
@@ -189,6 +190,7 @@ export const workflowRoutes: Routes<WorkflowUses> = (app, deps) => {
       case 'legacy':
         return workflowDetails(view, workflow, found);
       case 'run': {
+        await seekTools(deps, request, toolsIn(definition));
         const history = await runHistory(deps, request.caller, query.history_id ?? undefined);
         return runnableWorkflow(view, workflow, found, stepModelDeps(deps, request.caller, history));
       }

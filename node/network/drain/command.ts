@@ -57,6 +57,7 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
     }
     if (dryRun) {
       const plan = await leaving.plan(acceptCopies, signal, now);
+      plan.unserved = await leaving.unserved?.(signal);
       return { text: planText(plan), safe: plan.possible, plan };
     }
     const outcome = drain.outcome(signal);

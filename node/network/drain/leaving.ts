@@ -45,6 +45,7 @@ export interface LeavingDeps {
   holders: Holders;
   /** Linked files of this node, which nobody gets. */
   staying: (signal?: AbortSignal) => Promise<Staying>;
+  unserved?: Leaving['unserved'];
   copies: LeavingCopies & { bytesPerSecond(): number | undefined };
   clock: Clock;
   logger: Logger;
@@ -69,6 +70,7 @@ export interface Leaving {
   readonly steps: readonly Drainable[];
   cancel(signal: AbortSignal): Promise<void>;
   plan(copies: number | undefined, signal?: AbortSignal, now?: boolean): Promise<DrainPlan>;
+  readonly unserved?: ((signal?: AbortSignal) => Promise<DrainPlan['unserved']>) | undefined;
   /** What a receipt says, and what the operator should know beside it. */
   explain(receipt: string): Promise<string[]>;
 }
@@ -110,6 +112,7 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
   ];
   return {
     steps,
+    unserved: deps.unserved,
     cancel: (signal) => handover.cancel(signal),
     plan: (accept, signal, now = false) =>
       planDrain(

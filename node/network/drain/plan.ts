@@ -1,4 +1,5 @@
 /** `drain --dry-run`: what a drain would hand over and whether it could; asked before anybody starts one. Changes nothing. */
+
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { INVENTORY_ITEMS_MAX } from '../../../protocol/calls/handover.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
@@ -7,6 +8,7 @@ import { type Holders, servingDomains, servingHolders } from '../replication/hol
 import { domainsOf, type Ledger } from '../replication/ledger.js';
 import { type Estimate, estimate, type LimitsNow, limitsText } from './estimate.js';
 import { type Staying, stayingText } from './staying.js';
+import { type Unserved, unservedText } from './unserved.js';
 
 export interface Amount {
   blobs: number;
@@ -29,6 +31,8 @@ export interface DrainPlan {
   jobs: { running: number; queued: number };
   /** Linked files, which nobody gets. */
   staying: Staying;
+  /** What no other node can serve. Null when the coordinator cannot say. */
+  unserved?: Unserved | null | undefined;
   copies: number;
   domains: number;
   bytesPerSecond: number | null;
@@ -146,6 +150,7 @@ export function planText(plan: DrainPlan): string[] {
     `Copies wanted: ${copies}; other institutions and repositories that serve: ${domains}`,
   ];
   lines.push(...stayingText(plan.staying));
+  if (plan.unserved !== undefined) lines.push(...unservedText(plan.unserved));
   if (estimateMs === 0) lines.push('Nothing has to be copied: a drain takes as long as its running jobs.');
   else if (estimateMs !== null && bytesPerSecond !== null) {
     const basis =

@@ -11,7 +11,7 @@ import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { within } from '../../../protocol/runtime/waiting/deadline.js';
 import { checkLease } from '../../../protocol/trust/lease.js';
-import { canReach, type Holders } from '../replication/holders.js';
+import { canReach, contactsAmong, type Holders } from '../replication/holders.js';
 import { likelyHolders } from '../replication/placement.js';
 import { type Heard, lastHome, newest, type Word } from './way.js';
 
@@ -29,7 +29,6 @@ export interface SearchDeps {
 }
 
 const ANSWER_MS = 2000;
-const CONTACTS_MAX = 64;
 const PARTNERS_MAX = 6;
 const ROUNDS_MAX = 6;
 
@@ -55,8 +54,7 @@ export async function search(deps: SearchDeps, whom: Whom, signal: AbortSignal):
   const askAll = (peers: string[]) => Promise.all(peers.filter((peer) => unasked.delete(peer)).map(askOne));
   const around = (home: string) => [home, ...likelyHolders(home, nodes, PARTNERS_MAX).map(({ peer }) => peer)];
 
-  const contacts = nodes.filter(({ connected }) => connected).slice(0, CONTACTS_MAX);
-  await askAll([deps.self, ...contacts.map(({ peer }) => peer)]);
+  await askAll([deps.self, ...contactsAmong(nodes)]);
   const account = 'account' in whom ? whom.account : namedBy(words);
   if (account === undefined) return { words: [], isCoordinatorHeard };
   const about = () => words.filter(({ lease }) => lease.account === account);

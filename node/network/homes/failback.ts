@@ -9,6 +9,7 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Turns } from '../../../protocol/runtime/waiting/turns.js';
 import { type HandOverDeps, handOver, type NewHome, stay } from './hand-over.js';
 
 export interface HomecomingDeps extends HandOverDeps {
@@ -24,6 +25,8 @@ export interface HomecomingDeps extends HandOverDeps {
   isLeaving: () => boolean;
   /** A request of hers is under way. */
   isAsking: (account: string) => boolean;
+  /** Called when the coordinator says that an account here prefers another node. */
+  onHosted?: (account: string) => void;
   clock: Clock;
   logger: Logger;
 }
@@ -40,6 +43,7 @@ interface Lodger {
 export class Homecoming implements Part {
   /** Accounts that are to go elsewhere some day; the one that was asked about last is the last one. */
   private readonly lodgers = new Map<string, Lodger>();
+  private readonly turns = new Turns();
   private readonly background: Background;
   private release: (() => void) | undefined;
 
@@ -69,6 +73,19 @@ export class Homecoming implements Part {
     const now = this.deps.clock.monotonic();
     if (preferred === undefined) this.lodgers.delete(account);
     else if (!this.lodgers.has(account)) this.lodgers.set(account, { askedAt: now, workedAt: now });
+    if (preferred !== undefined) this.deps.onHosted?.(account);
+  }
+
+  /** Whether the account is here although its user prefers another node. */
+  isHosted(account: string): boolean {
+    return this.lodgers.has(account);
+  }
+
+  /** Hands a hosted account over now, idle or not. It stays if the coordinator names no better home. */
+  move(account: string, signal: AbortSignal): Promise<void> {
+    return this.turns.take(account, async () => {
+      if (this.isHosted(account)) await this.handOver(account, signal);
+    });
   }
 
   /** Somebody has asked for something in her name. `isWork`: it is not what an open page asks by itself. */
@@ -121,13 +138,16 @@ export class Homecoming implements Part {
   private async letGo(account: string, signal: AbortSignal): Promise<void> {
     const lodger = this.lodgers.get(account);
     // She may have come back while the coordinator was asked.
-    if (lodger === undefined || !this.isIdle(account, lodger)) return;
+    if (lodger !== undefined && this.isIdle(account, lodger)) await this.move(account, signal);
+  }
+
+  private async handOver(account: string, signal: AbortSignal): Promise<void> {
     const { coordinator, logger } = this.deps;
     try {
       const goHome = (id: string, limit: AbortSignal) => coordinator.goHome(id, limit);
-      const { home, name, epoch } = await handOver(this.deps, account, goHome, signal);
+      const { home, name, epoch, reasons } = await handOver(this.deps, account, goHome, signal);
       this.lodgers.delete(account);
-      logger.info({ account, home, name, epoch }, 'an account went back to the node that its user prefers');
+      logger.info({ account, home, name, epoch, reasons }, 'a hosted account was handed over');
     } catch (error) {
       stay(this.deps, account);
       if (signal.aborted) return;

@@ -32,6 +32,14 @@ export function canReach({ connected, reachable }: Pick<Holder, 'connected' | 'r
   return reachable ?? connected;
 }
 
+const CONTACTS_ASKED_MAX = 64;
+
+/** The connected nodes, to whom a question goes while the coordinator is down. In a network of up to 51 these are all. */
+export function contactsAmong(holders: readonly Holder[]): string[] {
+  const contacts = holders.filter((holder) => holder.kind === 'node' && holder.connected && canReach(holder));
+  return contacts.slice(0, CONTACTS_ASKED_MAX).map(({ peer }) => peer);
+}
+
 export interface Holders {
   /** This node's own institution; undefined while it stands alone. */
   readonly domain?: string | undefined;

@@ -1,0 +1,88 @@
+/**
+ * What each account's open and recent work needs, as its homes reported it. An account has one row of bounded size, so
+ * choosing its home reads no log, and works when the former home has crashed.
+ */
+import { z } from 'zod';
+import type { Fingerprint } from '../../protocol/account/catalog.js';
+import { ACCOUNT_NEEDS_MAX, type DemandReport } from '../../protocol/calls/catalog.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
+import type { Step } from '../../protocol/runtime/store/migrations/migration.js';
+import { readJson, type Store } from '../../protocol/runtime/store/store.js';
+import { Turns } from '../../protocol/runtime/waiting/turns.js';
+import { NAMESPACES } from '../namespaces.js';
+
+export interface Demand {
+  open: Fingerprint[];
+  /** What she used or asked for lately, apart from `open`. */
+  recent: Fingerprint[];
+  isPinned: boolean;
+}
+
+const DAY_MS = 24 * 3600 * 1000;
+const RECENT_DAYS = 30;
+
+const storedDemand = z.object({
+  open: z.array(z.string()),
+  /** Each need with the day of its last use, the oldest first. */
+  used: z.array(z.tuple([z.string(), z.number()])),
+  isPinned: z.boolean(),
+});
+type Row = z.output<typeof storedDemand>;
+
+export class Demands {
+  private readonly turns = new Turns();
+
+  constructor(
+    private readonly deps: {
+      store: Pick<Store, 'get' | 'commit'>;
+      isErased: (account: string) => boolean;
+      clock: Pick<Clock, 'now'>;
+    },
+  ) {}
+
+  async of(account: string): Promise<Demand> {
+    const { open, used, isPinned } = await this.row(account);
+    return { open, recent: used.map(([need]) => need).filter((need) => !open.includes(need)), isPinned };
+  }
+
+  /** Adds `used` to the recent needs, and replaces the other fields that are given. */
+  record({
+    account,
+    used,
+    ...replaced
+  }: Pick<DemandReport, 'account' | 'used'> & Partial<DemandReport>): Promise<void> {
+    return this.turns.take(account, async () => {
+      const before = await this.row(account);
+      const days = new Map(before.used);
+      for (const need of [...used, ...(replaced.open ?? [])]) days.set(need, this.today());
+      const latest = [...days].sort((a, b) => a[1] - b[1]).slice(-ACCOUNT_NEEDS_MAX);
+      const value = JSON.stringify({ ...before, ...replaced, used: latest });
+      if (value === JSON.stringify(before) || this.deps.isErased(account)) return;
+      await this.deps.store.commit([{ ns: NAMESPACES.demands, key: account, value }]);
+    });
+  }
+
+  erase(account: string): Promise<void> {
+    return this.turns.take(account, () =>
+      this.deps.store.commit([{ ns: NAMESPACES.demands, key: account, delete: true }]),
+    );
+  }
+
+  private async row(account: string): Promise<Row> {
+    const bytes = await this.deps.store.get(NAMESPACES.demands, account);
+    if (bytes === undefined) return { open: [], used: [], isPinned: false };
+    const row = storedDemand.parse(readJson(bytes));
+    return { ...row, used: row.used.filter(([, day]) => this.today() - day <= RECENT_DAYS) };
+  }
+
+  private today(): number {
+    return Math.floor(this.deps.clock.now() / DAY_MS);
+  }
+}
+
+/** Version 0.2.0 would leave these rows behind when it erases an account. */
+export const dropDemands: Step = {
+  doing: 'removing the lists of tools that accounts need',
+  run: ({ store }) => deleteRows(store, NAMESPACES.demands, {}),
+};

@@ -1,0 +1,125 @@
+/**
+ * Decides whether an account leaves a healthy home that is not its user's preferred node.
+ *
+ * An account cannot go back and forth: it never leaves the preferred node for a tool, and it goes to a third node only if
+ * that node lacks strictly less of what its open work needs.
+ */
+import { Catalog, type Fingerprint } from '../../protocol/account/catalog.js';
+import { handoverErrors } from '../../protocol/calls/handover-errors.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { Recent } from '../../protocol/runtime/recent.js';
+import { type Account, preferredHome } from '../directory/directory.js';
+import type { Peer } from '../members/peer.js';
+import type { Registry } from '../members/registry.js';
+import { nearest } from '../members/routing.js';
+import type { Demands } from './demands.js';
+import type { Homecoming } from './failback.js';
+import { gapsFor, type KnownCatalogs, whenToReturn } from './fit.js';
+import type { Homes } from './homes.js';
+
+/** `isUrgent`: the home lacks something, so the move does not wait until the user is idle. */
+export type Move = Homecoming & { isUrgent: boolean };
+
+export interface MovesDeps {
+  homes: Pick<Homes, 'homecoming' | 'candidates' | 'move'>;
+  registry: Pick<Registry, 'get'>;
+  demands: Pick<Demands, 'of' | 'record'>;
+  catalogs: KnownCatalogs;
+  clock: Clock;
+}
+
+/** How long a node must have served before an urgent move to it. */
+const URGENT_WELL_MS = 3000;
+/** A second move within this time waits the full `wellMs`, so that nobody follows a node that keeps crashing. */
+const REPEAT_MS = 10 * 60_000;
+const REMEMBERED_MAX = 100_000;
+
+export class Moves {
+  private readonly movedAt = new Recent<string, number>(REMEMBERED_MAX);
+
+  constructor(
+    private readonly deps: MovesDeps,
+    private readonly options: { wellMs: number; graceMs: number },
+  ) {}
+
+  async decide(account: Account): Promise<Move> {
+    const { homes, registry, demands, catalogs } = this.deps;
+    const { home } = account;
+    const preferred = preferredHome(account) ?? home;
+    if (preferred === home) return { ...homes.homecoming(account), isUrgent: false };
+    const demand = await demands.of(account.account);
+    const gap = gapsFor(demand, catalogs)(home);
+    const own = registry.get(preferred);
+    if (gap.open > 0 && catalogs.of(home) !== undefined && this.isGone(own)) return this.toThirdNode(account, gap.open);
+    const time = whenToReturn(demand, { home, preferred }, catalogs);
+    if (time === 'at once') return { ...homes.homecoming(account, this.urgentWellMs(account)), isUrgent: true };
+    if (time === 'when idle') return { ...homes.homecoming(account), isUrgent: false };
+    return { go: false, reason: 'the node that its user prefers cannot run her open work', isUrgent: false };
+  }
+
+  /** Whether a change at another node could make a move urgent, so that the home should ask again. */
+  async mayBecomeUrgent(account: Account): Promise<boolean> {
+    const { registry, demands, catalogs } = this.deps;
+    const gap = gapsFor(await demands.of(account.account), catalogs)(account.home);
+    return gap.open > 0 || (gap.recent > 0 && !hasLeft(registry.get(preferredHome(account) ?? '')));
+  }
+
+  /** The home has sealed the account. Error: `handover/stays`. */
+  async carryOut(account: Account): Promise<{ account: Account; reasons: string[] }> {
+    const move = await this.decide(account);
+    if (!move.go) throw handoverErrors('stays', { account: account.account, reason: move.reason });
+    this.movedAt.set(account.account, this.deps.clock.monotonic());
+    return { account: await this.deps.homes.move(account, move.to, move.reason), reasons: [move.reason] };
+  }
+
+  /** Notes tools that the user asked for in vain, unless her preferred node lacks them too. True: she can return now. */
+  async requested(account: Account, needs: readonly Fingerprint[]): Promise<boolean> {
+    const catalog = this.deps.catalogs.of(preferredHome(account) ?? account.home);
+    const used = needs.filter((need) => catalog?.has(need) ?? true);
+    if (used.length === 0) return false;
+    await this.deps.demands.record({ account: account.account, used });
+    const move = await this.decide(account);
+    return move.go && move.isUrgent;
+  }
+
+  /** What the account would lose if its home left now. Undefined: nothing. An empty list: no node can take it. */
+  async lossOnLeaving(account: Account): Promise<Fingerprint[] | undefined> {
+    const { homes, demands, catalogs } = this.deps;
+    const { node } = nearest({ exclude: [account.home] }, await homes.candidates(account));
+    const { open, recent } = await demands.of(account.account);
+    const met = [...open, ...recent].filter((need) => catalogs.of(account.home)?.has(need));
+    if (node === undefined) return [];
+    const lost = Catalog.lacking(met)(catalogs.of(node));
+    return lost.length > 0 ? lost : undefined;
+  }
+
+  private async toThirdNode(account: Account, lackedAtHome: number): Promise<Move> {
+    const { homes, registry, clock } = this.deps;
+    const wellBefore = clock.monotonic() - this.urgentWellMs(account);
+    const better = (await homes.candidates(account)).filter(({ peerId, gap, isFull }) => {
+      if (gap === undefined || gap.open >= lackedAtHome || isFull) return false;
+      return (registry.get(peerId)?.wellSinceMs ?? Number.POSITIVE_INFINITY) <= wellBefore;
+    });
+    const home = registry.get(account.home);
+    const [best] = nearest({ client: home?.location, institution: home?.record.name }, better).ranked;
+    if (best === undefined)
+      return { go: false, reason: 'no node has more of what its open work needs', isUrgent: true };
+    return { go: true, to: best.peerId, reason: `${best.name} has what its open work waits for`, isUrgent: true };
+  }
+
+  private urgentWellMs({ account }: Account): number {
+    const sinceMs = this.deps.clock.monotonic() - (this.movedAt.get(account) ?? Number.NEGATIVE_INFINITY);
+    return sinceMs < REPEAT_MS ? this.options.wellMs : Math.min(URGENT_WELL_MS, this.options.wellMs);
+  }
+
+  /** Whether a node is not expected back: it leaves, has left, or is silent beyond its absence and the grace period. */
+  private isGone(peer: Peer | undefined): boolean {
+    if (peer === undefined || hasLeft(peer) || peer.record.state === 'draining') return true;
+    if (peer.awayUntil !== undefined || peer.lostAtMs === undefined) return false;
+    return this.deps.clock.monotonic() - peer.lostAtMs >= this.options.graceMs;
+  }
+}
+
+function hasLeft(peer: Peer | undefined): boolean {
+  return peer === undefined || peer.record.state === 'drained' || peer.record.state === 'revoked';
+}

@@ -1,0 +1,64 @@
+/** `/galaxy/catalog/1` at the coordinator. A node may report on, and ask about, only the accounts that are at home there. */
+import { Catalog } from '../../protocol/account/catalog.js';
+import { catalogCalls } from '../../protocol/calls/catalog.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { answer, serveCalls } from '../../protocol/wire/rpc.js';
+import type { Account, Directory } from '../directory/directory.js';
+import type { Demands } from '../homes/demands.js';
+import type { Moves } from '../homes/moves.js';
+import type { Catalogs } from '../members/catalogs.js';
+
+export interface CatalogDeps {
+  host: Pick<Host, 'handle'>;
+  directory: Pick<Directory, 'byId' | 'homeOf'>;
+  catalogs: Catalogs;
+  demands: Demands;
+  moves: Moves;
+  clock: Clock;
+  log: Logger;
+}
+
+export async function serveCatalog(deps: CatalogDeps): Promise<void> {
+  const { directory, catalogs, demands, moves } = deps;
+  const homedAt = async (peer: string, ids: string[]) => {
+    const accounts = await Promise.all(ids.map((id) => directory.byId(id)));
+    return accounts.filter((account): account is Account => account?.home === peer);
+  };
+  await serveCalls(deps, 'catalog', [
+    answer(catalogCalls.advertise, async ({ catalog }, { peer }) => {
+      catalogs.set(peer, new Catalog(Buffer.from(catalog, 'base64')));
+      return {};
+    }),
+    answer(catalogCalls.nodesWith, async ({ needs }, { peer }) => ({ nodes: catalogs.nodesWith(needs, peer) })),
+    answer(catalogCalls.unique, async ({ needs }, { peer }) => catalogs.uniqueTo(peer, needs)),
+    answer(catalogCalls.report, async ({ reports }, { peer }) => {
+      const own = reports.filter(({ account }) => directory.homeOf(account) === peer);
+      await Promise.all(own.map((report) => demands.record(report)));
+      return {};
+    }),
+    answer(catalogCalls.requested, async ({ account: id, needs }, { peer }) => {
+      const [account] = await homedAt(peer, [id]);
+      return { moves: account !== undefined && (await moves.requested(account, needs)) };
+    }),
+    answer(catalogCalls.moves, async ({ accounts }, { peer }) => {
+      const now: string[] = [];
+      const later: string[] = [];
+      for (const account of await homedAt(peer, accounts)) {
+        if (!(await moves.mayBecomeUrgent(account))) continue;
+        const move = await moves.decide(account);
+        (move.go && move.isUrgent ? now : later).push(account.account);
+      }
+      return { now, later };
+    }),
+    answer(catalogCalls.unserved, async ({ accounts }, { peer }) => {
+      const unserved = [];
+      for (const account of await homedAt(peer, accounts)) {
+        const needs = await moves.lossOnLeaving(account);
+        if (needs !== undefined) unserved.push({ account: account.account, username: account.username, needs });
+      }
+      return { accounts: unserved };
+    }),
+  ]);
+}

@@ -1,0 +1,38 @@
+/**
+ * A hosted user may ask for a tool that only her own node has. These functions run before the request changes anything, and
+ * throw `homes/moved` if her account has returned there. The network's address then repeats the request at that node.
+ */
+import type { FastifyRequest } from 'fastify';
+import type { Need } from '../../../protocol/account/needs.js';
+import { toolAddress } from '../../toolbox/tool-address.js';
+import type { WorkflowDefinition } from '../../workflows/definition.js';
+import type { ApiDeps } from './context.js';
+
+interface NamedTool {
+  id: string;
+  version?: string | null | undefined;
+}
+
+export async function seekTools(
+  deps: Pick<ApiDeps, 'toolbox' | 'seekTools'>,
+  { caller }: Pick<FastifyRequest, 'caller'>,
+  tools: readonly NamedTool[],
+): Promise<void> {
+  if (caller.account === undefined) return;
+  const lacking = tools.flatMap(({ id, version: named }): Need[] => {
+    const version = named && named !== 'latest' ? named : undefined;
+    const tool = deps.toolbox.tool(id, version);
+    if (tool !== undefined && deps.toolbox.lacks?.(tool) === undefined) return [];
+    // A Tool Shed address also matches a wrapper from a folder, which is advertised by its short id.
+    const address = toolAddress(id);
+    return [{ id, version: version ?? '' }, ...(address ? [address] : [])].map((one) => ({ kind: 'tool', ...one }));
+  });
+  if (lacking.length > 0) await deps.seekTools?.(caller.account, lacking);
+}
+
+export function toolsIn({ steps }: WorkflowDefinition): NamedTool[] {
+  return steps.flatMap(({ tool, subworkflow }) => {
+    if (subworkflow) return toolsIn(subworkflow);
+    return tool === undefined || tool.uuid !== undefined ? [] : [tool];
+  });
+}

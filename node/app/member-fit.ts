@@ -1,0 +1,58 @@
+/** Builds what matches accounts with nodes that have their tools (network/fit/). Part of the composition root. */
+import { isDomainError } from '../../protocol/runtime/errors.js';
+import { findUnserved, type Unserved } from '../network/drain/unserved.js';
+import { Reporter } from '../network/fit/reporter.js';
+import { UrgentMoves, type UrgentMovesDeps } from '../network/fit/urgent-moves.js';
+import type { Homes } from '../network/homes/homes.js';
+import { CatalogCalls } from '../peers/catalog-calls.js';
+import type { Network } from '../peers/network.js';
+import type { JoinedDeps } from './member-peers.js';
+
+export type Fit = ReturnType<typeof createFit>;
+
+interface FitDeps extends Pick<UrgentMovesDeps, 'homecoming' | 'isAsking'> {
+  network: Network;
+  homes: Pick<Homes, 'status'>;
+  isLeaving(): boolean;
+}
+
+export function createFit({ core, domain, record }: JoinedDeps, deps: FitDeps) {
+  const { homes, homecoming, isAsking, isLeaving } = deps;
+  const { host, registration, peers } = deps.network;
+  const { log, leases } = core;
+  const { clock, logger } = core.runtime;
+  const { capabilities, interactive } = domain;
+  const calls = new CatalogCalls({
+    host,
+    registration,
+    peers,
+    isLeaving,
+    clock,
+    coordinator: record.coordinator,
+    catalog: () => reporter.catalog,
+    log: logger,
+  });
+  const mayMove = (account: string) =>
+    !isLeaving() && homes.status(account).at === 'here' && !interactive?.runsFor(account);
+  const moves = new UrgentMoves({ coordinator: calls, homecoming, isAsking, mayMove, clock, logger });
+  const reporter: Reporter = new Reporter({
+    log,
+    leases,
+    capabilities,
+    registration,
+    clock,
+    logger,
+    coordinator: calls,
+    onReported: (accounts) => moves.consider(accounts),
+  });
+  const unserved = async (signal = new AbortController().signal): Promise<Unserved | null> => {
+    if (!calls.isAvailable() || !(await reporter.flush(signal))) return null;
+    try {
+      return await findUnserved(calls, { capabilities: capabilities.list(), accounts: leases.accounts() }, signal);
+    } catch (error) {
+      if (isDomainError(error)) return null;
+      throw error;
+    }
+  };
+  return { calls, reporter, moves, unserved };
+}

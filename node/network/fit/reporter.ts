@@ -1,0 +1,198 @@
+/**
+ * Tells the coordinator what this node has, and what the accounts at home here need. Both are sent when they change and
+ * after each registration, so the coordinator knows them before this node crashes.
+ */
+import { Catalog } from '../../../protocol/account/catalog.js';
+import { ACCOUNTS_PER_CALL_MAX, CATALOG_ENTRIES_MAX, type DemandReport } from '../../../protocol/calls/catalog.js';
+import type { AccountLog, Applied, LeaseSource } from '../../../protocol/log/account-log.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { Capabilities } from '../../toolbox/capabilities.js';
+import { OpenNeeds } from './open-needs.js';
+
+export interface ReporterDeps {
+  log: Pick<AccountLog, 'view' | 'census' | 'onApplied'>;
+  leases: LeaseSource;
+  capabilities: Pick<Capabilities, 'list' | 'onChange'>;
+  coordinator: {
+    isAvailable(): boolean;
+    advertise(catalog: Catalog, signal: AbortSignal): Promise<void>;
+    report(reports: DemandReport[], signal: AbortSignal): Promise<void>;
+  };
+  registration: { onChange(listener: () => void): () => void };
+  /** The coordinator has new facts about these accounts. */
+  onReported(accounts: string[]): void;
+  clock: Clock;
+  logger: Logger;
+}
+
+const WORK_ENTRY = /^(job\.(?!started)|invocation\.)/;
+/** The changes of this time share one report. */
+const BATCH_MS = 250;
+const RETRY_MS = 2000;
+
+export class Reporter implements Part {
+  private readonly needs = new Map<string, OpenNeeds>();
+  /** For each account, the ids of the work to read again, or `all` of its open work. */
+  private readonly unread = new Map<string, Set<string> | 'all'>();
+  private readonly unreported = new Set<string>();
+  private readonly oneAtATime = new Limit(1);
+  private readonly background: Background;
+  private readonly wakeup: Wakeup;
+  private readonly releases: (() => void)[] = [];
+  private current: Catalog | undefined;
+  private advertised: Catalog | undefined;
+  private hasSurveyed = false;
+
+  constructor(private readonly deps: ReporterDeps) {
+    this.background = new Background({ log: deps.logger });
+    this.wakeup = new Wakeup(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    const { log, capabilities, registration } = this.deps;
+    this.releases.push(
+      log.onApplied((applied) => this.onApplied(applied)),
+      capabilities.onChange(() => {
+        this.current = undefined;
+        this.wakeup.wake();
+      }),
+      registration.onChange(() => {
+        this.advertised = undefined;
+        this.wakeup.wake();
+      }),
+    );
+    this.background.run('reporting tools and needs', async (signal) => {
+      while (!signal.aborted) {
+        const isDone = await this.flush(signal);
+        await sleep(this.deps.clock, isDone ? BATCH_MS : RETRY_MS, signal);
+        if (isDone) await this.wakeup.wait(signal);
+      }
+    });
+  }
+
+  async stop(): Promise<void> {
+    for (const release of this.releases.splice(0)) release();
+    await this.background.stop();
+  }
+
+  get catalog(): Catalog {
+    if (this.current === undefined) {
+      const all = this.deps.capabilities.list();
+      if (all.length > CATALOG_ENTRIES_MAX) {
+        const counts = { entries: all.length, max: CATALOG_ENTRIES_MAX };
+        this.deps.logger.warn(counts, 'only a part of the tools and reference data is advertised');
+      }
+      this.current = Catalog.of(all.slice(0, CATALOG_ENTRIES_MAX));
+    }
+    return this.current;
+  }
+
+  adopted(account: string): void {
+    this.unread.set(account, 'all');
+    this.wakeup.wake();
+  }
+
+  released(account: string): void {
+    this.needs.delete(account);
+  }
+
+  /** Reports an account although nothing has changed, since an earlier start may have ended before its last report. */
+  repeat(account: string): void {
+    this.unreported.add(account);
+    this.wakeup.wake();
+  }
+
+  /** Sends what has changed. It resolves to false after a failure, because no hand-over may depend on a report. */
+  flush(signal: AbortSignal): Promise<boolean> {
+    return this.oneAtATime.run(async () => {
+      try {
+        if (this.deps.coordinator.isAvailable()) await this.advertise(signal);
+        await this.read(signal);
+        if (this.deps.coordinator.isAvailable()) await this.report(signal);
+        return true;
+      } catch (error) {
+        if (!signal.aborted)
+          this.deps.logger.info({ reason: describeError(error) }, 'tools and needs are not reported yet');
+        return false;
+      }
+    });
+  }
+
+  private onApplied({ account, entries }: Applied): void {
+    if (!this.isHome(account)) return;
+    const ids = this.unread.get(account) ?? new Set<string>();
+    if (ids === 'all') return;
+    for (const { type, payload } of entries) {
+      if (WORK_ENTRY.test(type) && typeof payload.id === 'string') ids.add(payload.id);
+    }
+    if (ids.size === 0) return;
+    this.unread.set(account, ids);
+    this.wakeup.wake();
+  }
+
+  private async advertise(signal: AbortSignal): Promise<void> {
+    const { catalog } = this;
+    if (this.advertised?.bytes.equals(catalog.bytes)) return;
+    await this.deps.coordinator.advertise(catalog, signal);
+    this.advertised = catalog;
+    // The coordinator may have been restored, or this node may have lost a tool that open work needs.
+    for (const account of this.needs.keys()) this.unreported.add(account);
+  }
+
+  private async read(signal: AbortSignal): Promise<void> {
+    if (!this.hasSurveyed) {
+      const busy = this.deps.log.census.where((has) => has.openJobs > 0 || has.openInvocations > 0);
+      for await (const account of busy) this.unread.set(account, 'all');
+      this.hasSurveyed = true;
+    }
+    for (const account of [...this.unread.keys()]) {
+      signal.throwIfAborted();
+      await this.readAccount(account).catch((error: unknown) => {
+        if (!isDomainError(error, 'log/corrupt')) throw error;
+        // A damaged account must not hold up the reports of the others.
+        this.unread.delete(account);
+      });
+    }
+  }
+
+  private async readAccount(account: string): Promise<void> {
+    const view = this.isHome(account) ? await this.deps.log.view(account, { inPassing: true }) : undefined;
+    const unread = this.unread.get(account);
+    this.unread.delete(account);
+    if (view === undefined) return;
+    const needs = this.needs.get(account) ?? new OpenNeeds();
+    this.needs.set(account, needs);
+    const slices = new Slices('reading what open work needs');
+    const ids = new Set(unread === 'all' ? [...needs.ids(), ...(view.changes?.openJobIds() ?? [])] : unread);
+    if (unread === 'all') await slices.each(view.list('invocation'), ({ id, ended }) => ended ?? ids.add(id));
+    await slices.each(ids, (id) => needs.update(view, id));
+    this.unreported.add(account);
+  }
+
+  private async report(signal: AbortSignal): Promise<void> {
+    for (const account of this.unreported) if (!this.isHome(account)) this.unreported.delete(account);
+    // An account that has just arrived would be reported without its open work.
+    const waiting = [...this.unreported].filter((account) => this.unread.get(account) !== 'all');
+    while (waiting.length > 0) {
+      const accounts = waiting.splice(0, ACCOUNTS_PER_CALL_MAX);
+      const reports = accounts.map((account) => (this.needs.get(account) ?? new OpenNeeds()).report(account));
+      await this.deps.coordinator.report(reports, signal);
+      for (const account of accounts) {
+        this.unreported.delete(account);
+        this.needs.get(account)?.markReported();
+        if (this.needs.get(account)?.isEmpty) this.needs.delete(account);
+      }
+      this.deps.onReported(accounts);
+    }
+  }
+
+  private isHome(account: string): boolean {
+    return this.deps.leases.current(account) !== undefined;
+  }
+}

@@ -1,0 +1,65 @@
+/**
+ * The compact form in which a node advertises its tools and reference data: a sorted list of 8-byte fingerprints.
+ *
+ * A catalog only guides where work and users go. The node that runs a job checks the job's needs itself, so two needs with
+ * one fingerprint can cause a detour, but never a wrong result.
+ */
+import { hash } from 'node:crypto';
+import type { Need } from './needs.js';
+
+/** 16 hex digits. The first half identifies the tool or the table's key, the second half its version or content. */
+export type Fingerprint = string;
+
+export const FINGERPRINT_BYTES = 8;
+const ANY_VARIANT = '00000000';
+
+/** A tool with an empty version, and reference data without a digest, match every version or content. */
+export function fingerprintOf(need: Need): Fingerprint {
+  const name = need.kind === 'tool' ? [need.kind, need.id] : [need.kind, need.table, need.key];
+  const variant = need.kind === 'tool' ? need.version : need.digest;
+  const half = (parts: string[]) => hash('sha256', JSON.stringify(parts)).slice(0, 8);
+  return half(name) + (variant ? half([...name, variant]) : ANY_VARIANT);
+}
+
+export class Catalog {
+  private readonly entries: DataView;
+  readonly size: number;
+
+  constructor(readonly bytes: Buffer) {
+    this.entries = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.size = Math.floor(bytes.length / FINGERPRINT_BYTES);
+  }
+
+  static of(needs: readonly Need[]): Catalog {
+    return new Catalog(Buffer.from([...new Set(needs.map(fingerprintOf))].sort().join(''), 'hex'));
+  }
+
+  /** Returns a function that lists which of `needs` a catalog lacks. It parses them once for any number of catalogs. */
+  static lacking(needs: readonly Fingerprint[]): (catalog: Catalog | undefined) => Fingerprint[] {
+    const parsed = needs.map((need) => ({
+      need,
+      name: Number.parseInt(need.slice(0, 8), 16),
+      variant: Number.parseInt(need.slice(8), 16),
+    }));
+    return (catalog) => parsed.filter(({ name, variant }) => !catalog?.contains(name, variant)).map(({ need }) => need);
+  }
+
+  has(need: Fingerprint): boolean {
+    return Catalog.lacking([need])(this).length === 0;
+  }
+
+  private contains(name: number, variant: number): boolean {
+    let low = 0;
+    let high = this.size;
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      const offset = middle * FINGERPRINT_BYTES;
+      let order = this.entries.getUint32(offset) - name;
+      if (order === 0 && variant !== 0) order = this.entries.getUint32(offset + 4) - variant;
+      if (order === 0) return true;
+      if (order < 0) low = middle + 1;
+      else high = middle;
+    }
+    return false;
+  }
+}
