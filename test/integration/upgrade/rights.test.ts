@@ -1,0 +1,145 @@
+/** Who may write an institution's log, and what an upgrade and its undo do with roles and quotas. */
+import { join } from 'node:path';
+import { afterAll, expect, it } from 'vitest';
+import { Quotas } from '../../../node/accounts/quotas.js';
+import { Roles } from '../../../node/accounts/roles.js';
+import { type NodeCore, openNodeCore } from '../../../node/app/core.js';
+import { NODE_MIGRATIONS } from '../../../node/app/migrations.js';
+import { writeNetworkRecord } from '../../../node/network/network-record.js';
+import { NODE_OPTIONS } from '../../../node/options.js';
+import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import { createSegmentTrust } from '../../../protocol/log/segment-trust.js';
+import { openAccountLog } from '../../../protocol/log/store-account-log.js';
+import { systemClock as clock } from '../../../protocol/runtime/clock.js';
+import { loadConfig } from '../../../protocol/runtime/config/config.js';
+import { DataFolder } from '../../../protocol/runtime/data-folder.js';
+import { silentLogger as log } from '../../../protocol/runtime/logging/logger.js';
+import { systemRandom as random } from '../../../protocol/runtime/random.js';
+import { undoUpgrade } from '../../../protocol/runtime/store/migrations/upgrade.js';
+import { levelStores, openStore, readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { issueCredential } from '../../../protocol/trust/credential.js';
+import { NodeKey } from '../../../protocol/trust/identity.js';
+import { initFolder } from '../../../protocol/trust/init-folder.js';
+import { institutionLogId } from '../../../protocol/trust/institution.js';
+import { issueLease } from '../../../protocol/trust/lease.js';
+import { hex } from '../../fixtures/protocol/log/fixture.js';
+import { scratchFolder } from '../../support/processes.js';
+
+const scratch = scratchFolder('galaxy-rights-');
+afterAll(() => scratch.remove());
+
+const keyOf = (seed: number) => NodeKey.fromSeed(new Uint8Array(32).fill(seed));
+const [coordinator, member, outsider] = [await keyOf(1), await keyOf(2), await keyOf(3)];
+const UPPSALA = institutionLogId('Uppsala');
+const [ADA, BEN] = [hex(1), hex(2)];
+const trust = createSegmentTrust({ signer: outsider, coordinator: () => coordinator.peerId });
+
+/** Issued in 1970, so it expired long ago. */
+const credentialOf = (peerId: string, name: string, signer = coordinator) =>
+  issueCredential(signer, { network: 'lab', peerId, name, nodeNumber: 1, location: null }, 0).token;
+const leaseOf = (node: NodeKey, credential?: string) =>
+  issueLease(node, { account: UPPSALA, epoch: 0, node: node.peerId, credential }, 0);
+const check = (lease: string, epoch = 0) => trust.checkLease(lease, { account: UPPSALA, epoch, writer: hex(9) });
+const role = (name: string, users: string[]) => ({ name, description: '', type: 'admin', users });
+
+async function newNode(name: string) {
+  const dataFolder = join(scratch.path, name);
+  await initFolder('node', dataFolder, { name: 'node.yml', text: '' }, new Date(0));
+  const options = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: { dataFolder } });
+  const folder = () => DataFolder.open(dataFolder, 'node');
+  return {
+    async run<T>(work: (core: NodeCore) => Promise<T>): Promise<T> {
+      const core = await openNodeCore(options, folder(), { clock, random, logger: log });
+      return work(core).finally(() => core.lifecycle.stop());
+    },
+    async afterUndo(work: (store: Store) => Promise<void>): Promise<void> {
+      await undoUpgrade({ folder: folder(), migrations: NODE_MIGRATIONS, stores: levelStores, clock, log });
+      const store = await openStore(join(dataFolder, 'store'));
+      await work(store).finally(() => store.close());
+    },
+  };
+}
+
+const joinUppsala = ({ store, key }: NodeCore) =>
+  writeNetworkRecord(store, {
+    network: 'lab',
+    coordinator: coordinator.peerId,
+    addresses: [],
+    networkUrl: 'http://127.0.0.1',
+    networkKey: '0'.repeat(64),
+    credential: credentialOf(key.peerId, 'Uppsala'),
+    nodeNumber: 1,
+    name: 'Uppsala',
+    location: null,
+    joinedAt: 0,
+  });
+
+it("a segment counts after its writer's credential has expired", () => {
+  expect(check(leaseOf(member, credentialOf(member.peerId, 'Uppsala')))).toEqual({ node: member.peerId });
+});
+
+it.each([
+  ['no credential', leaseOf(outsider), 0],
+  ["another institution's credential", leaseOf(outsider, credentialOf(outsider.peerId, 'Lyon')), 0],
+  ["another node's credential", leaseOf(outsider, credentialOf(member.peerId, 'Uppsala')), 0],
+  ['a credential that it signed itself', leaseOf(outsider, credentialOf(outsider.peerId, 'Uppsala', outsider)), 0],
+  ["a home's lease", issueLease(coordinator, { account: UPPSALA, epoch: 1, node: outsider.peerId }, 0), 1],
+])('a writer with %s is refused', (_what, lease, epoch) => {
+  expect(() => check(lease, epoch)).toThrow(expect.objectContaining({ code: 'trust/wrong-signer' }));
+});
+
+it.each(['standalone', 'just joined', 'member'])(
+  'a %s node keeps its rights over an undo and a second upgrade',
+  async (state) => {
+    const node = await newNode(state);
+    // More members than fit one entry.
+    const users = Array.from({ length: 5000 }, (_, index) => hex(5000 - index));
+    const { kept, purged } = await node.run(async (core) => {
+      const { roles, quotas } = core.accounts;
+      await quotas.create({
+        name: 'all',
+        description: '',
+        amount: 7,
+        operation: '=',
+        defaultFor: 'registered',
+        users: [],
+        groups: [],
+      });
+      if (state !== 'standalone') await joinUppsala(core);
+      return { kept: await roles.create(role('kept', users)), purged: await roles.create(role('purged', [ADA])) };
+    });
+    if (state === 'member') await node.run(async () => {});
+
+    await node.afterUndo(async (store) => {
+      const deps = { store, ids: { next: () => hex(77) } };
+      const roles = new Roles(deps);
+      const quotas = new Quotas({ ...deps, roles });
+      await Promise.all([roles.start(), quotas.start()]);
+      expect(roles.list({ deleted: false })).toEqual([kept, purged]);
+      expect(quotas.limitOf(ADA)).toBe(7);
+      await roles.change(kept.id, { users: [BEN] });
+      await roles.remove(purged.id);
+      await roles.create(role('new', [ADA]));
+    });
+
+    await node.run(async ({ accounts: { roles, quotas } }) => {
+      expect([roles.namesOf(ADA).roles, roles.namesOf(BEN).roles, quotas.limitOf(ADA)]).toEqual([['new'], ['kept'], 7]);
+    });
+  },
+);
+
+it("the upgrade deletes an outsider's segment that the older version had stored", async () => {
+  const node = await newNode('holder');
+  await node.run(joinUppsala);
+  const { id } = await node.run(({ accounts }) => accounts.roles.create(role('cohort', [ADA])));
+  await node.afterUndo(async (store) => {
+    const leases = { current: () => ({ account: UPPSALA, epoch: 0, token: leaseOf(outsider) }) };
+    const stored = await openAccountLog({ store, clock, random, log, leases, trust }, { folder: '' });
+    await stored.append(UPPSALA, () => [{ type: 'institution_role.saved', payload: { id, users: { [BEN]: 1 } } }]);
+    await stored.stop?.();
+    // 0.2.0 marks what it has folded with this version of the reducers.
+    const row = { ...readJson<object>(await store.get(LOG_NAMESPACE.account, UPPSALA)), reducer: 10 };
+    await store.commit([{ ns: LOG_NAMESPACE.account, key: UPPSALA, value: JSON.stringify(row) }]);
+  });
+  await node.run(async ({ accounts }) => expect(accounts.roles.get(id)?.users).toEqual([ADA]));
+});
