@@ -7,6 +7,7 @@ import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
 import { Eraser, type ErasureHolder, untouchedCopiesOf } from '../../protocol/erasure/eraser.js';
 import { usageKey } from '../../protocol/ops/usage/rows.js';
 import { Usage } from '../../protocol/ops/usage/usage.js';
+import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
 import { NAMESPACES } from '../namespaces.js';
 import { MemberSources } from '../peers/sources.js';
 import { DeletionJudges } from '../repository/deletion-judges.js';
@@ -142,7 +143,10 @@ export function createMaintenance(base: CoreBase, services: MemberServices, { re
     },
   });
   const grace = live.follow(() => ({ graceMs: options['repository.graceDays'] * DAY_MS }));
-  const judges = new DeletionJudges({ accounts: () => repository.accounts, reports, clock }, grace);
+  const judges = new DeletionJudges(
+    { accounts: () => repository.accounts, reports, clock: new CautiousClock(clock) },
+    grace,
+  );
   const deletion = lifecycle.add(
     'deletion',
     new Deletion(

@@ -179,7 +179,7 @@ export class Directory {
       const before = await this.required(id);
       const after: Account = { ...before, ...defined(change), isFromLog: undefined };
       if (endSessions || (change.passwordHash !== undefined && change.passwordHash !== before.passwordHash)) {
-        after.sessionsAfter = this.deps.clock.now();
+        after.sessionsAfter = Math.max(this.deps.clock.now(), before.sessionsAfter + 1);
       }
       await this.write(after, [accountOp(after), ...(await this.renameOps(before, after))]);
       return after;

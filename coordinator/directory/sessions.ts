@@ -61,8 +61,9 @@ export class Sessions {
     await this.spent.start();
   }
 
-  issueHandOff(account: string, byPassword?: boolean): string {
-    return this.issue(HAND_OFF, account, HAND_OFF_LIFE_MS, byPassword);
+  /** `notBefore` is the account's `sessionsAfter`, which a wrong clock may have set to the future. */
+  issueHandOff(account: string, byPassword?: boolean, notBefore = 0): string {
+    return this.issue(HAND_OFF, account, HAND_OFF_LIFE_MS, byPassword, notBefore);
   }
 
   /** The network cookie for a hand-off, once. Errors: `gateway/bad-token`, `gateway/too-many-sign-ins`. */
@@ -72,7 +73,7 @@ export class Sessions {
     await this.spent.spend(handOff);
     const lifeMs = this.options.sessionDays * DAY_MS;
     return {
-      cookie: this.issue(NETWORK_SESSION, handOff.account, lifeMs, handOff.byPassword),
+      cookie: this.issue(NETWORK_SESSION, handOff.account, lifeMs, handOff.byPassword, handOff.issuedAt),
       maxAgeSeconds: Math.floor(lifeMs / 1000),
       account: handOff.account,
     };
@@ -92,13 +93,19 @@ export class Sessions {
     return issueTicket(this.deps.signer, { id, account, node, nonceHash, byPassword }, this.deps.clock.now());
   }
 
-  private issue(kind: string, account: string, lifeMs: number, byPassword?: boolean): string {
+  private issue(
+    kind: string,
+    account: string,
+    lifeMs: number,
+    byPassword: boolean | undefined,
+    notBefore: number,
+  ): string {
     const now = this.deps.clock.now();
     const id = randomHex(this.deps.random, 16);
     return signToken(this.deps.signer, kind, {
       id,
       account,
-      issuedAt: now,
+      issuedAt: Math.max(now, notBefore),
       expiresAt: now + lifeMs,
       byPassword,
     } satisfies Session);

@@ -84,11 +84,14 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
     })),
     answer(directoryCalls.signIn, async ({ login, password }, { peer }) => {
       const account = await deps.signIn.check(login, password, peer);
-      return { account: message(account, peer), handOff: sessions.issueHandOff(account.account, true) };
+      return {
+        account: message(account, peer),
+        handOff: sessions.issueHandOff(account.account, true, account.sessionsAfter),
+      };
     }),
     answer(directoryCalls.handOff, async ({ account }, { peer }) => {
-      await homed(account, peer);
-      return { handOff: sessions.issueHandOff(account) };
+      const { sessionsAfter } = await homed(account, peer);
+      return { handOff: sessions.issueHandOff(account, undefined, sessionsAfter) };
     }),
     answer(directoryCalls.putKey, async (key, { peer }) => {
       await homed(key.account, peer);

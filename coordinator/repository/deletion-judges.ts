@@ -4,15 +4,20 @@
  */
 import type { KeptBlob } from '../../protocol/blobs/blob.js';
 import type { Judges } from '../../protocol/deletion/deletion.js';
-import { type Circumstances, judge, type Verdict } from '../../protocol/deletion/verdict.js';
+import {
+  type Circumstances,
+  type JudgeClock,
+  judge,
+  type Verdict,
+  withPastTimes,
+} from '../../protocol/deletion/verdict.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
-import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Reports } from './reports.js';
 
 export interface DeletionJudgesDeps {
   accounts: () => Pick<AccountLog, 'needs'>;
   reports: Pick<Reports, 'list'>;
-  clock: Pick<Clock, 'now'>;
+  clock: JudgeClock;
 }
 
 export class DeletionJudges implements Judges {
@@ -35,7 +40,7 @@ export class DeletionJudges implements Judges {
     const verdicts: Verdict[] = [];
     for (const { blob, keptAt } of blobs) {
       const { neededBy, endedAt } = await accounts().needs.of(blob);
-      verdicts.push(judge({ isNeeded: neededBy.size > 0, endedAt, keptAt }, circumstances));
+      verdicts.push(judge(withPastTimes({ isNeeded: neededBy.size > 0, endedAt, keptAt }, clock), circumstances));
     }
     return verdicts;
   }

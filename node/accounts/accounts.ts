@@ -11,6 +11,7 @@ import type { EntryPayload } from '../../protocol/account/entries.js';
 import type { Draft, JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { type AccountRecord, type AccountView, isPurged, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
+import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { type DomainError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
@@ -29,7 +30,7 @@ import { Identities } from './auth/identities.js';
 import { Logins } from './auth/logins.js';
 import type { Hasher, PasswordOptions } from './auth/passwords.js';
 import { PresentedLinks } from './auth/presented-links.js';
-import { isRevoked, LIFE_MS_MAX, type Session, type SessionIssuers, Sessions } from './auth/session.js';
+import { isRevoked, LIFE_MS_MAX, type Session, type SessionIssuers, Sessions, sessionCutoff } from './auth/session.js';
 import type { Directory, DirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
 import { HomedAccounts, type Sought } from './homed-accounts.js';
@@ -112,6 +113,7 @@ export class Accounts implements Part {
     this.usage = new Usage({ ...deps, quotas: this.quotas });
     this.visitors = new Visitors({
       ...deps,
+      clock: new CautiousClock(deps.clock),
       log: deps.log ?? silentLogger,
       ...(deps.visitors ?? {
         ...{ mayCome: () => false, mayStay: () => false, onCome: () => {} },
@@ -220,10 +222,10 @@ export class Accounts implements Part {
   }
 
   /** Whether she still administers this node, and is still signed in herself. */
-  private async mayAct({ account, session: id, issuedAt }: NonNullable<Session['actor']>): Promise<boolean> {
+  private async mayAct({ account, session: id, issuedAt, cutoff }: NonNullable<Session['actor']>): Promise<boolean> {
     if (!this.isAdmin(account) || !this.isHome(account)) return false;
     const view = await this.deps.accountLog.view(account);
-    return view.get('account', account)?.deleted !== true && !isRevoked({ account, id, issuedAt }, view);
+    return view.get('account', account)?.deleted !== true && !isRevoked({ account, id, issuedAt, cutoff }, view);
   }
 
   async signOut(session: Pick<Session, 'account' | 'id'>): Promise<void> {
@@ -232,9 +234,19 @@ export class Accounts implements Part {
     await this.append(session.account, 'session.revoked', { id: session.id, expiresAt });
   }
 
+  /** Issues a new session that holds until the account's sessions are next revoked. */
+  async openSession(account: string, actor?: Session['actor']): Promise<{ token: string; session: Session }> {
+    return this.sessions.issue(account, undefined, actor, sessionCutoff(await this.deps.accountLog.view(account)));
+  }
+
+  /** The cutoff always rises, so that it revokes sessions also while the clock is behind. */
+  private async nextCutoff(account: string, leadMs: number): Promise<number> {
+    return Math.max(sessionCutoff(await this.deps.accountLog.view(account)) + 1, this.deps.clock.now() + leadMs);
+  }
+
   /** Ends every sign-in there is. */
   async signOutEverywhere(account: string): Promise<void> {
-    const sessionsNotBefore = this.deps.clock.now() + 1;
+    const sessionsNotBefore = await this.nextCutoff(account, 1);
     await this.append(account, 'account.updated', { id: account, sessionsNotBefore });
   }
 
@@ -272,7 +284,7 @@ export class Accounts implements Part {
     await this.append(account, 'account.updated', {
       id: account,
       passwordHash,
-      sessionsNotBefore: this.deps.clock.now(),
+      sessionsNotBefore: await this.nextCutoff(account, 0),
     });
   }
 
@@ -324,7 +336,7 @@ export class Accounts implements Part {
     await this.append(account, 'account.updated', {
       id: account,
       deleted,
-      ...(deleted ? { sessionsNotBefore: this.deps.clock.now() + 1 } : {}),
+      ...(deleted ? { sessionsNotBefore: await this.nextCutoff(account, 1) } : {}),
     });
   }
 

@@ -12,6 +12,7 @@ import { viewRecordsIn } from '../../protocol/log/memory-bound.js';
 import { createSegmentTrust } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
+import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
 import { LiveOptions, NO_SOURCES } from '../../protocol/runtime/config/live-options.js';
@@ -244,7 +245,7 @@ async function openOwnership({ runtime, key, lifecycle }: CoreBase, { store, lin
     'ids',
     new IdSource(
       // Its horizon moves with the time, and a node at rest has no news for anybody.
-      { clock, random, store: lineage.uncounted, log: logger },
+      { clock: new CautiousClock(clock), random, store: lineage.uncounted, log: logger },
       { namespace: NODE_NAMESPACE.ids, nodeNumber: membership.record?.nodeNumber },
     ),
   );

@@ -4,6 +4,7 @@ import type { OnComing } from '../../protocol/blobs/blob.js';
 import { Scrub } from '../../protocol/blobs/scrub.js';
 import { Deletion } from '../../protocol/deletion/deletion.js';
 import { DAY_MS } from '../../protocol/deletion/verdict.js';
+import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
 import { Changes } from '../data/bulk/changes.js';
 import { Collections } from '../data/collections/collections.js';
 import type { LocalJobActivity } from '../data/datasets/activity.js';
@@ -35,7 +36,14 @@ export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaus
   const { clock, logger } = core.runtime;
   const grace = live.follow(() => ({ graceMs: options['storage.graceDays'] * DAY_MS }));
   const judges = new NodeJudges(
-    { log, leases, ledger, jobs, clock, others: (...asked) => neighbours.now.mayDelete(...asked) },
+    {
+      log,
+      leases,
+      ledger,
+      jobs,
+      clock: new CautiousClock(clock),
+      others: (...asked) => neighbours.now.mayDelete(...asked),
+    },
     grace,
   );
   const deletion = lifecycle.add(
@@ -119,7 +127,7 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     'uploads',
     new Uploads(
       {
-        clock,
+        clock: new CautiousClock(clock),
         random,
         log: logger,
         carrying: {

@@ -128,6 +128,6 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
   accounts.visitors.onMoved((account) => jobs.takeUp(account));
   const unwanted = lifecycle.add('unwanted jobs', new UnwantedJobs({ log, leases, jobs, logger }));
   // A poll compares these times with those of the log, which may lead the clock.
-  const activity = new LocalJobActivity({ jobs, clock: { now: () => log.times.next() } }, key.peerId);
+  const activity = new LocalJobActivity({ jobs, clock: { now: () => log.times.next() }, times: log.times }, key.peerId);
   return { interactive, scheduler, unwanted, activity };
 }

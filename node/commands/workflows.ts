@@ -42,7 +42,7 @@ export interface WorkflowCommands {
 }
 
 export function workflowCommands(
-  accounts: Pick<Accounts, 'byLogin' | 'list' | 'record' | 'sessions'>,
+  accounts: Pick<Accounts, 'byLogin' | 'list' | 'record' | 'openSession'>,
   toolbox: Toolbox,
   url: () => string,
 ): WorkflowCommands {
@@ -63,7 +63,7 @@ export function workflowCommands(
       const { login } = parseArguments(sessionArgs, args);
       const { id, username, deleted } = await accounts.record(await accountOf(login));
       if (deleted) throw commandErrors('no-user', { login: login ?? username });
-      const { token, session } = accounts.sessions.issue(id);
+      const { token, session } = await accounts.openSession(id);
       return { url: reachable(url()), username, token, csrf: session.csrf };
     },
     async 'tools-there'(args) {

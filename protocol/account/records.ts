@@ -1,5 +1,6 @@
 /** The user's things as the API reads them: what folding the entries gives. Only records whose creation has arrived. */
 
+import { WRONG_CLOCK_MS } from '../runtime/cautious-clock.js';
 import type { ViewChanges } from './changes.js';
 import { type Content, mainFile } from './content.js';
 import type { JsonObject } from './entry.js';
@@ -32,7 +33,7 @@ export type { RecordKind, Records } from './kinds.js';
 export interface AccountView {
   readonly account: string;
   get<K extends RecordKind>(kind: K, id: string): Records[K] | undefined;
-  /** In order of creation (id). */
+  /** In order of creation: by id, and revisions by their place in the log. */
   list<K extends RecordKind>(kind: K): Iterable<Records[K]>;
   /** Datasets and collections of one history, without order. The datasets are read when they are first asked for. */
   items(history: string): { datasets: DatasetRecord[]; collections: CollectionRecord[] };
@@ -125,4 +126,9 @@ export function hidOf(item: { hid: number; settledHid?: number }): number {
  */
 export function lastChange(...records: readonly Pick<Folded, 'writtenAt' | 'applied'>[]): number {
   return Math.max(...records.map(({ writtenAt, applied }) => Math.min(writtenAt, applied)));
+}
+
+/** The time of creation that is shown. Nothing was created after its last change, whatever a wrong clock wrote. */
+export function creationTime({ createdAt, applied }: { createdAt: number; applied: number }): number {
+  return applied > 0 && createdAt > applied + WRONG_CLOCK_MS ? applied : createdAt;
 }

@@ -78,6 +78,21 @@ export function judgeErased(
   return busySince !== undefined && keptAt >= busySince ? { may: 'stay', because: 'work' } : { may: 'go' };
 }
 
+export interface JudgeClock {
+  now(): number;
+  /** See CautiousClock. */
+  past?(time: number): number;
+}
+
+/** Corrects times that a fast clock wrote, which would keep a blob until that date. */
+export function withPastTimes<T extends { keptAt: number; endedAt?: number | undefined }>(
+  facts: T,
+  clock: JudgeClock,
+): T {
+  const past = (time: number) => clock.past?.(time) ?? time;
+  return { ...facts, keptAt: past(facts.keptAt), ...(facts.endedAt !== undefined && { endedAt: past(facts.endedAt) }) };
+}
+
 /** Those who have to report first are first. */
 export function inOrder(reports: readonly Report[]): Report[] {
   return [...reports].sort((a, b) => (a.until ?? 0) - (b.until ?? 0) || (a.name < b.name ? -1 : 1));

@@ -11,7 +11,7 @@ import { Background } from '../runtime/lifecycle.js';
 import type { Logger } from '../runtime/logging/logger.js';
 import type { Store } from '../runtime/store/store.js';
 import { checkAccount, loadAccount } from './account-loader.js';
-import type { AccountState, SegmentState } from './account-state.js';
+import { type AccountState, putAccount, type SegmentState } from './account-state.js';
 import { ChangeTimes } from './change-times.js';
 import { Residents } from './residents.js';
 import type { RowReader } from './rows.js';
@@ -32,6 +32,7 @@ export interface AccountCacheDeps {
   ready: () => Promise<void>;
   /** A write failed and none was saved since: what is read may be used, and nothing may be built on it. */
   isInDoubt: () => boolean;
+  onRewind?: (now: number) => void;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
@@ -83,6 +84,7 @@ export class AccountCache {
       if (state && state.segments.size > 0 && this.deps.isErased?.(account)) this.drop(account);
       else if (state) {
         if (purpose !== 'pass') this.residents.used(state);
+        state.view.followClock(this.times);
         state.users++;
         return state;
       }
@@ -140,6 +142,7 @@ export class AccountCache {
       });
       // Also when it is of no use any more: later times must be above all that is stored.
       this.times.found(loaded.applied);
+      loaded.state.view.shownTimes.reset(this.times.ceiling, loaded.applied);
       if (loaded.refolded !== undefined) {
         this.deps.log.info({ account, changes: loaded.refolded }, 'an account was folded anew');
       }
@@ -148,6 +151,11 @@ export class AccountCache {
       const { unchecked, unsavedRow } = loaded;
       // Whatever is written of the account comes after it, and if it fails everything here is forgotten.
       if (unsavedRow && !this.deps.isInDoubt()) this.deps.store.commit([unsavedRow]).catch(() => {});
+      const { clock, view, tally } = loaded.state;
+      const { substitute } = view.shownTimes;
+      if (substitute !== undefined && loaded.applied > this.times.ceiling && !this.deps.isInDoubt()) {
+        this.deps.store.commit([putAccount(account, clock.last, substitute, tally, substitute)]).catch(() => {});
+      }
       if (unchecked) this.background.run('check a log', (signal) => this.checkBehind(account, unchecked, signal));
       this.evicted.get(account)?.deref()?.supersede(loaded.state.view);
       this.evicted.delete(account);

@@ -79,8 +79,9 @@ export async function loadAccount(deps: LoaderDeps, request: LoadRequest): Promi
   if (segments.size === 0) opened = openEmpty(deps, request);
   else if (isFolded && row?.outlines === 1) opened = await openStored(deps, request, row);
   else opened = await openAnew(deps, request, { row, segments, isFolded });
-  const clock = new HybridClock(deps, opened.clockLast ?? row?.clock ?? HYBRID_TIME_ZERO);
+  const clock = new HybridClock(deps, opened.clockLast ?? row?.clock ?? HYBRID_TIME_ZERO, row?.applied);
   const { view, tally, lastOutlines, refolded, unsavedRow } = opened;
+  view.shownTimes.substitute = row?.substitute;
   return {
     state: { account, generation, view, tally, clock, segments, lastOutlines, users: 0 },
     unsavedRow,

@@ -111,7 +111,7 @@ export interface AccountLog extends Part {
   /** Waits for the work that began before an account was erased, and drops the account from memory. */
   unload?(account: string): Promise<void>;
   /** Where `applied` comes from: for polls, and for changes that are in no log. */
-  readonly times: Pick<ChangeTimes, 'next' | 'tell'>;
+  readonly times: Pick<ChangeTimes, 'next' | 'tell'> & { readonly ceiling?: number };
   /** Called after the batch is fsynced. */
   onApplied(listener: (applied: Applied) => void): () => void;
 }

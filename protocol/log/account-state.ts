@@ -128,7 +128,7 @@ export function stage(
   countChanges(state, changed.values(), head === undefined);
   const { ops: rows, needed } = needs.ops(applied);
   ops.push(...newsOfView(state));
-  ops.push(...rows, putPosition(segment), putAccount(state.account, state.clock.last, applied, state.tally));
+  ops.push(...rows, putPosition(segment), putState(state, applied));
   return { ops, needed };
 }
 
@@ -139,8 +139,18 @@ export function newsOfView(state: AccountState): StoreOp[] {
   return ops;
 }
 
-export function putAccount(account: string, clock: HybridTime, applied: number, tally?: Tally): StoreOp {
-  const row: AccountRow = { reducer: REDUCER_VERSION, clock, applied, outlines: 1, tally };
+export function putState({ account, clock, tally, view }: AccountState, applied: number): StoreOp {
+  return putAccount(account, clock.last, applied, tally, view.shownTimes.substitute);
+}
+
+export function putAccount(
+  account: string,
+  clock: HybridTime,
+  applied: number,
+  tally?: Tally,
+  substitute?: number,
+): StoreOp {
+  const row: AccountRow = { reducer: REDUCER_VERSION, clock, applied, outlines: 1, tally, substitute };
   return putJson(LOG_NAMESPACE.account, account, row);
 }
 

@@ -6,7 +6,11 @@
  *
  * A time from a faster clock is followed, or a page that knows it would see no change until this clock has caught up. The
  * lead then counts from that time.
+ *
+ * The times go back in one case: when they are more than WRONG_CLOCK_MS ahead of the clock, which was then corrected.
  */
+
+import { WRONG_CLOCK_MS } from '../runtime/cautious-clock.js';
 import type { Clock } from '../runtime/clock.js';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 
@@ -23,7 +27,12 @@ export class ChangeTimes {
   /** Somebody may know `last`, so no further change may get it. */
   private isTold = false;
 
-  constructor(private readonly deps: { clock: Pick<Clock, 'now'> }) {}
+  constructor(private readonly deps: { clock: Pick<Clock, 'now'>; onRewind?: ((now: number) => void) | undefined }) {}
+
+  /** No valid apply time is above this one. */
+  get ceiling(): number {
+    return Math.max(this.now(), this.last);
+  }
 
   /** The time of a change that is applied at once. `seen` is a writer's time, which is followed as far as it is plausible. */
   next(seen = 0): number {
@@ -40,7 +49,7 @@ export class ChangeTimes {
 
   /** A time from the disk. An earlier process may have told it. */
   found(time: number): void {
-    if (time <= this.last) return;
+    if (time > this.now() + WRONG_CLOCK_MS || time <= this.last) return;
     this.last = time;
     this.followed = time;
     this.isTold = true;
@@ -59,6 +68,14 @@ export class ChangeTimes {
   }
 
   private now(): number {
-    return Math.floor(this.deps.clock.now());
+    const now = Math.floor(this.deps.clock.now());
+    if (this.last > now + WRONG_CLOCK_MS) {
+      // Changes from just before the clock went wrong may have led it.
+      this.last = now + LEAD_MAX_MS;
+      this.followed = 0;
+      this.isTold = true;
+      this.deps.onRewind?.(now);
+    }
+    return now;
   }
 }

@@ -11,6 +11,7 @@
  */
 
 import type { HybridTime } from '../account/entry.js';
+import { WRONG_CLOCK_MS } from '../runtime/cautious-clock.js';
 import type { Clock } from '../runtime/clock.js';
 
 const COUNTER_MAX = 0xffff;
@@ -36,6 +37,8 @@ export class HybridClock {
   constructor(
     private readonly deps: { clock: Pick<Clock, 'now'> },
     last: HybridTime = HYBRID_TIME_ZERO,
+    /** The wall clock's time when `last` was current. */
+    private pacedAt = Number.POSITIVE_INFINITY,
   ) {
     this.rise(last);
   }
@@ -51,6 +54,7 @@ export class HybridClock {
 
   /** Strictly above everything given out or seen, also when the wall clock went back. */
   tick(): HybridTime {
+    this.keepPace();
     const now = Math.min(Math.max(0, Math.floor(this.deps.clock.now())), HYBRID_MS_MAX);
     if (now > this.ms) {
       this.ms = now;
@@ -65,8 +69,21 @@ export class HybridClock {
 
   /** Takes note of a time from elsewhere. Returns how many milliseconds it is ahead of the wall clock, 0 when it is not. */
   observe(time: HybridTime): number {
+    this.keepPace();
     const ms = this.rise(time);
     return Math.max(0, ms - this.deps.clock.now());
+  }
+
+  /**
+   * A clock that is far ahead runs on at half speed until the wall clock has caught up. If it stood still, then of two nodes
+   * that are cut off from each other the one with more changes would win, and not the one with the later change.
+   */
+  keepPace(): void {
+    const now = this.deps.clock.now();
+    if (this.ms > now + WRONG_CLOCK_MS && now > this.pacedAt) {
+      this.ms = Math.min(this.ms + Math.floor(now / 2) - Math.floor(this.pacedAt / 2), HYBRID_MS_MAX);
+    }
+    this.pacedAt = now;
   }
 
   private rise(time: HybridTime): number {

@@ -30,6 +30,11 @@ export class JournalMarks {
     if (this.marks.length > this.options.marksMax) this.marks = this.marks.filter((_, index) => index % 2 === 0);
   }
 
+  /** The apply times have gone back to `now`. Later batches count as applied then, so the marks stay in order. */
+  rewind(now: number): void {
+    for (const mark of this.marks) mark.applied = Math.min(mark.applied, now);
+  }
+
   /** By which position everything is written that was applied up to then; 0 for what is older than the journal. */
   through(applied: number): number {
     let low = 0;

@@ -50,6 +50,11 @@ export class OwnJournal {
     return { writer: this.current, position: this.marks.through(applied) };
   }
 
+  /** See JournalMarks.rewind. */
+  rewind(now: number): void {
+    this.marks.rewind(now);
+  }
+
   /** An id that nobody here has used. */
   drawWriter(): Promise<WriterId> {
     return drawWriter(this.deps);

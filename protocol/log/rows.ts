@@ -43,6 +43,8 @@ export const accountRow = z.object({
   reducer: z.number().int(),
   clock: hex16,
   applied: count,
+  /** See ShownTimes. */
+  substitute: count.optional(),
   /** Outlines are kept beside the records. Programs that know of none leave it out when they write this row. */
   outlines: z.literal(1).optional(),
   /** They leave this out too. Totals that make no sense count as none, because they can be counted again. */

@@ -27,7 +27,7 @@ import type { Store, StoreOp } from '../runtime/store/store.js';
 import { Listeners } from '../runtime/waiting/listeners.js';
 import { Turns } from '../runtime/waiting/turns.js';
 import type { AccountLog, Applied, JournalItem, LeaseSource, WriteLease } from './account-log.js';
-import { type AccountState, newSegment, newsOfView, putAccount, type SegmentState, stage } from './account-state.js';
+import { type AccountState, newSegment, newsOfView, putState, type SegmentState, stage } from './account-state.js';
 import { BlobNeeds } from './blob-needs.js';
 import { Census } from './census.js';
 import { LEAD_MAX_MS } from './change-times.js';
@@ -260,11 +260,12 @@ class StoreAccountLog implements AccountLog {
   async adopted(account: string): Promise<void> {
     await this.memory.work(account, async (state) => {
       if (state.segments.size === 0) return;
+      state.clock.keepPace();
       // The times of the former home may have led those of its entries.
       this.times.next(state.clock.lastMs + LEAD_MAX_MS + 1);
       const applied = this.memory.nextApplied(state);
       state.view.bumpHistories(applied);
-      const ops = [...newsOfView(state), putAccount(account, state.clock.last, applied, state.tally)];
+      const ops = [...newsOfView(state), putState(state, applied)];
       await this.memory.commit(state, undefined, ops);
     });
   }

@@ -20,9 +20,11 @@ import type {
   Records,
 } from '../account/records.js';
 import { canonicalJson, deepFreeze } from './canonical.js';
+import type { ChangeTimes } from './change-times.js';
 import { Followers } from './followers.js';
 import { mergePatch, toPlain } from './merge.js';
 import { isItem, type Outline, Outlines, outlineOf } from './outline.js';
+import { ShownTimes } from './shown-times.js';
 
 /** Beyond so many records in memory, those that are on the disk are forgotten, and read again when they are asked for. */
 const RECORDS_MAX = 250_000;
@@ -30,6 +32,9 @@ const RECORDS_MAX = 250_000;
 const OUTLINES_PER_RECORD = 16;
 /** Fewer do, together with what those who follow the view keep of each. */
 const FOLLOWED_PER_RECORD = 5;
+
+/** The last of these is the current one, so they are listed in the order of the log. Ids depend on the clocks of nodes. */
+const REVISIONS: ReadonlySet<RecordKind> = new Set(['workflowVersion', 'pageRevision', 'visualizationRevision']);
 
 interface Slot {
   record: StoredRecord;
@@ -54,6 +59,7 @@ export interface StoredView {
 }
 
 export class FoldedView implements AccountView {
+  readonly shownTimes = new ShownTimes();
   private readonly slots = new Map<string, Map<string, Slot>>();
   private loaded = 0;
   private recordsMax = RECORDS_MAX;
@@ -100,6 +106,14 @@ export class FoldedView implements AccountView {
     this.successor = successor;
   }
 
+  /** After a correction of the clock, drops everything that was derived from the times shown so far. */
+  followClock(times: Pick<ChangeTimes, 'ceiling' | 'next'>): void {
+    if (!this.shownTimes.isOutdated(times.ceiling)) return;
+    this.shownTimes.reset(times.next());
+    this.followers = undefined;
+    for (const slots of this.slots.values()) for (const slot of slots.values()) slot.plain = undefined;
+  }
+
   /** Records, shown or not. */
   get size(): number {
     return this.outlines.size;
@@ -126,7 +140,7 @@ export class FoldedView implements AccountView {
 
   *list<K extends RecordKind>(kind: K): Iterable<Records[K]> {
     if (this.successor) return yield* this.successor.list(kind);
-    const ids = this.outlines.inOrder(kind);
+    const ids = REVISIONS.has(kind) ? this.inLogOrder(kind) : this.outlines.inOrder(kind);
     const length = ids.length;
     for (let index = 0; index < length; index++) yield this.get(kind, ids[index] as string) as Records[K];
   }
@@ -150,7 +164,7 @@ export class FoldedView implements AccountView {
   changedAt(history: string): number {
     if (this.successor) return this.successor.changedAt(history);
     const outline = this.outlines.get('history', history);
-    return outline === undefined || outline.hidden ? 0 : (this.times.get(`history/${history}`) ?? 0);
+    return outline === undefined || outline.hidden ? 0 : this.timeOf(`history/${history}`);
   }
 
   itemIds(history: string, kind: 'dataset' | 'collection'): string[] {
@@ -231,6 +245,15 @@ export class FoldedView implements AccountView {
     this.trim();
   }
 
+  private inLogOrder(kind: RecordKind): string[] {
+    const stamped = this.outlines.inOrder(kind).map((id) => ({ id, stamp: this.storedOf(kind, id)?.created ?? '' }));
+    return stamped.sort((a, b) => Number(a.stamp > b.stamp) - Number(a.stamp < b.stamp)).map(({ id }) => id);
+  }
+
+  private timeOf(name: string): number {
+    return this.shownTimes.of(this.times.get(name) ?? 0);
+  }
+
   private slot(kind: string, id: string): Slot | undefined {
     const known = this.slots.get(kind)?.get(id);
     if (known || !this.read || !this.outlines.get(kind, id)) return known;
@@ -288,6 +311,7 @@ export class FoldedView implements AccountView {
     const name = `${kind}/${id}`;
     if (seen.has(name)) return;
     seen.add(name);
+    this.shownTimes.applied(applied);
     // Others name a history without being in it: a job's outputs are, and not the job.
     const history = this.outlines.get(kind, id)?.history;
     this.followers?.note(kind, id, history);
@@ -312,7 +336,7 @@ export class FoldedView implements AccountView {
   private raise(kind: 'history' | 'collection', id: string, applied: number): void {
     const name = `${kind}/${id}`;
     this.forgetPlain(kind, id);
-    if (applied <= (this.times.get(name) ?? 0)) return;
+    if (applied <= this.timeOf(name)) return;
     this.times.set(name, applied);
     this.news.times.set(name, applied);
   }
@@ -327,7 +351,7 @@ export class FoldedView implements AccountView {
     if (slot === undefined) throw new Error(`${kind} ${outline.id} has an outline and no record`);
     if (slot.plain === undefined) {
       const plain = toPlain(slot.record) as JsonObject;
-      plain.applied = this.appliedOf(slot.record, outline);
+      plain.applied = this.shownTimes.notBefore(this.appliedOf(slot.record, outline), Number(plain.writtenAt));
       // Entries are checked against their schemas before they are folded, so a created record has its kind's shape.
       slot.plain = deepFreeze(plain) as unknown as Records[RecordKind];
     }
@@ -335,12 +359,12 @@ export class FoldedView implements AccountView {
   }
 
   private appliedOf({ kind, id, applied }: StoredRecord, { from = [] }: Outline): number {
-    if (kind !== 'dataset') return Math.max(applied, this.times.get(`${kind}/${id}`) ?? 0);
+    if (kind !== 'dataset') return Math.max(this.shownTimes.of(applied), this.timeOf(`${kind}/${id}`));
     const sources = from.map((name) => {
       const [sourceKind, sourceId] = name.split('/') as [string, string];
       return this.storedOf(sourceKind, sourceId)?.applied ?? 0;
     });
-    return Math.max(applied, ...sources);
+    return Math.max(...[applied, ...sources].map((time) => this.shownTimes.of(time)));
   }
 
   /** @deprecated Kept for programs written against 0.1.0. The largest `applied`; reads every record. */

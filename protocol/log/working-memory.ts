@@ -45,8 +45,12 @@ export class WorkingMemory {
     options: { viewRecordsMax: number },
   ) {
     const { store, clock, log, rows, isErased } = deps;
+    const onRewind = (now: number) => {
+      deps.journal.rewind(now);
+      log.warn({}, 'the clock was set back; changes that are dated in the future are shown with the present time');
+    };
     this.cache = new AccountCache(
-      { store, clock, log, rows, isErased, ready: () => this.ready(), isInDoubt: () => this.doubt },
+      { store, clock, log, rows, isErased, ready: () => this.ready(), isInDoubt: () => this.doubt, onRewind },
       options,
     );
     this.unsubscribe = store.onFailure(() => this.forget());

@@ -54,8 +54,14 @@ export class Impersonations {
       },
     });
     log.info({ account, by: own.account }, 'an administrator begins to act as a user');
-    const actor = { account: own.account, session: own.id, issuedAt: own.issuedAt, impersonation: id };
-    return accounts.sessions.issue(account, undefined, actor).token;
+    const actor = {
+      account: own.account,
+      session: own.id,
+      issuedAt: own.issuedAt,
+      cutoff: own.cutoff,
+      impersonation: id,
+    };
+    return (await accounts.openSession(account, actor)).token;
   }
 
   /** The token of a session of the administrator's own. */
@@ -67,6 +73,6 @@ export class Impersonations {
     await accountLog.append(account, () => [{ type: 'impersonation.ended', payload }]);
     await accounts.signOut(session);
     log.info({ account, by: actor.account }, 'an administrator ceases to act as a user');
-    return accounts.sessions.issue(actor.account).token;
+    return (await accounts.openSession(actor.account)).token;
   }
 }

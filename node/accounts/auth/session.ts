@@ -31,6 +31,8 @@ const sessionSchema = z.object({
   /** Milliseconds since 1970. */
   issuedAt: z.number().int().nonnegative(),
   expiresAt: z.number().int().nonnegative(),
+  /** The account's `sessionsNotBefore` at sign-in. It proves that the session is the newer one, whatever the clocks said. */
+  cutoff: z.number().int().nonnegative().optional(),
   /** What the client sends back with forms. */
   csrf: z.string().regex(/^[0-9a-f]{32}$/),
   /** The issuing node's lease for this account; absent when the issuer is trusted as such. */
@@ -41,6 +43,7 @@ const sessionSchema = z.object({
       account: z.string().regex(/^[0-9a-f]{16}$/),
       session: z.string().regex(/^[0-9a-f]{16}$/),
       issuedAt: z.number().int().nonnegative(),
+      cutoff: z.number().int().nonnegative().optional(),
       impersonation: z.string().regex(/^[0-9a-f]{16}$/),
     })
     .optional(),
@@ -84,8 +87,16 @@ export class Sessions {
   }
 
   /** A new sign-in, or with `renews` the same one for longer. */
-  issue(account: string, renews?: Session, actor = renews?.actor): { token: string; session: Session } {
-    return this.sign(account, this.lifeMs, renews, actor === undefined ? {} : { actor });
+  issue(
+    account: string,
+    renews?: Session,
+    actor = renews?.actor,
+    cutoff = renews?.cutoff,
+  ): { token: string; session: Session } {
+    return this.sign(account, this.lifeMs, renews, {
+      ...(actor && { actor }),
+      ...(cutoff !== undefined && { cutoff }),
+    });
   }
 
   /** For somebody who has not signed up. */
@@ -97,7 +108,7 @@ export class Sessions {
     account: string,
     lifeMs: number,
     renews: Session | undefined,
-    kind: Pick<Session, 'visitor' | 'actor'>,
+    kind: Pick<Session, 'visitor' | 'actor' | 'cutoff'>,
   ): { token: string; session: Session } {
     const issuedAt = this.deps.clock.now();
     const lease = this.deps.leases.current(account);
@@ -160,7 +171,14 @@ export function speaksFor(
 }
 
 /** Whether the account has since taken it back. */
-export function isRevoked(session: Pick<Session, 'account' | 'id' | 'issuedAt'>, view: AccountView): boolean {
+export function isRevoked(
+  session: Pick<Session, 'account' | 'id' | 'issuedAt' | 'cutoff'>,
+  view: AccountView,
+): boolean {
   if (view.get('session', session.id)?.revoked) return true;
-  return session.issuedAt < (view.get('account', session.account)?.sessionsNotBefore ?? 0);
+  return (session.cutoff ?? session.issuedAt) < sessionCutoff(view);
+}
+
+export function sessionCutoff(view: AccountView): number {
+  return view.get('account', view.account)?.sessionsNotBefore ?? 0;
 }

@@ -11,6 +11,7 @@ import { requireHistory } from '../http/auth.js';
 import type { Routes } from '../http/context.js';
 import { entityId, flag, parse } from '../http/validation.js';
 import { historyWithoutIds } from '../serializers/history.js';
+import { galaxyTime } from '../serializers/time.js';
 import { historyReply, ownerField } from './history-reply.js';
 
 const pollQuery = z.object({ since: z.string().max(100).optional() });
@@ -34,13 +35,16 @@ export const historyLegacyRoutes: Routes<'histories' | 'jobs'> = (app, { histori
     if (account === undefined || view === undefined) return 'null';
     const record = await histories.current(account);
     const known = since === undefined ? undefined : parseTime(since);
-    if (known !== undefined && histories.changedAt(view, record) <= known) return 'null';
+    const isAhead = known !== undefined && histories.isFutureTime(known);
+    if (known !== undefined && !isAhead && histories.changedAt(view, record) <= known) return 'null';
     await histories.catchUp(view, [record]);
     const isPageOpen = since !== undefined && (via === 'session' || via === 'visitor');
-    if (!isPageOpen || view.nextHid(record.id) - 1 <= POLLED_IDS_MAX) return answer(reply, view, record);
+    if (!isPageOpen || (!isAhead && view.nextHid(record.id) - 1 <= POLLED_IDS_MAX)) return answer(reply, view, record);
     // Galaxy's client never reads the ids.
     const now = histories.own(view, record.id);
-    return { ...historyWithoutIds(view, now, histories.stats(view, now)), owner: ownerField(request, view) };
+    const shown = { ...historyWithoutIds(view, now, histories.stats(view, now)), owner: ownerField(request, view) };
+    // Galaxy's client ignores a response that is not later than the time it knows, until the page is reloaded.
+    return isAhead ? { ...shown, update_time: galaxyTime(known + 1) } : shown;
   });
 
   app.get('/history/create_new_current', async (request, reply) => {

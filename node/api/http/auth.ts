@@ -235,7 +235,7 @@ export async function letIn(
   // Not every route asks who calls.
   const before = sessions.open(request.cookies[SESSION_COOKIE] ?? '');
   if (before !== undefined) await visitors.signedIn(before, account);
-  if (here) setSessionCookie(request, reply, sessions.issue(account).token, deps);
+  if (here) setSessionCookie(request, reply, (await deps.accounts.openSession(account)).token, deps);
 }
 
 export function clearSessionCookie(request: FastifyRequest, reply: FastifyReply, publicUrl: string | null): void {

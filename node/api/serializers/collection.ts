@@ -1,6 +1,7 @@
 /** Collections as Galaxy's clients read them. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { SampleSheet } from '../../../protocol/account/entries.js';
+import { creationTime } from '../../../protocol/account/records.js';
 import type { ElementFacts } from '../../data/collections/collections.js';
 import type { CollectionFacts, ItemFacts } from '../../data/datasets/facts.js';
 import { type DatasetFacts, SETTLED } from '../../data/datasets/facts.js';
@@ -40,7 +41,7 @@ export function collectionSummary(facts: CollectionFacts): HDCASummary {
     deleted: facts.deleted,
     visible: facts.visible,
     tags: [...facts.tags],
-    create_time: galaxyTime(record.createdAt),
+    create_time: galaxyTime(creationTime(record)),
     update_time: galaxyTime(facts.updatedAt),
     url,
     contents_url: contentsUrl(facts.id, facts.id),

@@ -2,6 +2,7 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonValue } from '../../../protocol/account/entry.js';
+import { creationTime } from '../../../protocol/account/records.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import type { DatasetFacts } from '../../data/datasets/facts.js';
 import { isUpload } from '../../data/datasets/job-state.js';
@@ -40,7 +41,7 @@ export function datasetSummary(facts: DatasetFacts): HDASummary {
     purged: facts.purged,
     visible: facts.visible,
     tags: [...facts.tags],
-    create_time: galaxyTime(record.createdAt),
+    create_time: galaxyTime(creationTime(record)),
     update_time: galaxyTime(facts.updatedAt),
     url: datasetUrl(facts),
     copied_from_ldda_id: null,

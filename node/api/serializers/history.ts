@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import type { components } from '@galaxyproject/galaxy-api-client';
 import {
   type AccountView,
+  creationTime,
   type HistoryRecord,
   isVisitor,
   type Records,
@@ -73,7 +74,7 @@ export function historyWithoutIds(
   return {
     ...historySummary(record, stats),
     contents_url: `${historyUrl(record.id)}/contents`,
-    create_time: galaxyTime(record.createdAt),
+    create_time: galaxyTime(creationTime(record)),
     genome_build: record.genomeBuild ?? '?',
     importable: record.importable ?? false,
     slug,

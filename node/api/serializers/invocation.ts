@@ -3,6 +3,7 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import {
   type AccountView,
+  creationTime,
   type InvocationInput,
   type InvocationRecord,
   lastChange,
@@ -60,7 +61,7 @@ export function invocationSummary(
     history_id: record.history,
     uuid: uuidOf(record.id),
     state: invocationState(record, isNew),
-    create_time: galaxyTime(record.createdAt),
+    create_time: galaxyTime(creationTime(record)),
     update_time: galaxyTime(lastChange(record)),
     landing_uuid: null,
     on_complete: record.told ? [{ send_notification: {} }] : null,

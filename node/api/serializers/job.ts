@@ -1,7 +1,13 @@
 /** Jobs as Galaxy's clients read them. */
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
-import { type AccountView, hidOf, type JobRecord, lastChange } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  creationTime,
+  hidOf,
+  type JobRecord,
+  lastChange,
+} from '../../../protocol/account/records.js';
 import { withoutNodePaths } from '../../data/datasets/command-line.js';
 import { type JobState, jobState, type LocalJobState } from '../../data/datasets/job-state.js';
 import type { Prospect } from '../../jobs/job.js';
@@ -43,7 +49,7 @@ export function jobSummary(facts: JobFacts): JobSummary & { tool_version: string
     tool_version: record.toolVersion,
     state: stateOf(facts),
     exit_code: record.outcome?.exitCode ?? null,
-    create_time: galaxyTime(record.createdAt),
+    create_time: galaxyTime(creationTime(record)),
     update_time: galaxyTime(lastChange(record)),
     history_id: record.history,
     galaxy_version: GALAXY_VERSION.major,

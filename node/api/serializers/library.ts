@@ -1,6 +1,6 @@
 /** Data libraries as Galaxy's clients read them. Ids of folders begin with "F". */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import { isPurged, lastChange } from '../../../protocol/account/records.js';
+import { creationTime, isPurged, lastChange } from '../../../protocol/account/records.js';
 import { inTime } from '../../../protocol/runtime/text/amounts.js';
 import type { DatasetFacts } from '../../data/datasets/facts.js';
 import { type LibraryDataset, type OwnedFolder, type OwnedLibrary, pathOf } from '../../data/libraries/libraries.js';
@@ -41,7 +41,7 @@ export function libraryLegacy({ library }: Pick<OwnedLibrary, 'library'>): Schem
     description: inertText(library.description ?? ''),
     synopsis: inertText(library.synopsis ?? ''),
     root_folder_id: folderId(library.root),
-    create_time: galaxyTime(library.createdAt),
+    create_time: galaxyTime(creationTime(library)),
     deleted: library.deleted ?? false,
   };
 }
@@ -74,7 +74,7 @@ export function folderItem({ folder }: OwnedFolder, can: Can): Schemas['FolderLi
     deleted: folder.deleted ?? false,
     can_modify: can.modify,
     can_manage: can.manage,
-    create_time: galaxyTime(folder.createdAt),
+    create_time: galaxyTime(creationTime(folder)),
     update_time: galaxyTime(lastChange(folder)),
   };
 }
@@ -98,7 +98,7 @@ export function fileItem(facts: DatasetFacts, reader: string | undefined, can: C
     can_manage: can.manage,
     is_unrestricted: access.length === 0,
     is_private: access.length === 1 && access[0] === reader,
-    create_time: galaxyTime(record.createdAt),
+    create_time: galaxyTime(creationTime(record)),
     date_uploaded: galaxyTime(record.createdAt),
     update_time: galaxyTime(facts.updatedAt),
   };

@@ -2,7 +2,12 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import sanitizeHtml from 'sanitize-html';
-import { type AccountView, lastChange, type PageRevisionRecord } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  creationTime,
+  lastChange,
+  type PageRevisionRecord,
+} from '../../../protocol/account/records.js';
 import { DOCUMENT_DEPTH_MAX } from '../../../protocol/runtime/json-bounds.js';
 import { escapeHtml } from '../../../protocol/runtime/text/text.js';
 import type { Page } from '../../data/pages/pages.js';
@@ -34,7 +39,7 @@ export function pageSummary(view: AccountView, { record, revisions }: Page): Pag
     source_invocation_id: null,
     latest_revision_id: latest.id,
     revision_ids: revisions.map(({ id }) => id),
-    create_time: galaxyTime(record.createdAt),
+    create_time: galaxyTime(creationTime(record)),
     update_time: galaxyTime(lastChange(record, latest)),
   };
 }

@@ -1,7 +1,7 @@
 /** Users as Galaxy's clients read them. */
 
 import type { components } from '@galaxyproject/galaxy-api-client';
-import { type AccountRecord, type AccountView, isVisitor } from '../../../protocol/account/records.js';
+import { type AccountRecord, type AccountView, creationTime, isVisitor } from '../../../protocol/account/records.js';
 import type { Accounts } from '../../accounts/accounts.js';
 import { isUnverified, RESERVED_PREFERENCES } from '../../accounts/admission/admission.js';
 import { galaxyTime, niceSize } from './time.js';
@@ -64,7 +64,9 @@ export function plainUser(record: AccountRecord): PlainUser {
     username: record.username,
     deleted: record.deleted ?? false,
     active: !isUnverified(record),
-    last_password_change: galaxyTime(record.sessionsNotBefore ?? record.createdAt),
+    last_password_change: galaxyTime(
+      creationTime({ ...record, createdAt: record.sessionsNotBefore ?? record.createdAt }),
+    ),
   };
 }
 

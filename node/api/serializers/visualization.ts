@@ -1,6 +1,11 @@
 /** Saved visualisations as Galaxy's client reads them. */
 import type { components } from '@galaxyproject/galaxy-api-client';
-import { type AccountView, lastChange, type VisualizationRevisionRecord } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  creationTime,
+  lastChange,
+  type VisualizationRevisionRecord,
+} from '../../../protocol/account/records.js';
 import type { SavedVisualization } from '../../data/visualizations/saved.js';
 import { inertText } from '../../formats/markup/inert-text.js';
 import { emailHash } from './history.js';
@@ -23,7 +28,7 @@ export function savedSummary(view: AccountView, { record, revisions }: SavedVisu
     published: record.published ?? false,
     tags: record.tags ?? [],
     username: view.get('account', view.account)?.username ?? '',
-    create_time: galaxyTime(record.createdAt),
+    create_time: galaxyTime(creationTime(record)),
     update_time: galaxyTime(changed),
   };
 }

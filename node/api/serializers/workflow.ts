@@ -2,7 +2,12 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject } from '../../../protocol/account/entry.js';
-import { type AccountView, lastChange, type WorkflowVersionRecord } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  creationTime,
+  lastChange,
+  type WorkflowVersionRecord,
+} from '../../../protocol/account/records.js';
 import { inertText } from '../../formats/markup/inert-text.js';
 import { isInput } from '../../workflows/check.js';
 import type { WorkflowDefinition, WorkflowStep } from '../../workflows/definition.js';
@@ -37,7 +42,7 @@ export function workflowSummary(view: AccountView, { record, versions }: Workflo
     number_of_steps: latest.steps,
     latest_workflow_id: latest.id,
     latest_workflow_uuid: definitionOf(view, latest.id).uuid,
-    create_time: galaxyTime(record.createdAt),
+    create_time: galaxyTime(creationTime(record)),
     update_time: galaxyTime(changedAt({ record, versions })),
     source_metadata: sourceOf(record.source),
     url: `/api/workflows/${record.id}`,

@@ -79,7 +79,7 @@ export function userFormRoutes(
     });
     log.info({ account, by: request.caller.account ?? 'master key' }, 'password changed');
     // Every sign-in ends with the old password, and this one begins anew.
-    if (own && request.session) setSessionCookie(request, reply, accounts.sessions.issue(account).token, deps);
+    if (own && request.session) setSessionCookie(request, reply, (await accounts.openSession(account)).token, deps);
     return { message: 'Password has been changed.' };
   });
 

@@ -105,7 +105,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     if (byAdmin) return { message: `Created new user account (${form.email}).`, status: 'info' };
     await sendFirstLink(context, request, signedIn.account);
     const redirect = next(request, reply, signedIn, form.redirect);
-    setSessionCookie(request, reply, accounts.sessions.issue(signedIn.account).token, context);
+    setSessionCookie(request, reply, (await accounts.openSession(signedIn.account)).token, context);
     return { message: 'Success.', redirect };
   });
 
@@ -166,7 +166,7 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
     } else {
       const { account } = requireAccount(request);
       await accounts.changePassword(account, { current: current ?? '', password, confirm: confirm ?? null });
-      setSessionCookie(request, reply, accounts.sessions.issue(account).token, context);
+      setSessionCookie(request, reply, (await accounts.openSession(account)).token, context);
     }
     return { message: 'Password has been changed.' };
   });

@@ -18,7 +18,7 @@ export class LocalJobActivity implements JobActivity {
   });
 
   constructor(
-    private readonly deps: { jobs: JobStateSource; clock: Pick<Clock, 'now'> },
+    private readonly deps: { jobs: JobStateSource; clock: Pick<Clock, 'now'>; times?: { readonly ceiling?: number } },
     /** PeerId of this node. */
     readonly node?: string,
   ) {
@@ -35,7 +35,9 @@ export class LocalJobActivity implements JobActivity {
   }
 
   touchedAt(job: string): number {
-    return this.touched.get(job) ?? 0;
+    const at = this.touched.get(job) ?? 0;
+    // A time above the ceiling comes from a clock that was corrected since.
+    return at > 0 && at > (this.deps.times?.ceiling ?? at) ? 0 : at;
   }
 
   follow(account: string, follower: JobFollower): void {

@@ -333,6 +333,11 @@ export class Histories {
     return historyChangedAt(view, record, this.deps.activity);
   }
 
+  /** Whether a poll's time is above every time of change here, so that only a wrong clock can have produced it. */
+  isFutureTime(time: number): boolean {
+    return time > (this.deps.log.times.ceiling ?? time);
+  }
+
   private async selectInTurns(owned: readonly OwnedHistory[], query: HistoryQuery) {
     if (asksForSize(query)) await this.catchUpAll(owned);
     return this.select(owned, query);

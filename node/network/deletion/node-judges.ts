@@ -4,9 +4,14 @@
  */
 import type { KeptBlob } from '../../../protocol/blobs/blob.js';
 import type { Judges } from '../../../protocol/deletion/deletion.js';
-import { type Circumstances, judge, type Verdict } from '../../../protocol/deletion/verdict.js';
+import {
+  type Circumstances,
+  type JudgeClock,
+  judge,
+  type Verdict,
+  withPastTimes,
+} from '../../../protocol/deletion/verdict.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
-import type { Clock } from '../../../protocol/runtime/clock.js';
 import type { Ledger } from '../replication/ledger.js';
 
 /** Blobs that the ledger looks at in one go, while nothing else is noted there. */
@@ -17,7 +22,7 @@ export interface NodeJudgesDeps {
   leases: LeaseSource;
   ledger: Pick<Ledger, 'tracked' | 'release'>;
   jobs: { busySince(): number | undefined };
-  clock: Pick<Clock, 'now'>;
+  clock: JudgeClock;
   /** What the rest of the network says. Errors: it cannot be asked. */
   others: OtherJudge;
 }
@@ -71,9 +76,9 @@ export class NodeJudges implements Judges {
         continue;
       }
       const { neededBy, endedAt } = await log.needs.of(blob);
-      verdicts.push(judge({ isNeeded: this.isHome(neededBy), endedAt, keptAt }, circumstances));
+      verdicts.push(judge(withPastTimes({ isNeeded: this.isHome(neededBy), endedAt, keptAt }, clock), circumstances));
     }
-    const free = blobs.filter((_, index) => verdicts[index]?.may === 'go');
+    const free = blobs.filter((_, index) => verdicts[index]?.may === 'go').map((kept) => withPastTimes(kept, clock));
     const said = free.length === 0 ? [] : await others(free, circumstances, signal);
     return verdicts.map((verdict) => (verdict.may === 'go' ? (said.shift() ?? verdict) : verdict));
   }

@@ -12,6 +12,7 @@ import { toPlain } from '../../log/merge.js';
 import { below, entryKey, LOG_NAMESPACE, parseSegmentKey, recordKey } from '../../log/namespaces.js';
 import { accountRow, positionRow, RowReader, segmentRow } from '../../log/rows.js';
 import { decodeEntry } from '../../log/segment.js';
+import { WRONG_CLOCK_MS } from '../../runtime/cautious-clock.js';
 import type { Store } from '../../runtime/store/store.js';
 
 export interface Found<K extends RecordKind> {
@@ -106,7 +107,8 @@ export class StoredLog {
     if (stored?.created === undefined) return undefined;
     return {
       record: toPlain(stored) as unknown as Records[K],
-      writtenAt: msOf(stored.created),
+      // The entries of an account stay dated in the future after a fast clock.
+      writtenAt: msOf(stored.created) > stored.applied + WRONG_CLOCK_MS ? stored.applied : msOf(stored.created),
       writer: stored.created.slice(16),
       isRepeated: stored.last.createdAt?.[0] !== stored.created,
       contentStamp: stored.best.content?.stamp,

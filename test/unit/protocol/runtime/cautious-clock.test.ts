@@ -1,0 +1,58 @@
+import { expect, it } from 'vitest';
+import { DAY_MS, judge, withPastTimes } from '../../../../protocol/deletion/verdict.js';
+import { HybridClock, hybridTime } from '../../../../protocol/log/hybrid-clock.js';
+import { JournalMarks } from '../../../../protocol/log/journal-marks.js';
+import { CautiousClock } from '../../../../protocol/runtime/cautious-clock.js';
+import { systemClock } from '../../../../protocol/runtime/clock.js';
+
+const START = Date.UTC(2026, 0, 1);
+const YEAR_MS = 365 * DAY_MS;
+
+function setUp() {
+  const time = { elapsed: 0, wrongBy: 0 };
+  const wall = { ...systemClock, now: () => START + time.elapsed + time.wrongBy, monotonic: () => time.elapsed };
+  const clock = new CautiousClock(wall);
+  const verdict = (endedAt: number) => {
+    const circumstances = { now: clock.now(), graceMs: 7 * DAY_MS, busySince: undefined, reports: [] };
+    return judge(withPastTimes({ isNeeded: false, endedAt, keptAt: endedAt }, clock), circumstances).may;
+  };
+  return { time, clock, verdict };
+}
+
+it('a step forward ends no grace period until it has lasted an hour', () => {
+  const { time, verdict } = setUp();
+  time.wrongBy = YEAR_MS;
+  expect(verdict(START)).toBe('stay');
+  time.elapsed += 3_600_000;
+  expect(verdict(START)).toBe('go');
+  time.wrongBy = 0;
+  expect(verdict(START)).toBe('stay');
+});
+
+it('a purge that is dated next year gets one grace period from when it is first seen', () => {
+  const { time, verdict } = setUp();
+  const verdicts = [10, 16, 17].map((day) => {
+    time.elapsed = day * DAY_MS;
+    return verdict(START + YEAR_MS);
+  });
+  expect(verdicts).toEqual(['stay', 'stay', 'go']);
+});
+
+it('the later of two concurrent changes wins in an account whose entries are dated next year', () => {
+  const { time, clock } = setUp();
+  const open = () => new HybridClock({ clock }, hybridTime(START + YEAR_MS, 0), START);
+  const busy = open();
+  time.elapsed += 1000;
+  for (let count = 0; count < 10; count++) busy.tick();
+  time.elapsed += 1000;
+  expect(open().tick() > busy.last).toBe(true);
+});
+
+it('a change from a fast clock still needs its whole journal to be called safe', () => {
+  const marks = new JournalMarks();
+  marks.add(START, 1);
+  marks.add(START + YEAR_MS, 2);
+  marks.rewind(START + 10);
+  marks.add(START + 20, 3);
+  expect(marks.through(START + 10)).toBe(2);
+});
