@@ -1,10 +1,11 @@
 /**
  * `npm run bench -- dispatch | thousand | transfer | tools | workflows | detect | failover | interfere | open | ledger |
- * grow`: measures and prints, a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
+ * grow | confirm`: measures and prints, a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
  */
 import '../../protocol/runtime/polyfill.js';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
+import { benchConfirm } from './bench-confirm.js';
 import { benchDashboard } from './bench-dashboard.js';
 import { benchDetect, DETECT_CASES } from './bench-detect.js';
 import { benchDispatch, probeDispatch } from './bench-dispatch.js';
@@ -187,6 +188,18 @@ program
     const machine = thisMachine();
     const rows = await benchFailover({ ...options, say, signal: interrupted.signal });
     show({ bench: 'failover', machine, rows }, options);
+  });
+
+program
+  .command('confirm')
+  .description('What the wait for a second holder costs a write, at 0 and 150 ms of round trip.')
+  .option('--json', 'print one JSON object')
+  .option('--runs <count>', 'each figure is the median of so many runs', whole, 3)
+  .option('--writes <count>', 'writes of each client in one measurement', whole, 30)
+  .addHelpText('after', '\nExample:\n  npm run bench -- confirm --runs 1')
+  .action(async (options: CommonOptions & { writes: number }): Promise<void> => {
+    const machine = thisMachine();
+    show({ bench: 'confirm', machine, rows: await benchConfirm({ ...options, signal: interrupted.signal }) }, options);
   });
 
 program

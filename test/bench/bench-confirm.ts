@@ -1,0 +1,135 @@
+/**
+ * What the wait for a second holder costs a write. A node and the coordinator run as processes, with a relay between them
+ * that adds the round trip. The same node is measured with `replication.waitSeconds` at 0 and at its default.
+ */
+import { once } from 'node:events';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { DemoNetwork, PLACES } from '../../bin/demo/network.js';
+import { endAllPrograms } from '../../bin/demo/processes.js';
+import { Visitor } from '../../bin/demo/visitor.js';
+import { systemClock } from '../../protocol/runtime/clock.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { Figures, percentile, type Row } from './rows.js';
+
+const HOST = '127.0.0.1';
+const ROUND_TRIPS_MS = [0, 150];
+const CLIENTS = [1, 20];
+const WAIT_SECONDS = 5;
+
+interface ConfirmOptions {
+  runs: number;
+  /** The writes of each client in one measurement. */
+  writes: number;
+  signal: AbortSignal;
+}
+
+export async function benchConfirm(options: ConfirmOptions): Promise<Row[]> {
+  const folder = await mkdtemp(join(tmpdir(), 'galaxy-bench-confirm-'));
+  const line = { port: await freePort(), roundTripMs: 0 };
+  const relay = createRelay(line);
+  try {
+    const network = new DemoNetwork({ folder, logLevel: 'warn', port: 0 });
+    const address = (option: string, port: number) => ['--set', `${option}=["/ip4/${HOST}/tcp/${port}"]`];
+    await network.startCoordinator([
+      ...address('network.listen', line.port),
+      ...address('network.announce', await listen(relay)),
+    ]);
+    const node = await network.startNode('home', PLACES.uppsala);
+    await network.join('home');
+    const user = new Visitor(node.ready.url);
+    await user.signUp('ada@example.org', 'ada', 'a password for the bench');
+    const history = (await user.currentHistory()).id;
+    let count = 0;
+    const write = () => user.rename(history, `name ${count++}`);
+    const measure = async (clients: number, value: number) => {
+      await callControl(node.folder, 'option', { name: 'replication.waitSeconds', value });
+      await write();
+      return medianMs(write, clients, options);
+    };
+    // The first requests of a process are slow.
+    await measure(Math.max(...CLIENTS), WAIT_SECONDS);
+    return await compare(line, measure, options.runs);
+  } finally {
+    await endAllPrograms();
+    relay.close();
+    await rm(folder, { recursive: true, force: true });
+  }
+}
+
+async function compare(
+  line: { roundTripMs: number },
+  measure: (clients: number, waitSeconds: number) => Promise<number>,
+  runs: number,
+): Promise<Row[]> {
+  const figures = new Figures();
+  for (const roundTripMs of ROUND_TRIPS_MS) {
+    line.roundTripMs = roundTripMs;
+    for (const clients of CLIENTS) {
+      const name = `${roundTripMs} ms, ${clients} at once`;
+      for (let run = 0; run < runs; run++) {
+        const [without, waiting] = [await measure(clients, 0), await measure(clients, WAIT_SECONDS)];
+        figures.add({ case: name, metric: 'no wait', value: without, unit: 'ms' });
+        figures.add({ case: name, metric: 'wait', value: waiting, unit: 'ms' });
+        figures.add({ case: name, metric: 'wait / no wait', value: waiting / without, unit: 'ratio' });
+        if (roundTripMs === 0) continue;
+        figures.add({
+          case: name,
+          metric: 'added / round trip',
+          value: (waiting - without) / roundTripMs,
+          unit: 'ratio',
+        });
+      }
+    }
+  }
+  return figures.medians();
+}
+
+async function medianMs(
+  write: () => Promise<void>,
+  clients: number,
+  { writes, signal }: ConfirmOptions,
+): Promise<number> {
+  const times: number[] = [];
+  const client = async () => {
+    for (let count = 0; count < writes; count++) {
+      signal.throwIfAborted();
+      const since = systemClock.monotonic();
+      await write();
+      times.push(systemClock.monotonic() - since);
+    }
+  };
+  await Promise.all(Array.from({ length: clients }, client));
+  return percentile(times, 0.5);
+}
+
+/** The delay may only grow while connections are open, or bytes would overtake each other. */
+function createRelay(line: { port: number; roundTripMs: number }): Server {
+  const forward = (from: Socket, to: Socket) => {
+    from.setNoDelay();
+    from.on('data', (bytes) => {
+      if (line.roundTripMs === 0) to.write(bytes);
+      else systemClock.after(line.roundTripMs / 2, () => to.write(bytes));
+    });
+    for (const event of ['error', 'close']) from.on(event, () => to.destroy());
+  };
+  return createServer((near) => {
+    const far = connect(line.port, HOST);
+    forward(near, far);
+    forward(far, near);
+  });
+}
+
+async function listen(server: Server): Promise<number> {
+  await once(server.listen(0, HOST), 'listening');
+  return (server.address() as AddressInfo).port;
+}
+
+async function freePort(): Promise<number> {
+  const server = createServer();
+  const port = await listen(server);
+  await once(server.close(), 'close');
+  return port;
+}
