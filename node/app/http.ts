@@ -17,6 +17,7 @@ import { missingToolsOfUsers } from '../commands/workflows.js';
 import type { SecondHolder } from '../network/replication/second-holder.js';
 import type { NodeStatus } from '../status/node-status.js';
 import type { Overview } from '../status/overview.js';
+import type { UserCopies } from '../status/user-copies.js';
 import { createWeb } from '../web/web.js';
 import type { NodeCore } from './core.js';
 import type { Domain } from './services.js';
@@ -28,6 +29,7 @@ export interface DoorsDeps {
   identity: { name: string; peerId: string };
   status: NodeStatus;
   overview: Overview;
+  userCopies?: UserCopies;
   canStop: ControlHandler;
   secondHolder?: SecondHolder;
   siteUrl: () => string;
@@ -40,17 +42,28 @@ export interface DoorsDeps {
 
 /** The web door is added to the core's lifecycle; the server that is returned is the caller's to start and stop. */
 export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
-  const { core, domain, identity, siteUrl } = deps;
+  const { core, domain, identity, siteUrl, userCopies } = deps;
   const { options, accounts, blobs, log, key: signer, lifecycle } = core;
   const { clock, random, logger } = core.runtime;
   const { homes, tickets, visualizations } = domain;
   const networkUrl = () => core.neighbours.now.networkUrl;
-  const web = lifecycle.add('web', createWeb({ clock, log: logger, identity, options, visualizations, networkUrl }));
+  const web = lifecycle.add(
+    'web',
+    createWeb({
+      clock,
+      log: logger,
+      identity,
+      options,
+      visualizations,
+      networkUrl,
+      welcome: ({ caller }) => userCopies?.welcome(caller.view),
+    }),
+  );
   const effects = new RequestEffects(() => networkUrl() !== undefined);
   log.onApplied(({ own }) => own && effects.note());
   core.neighbours.directory.beforeChange(() => effects.note());
   return createApiServer(
-    { ...domain, accounts, blobs, options, clock, random, log: logger, identity, siteUrl, web, effects },
+    { ...domain, accounts, blobs, options, clock, random, log: logger, identity, siteUrl, web, effects, userCopies },
     {
       listen: options.listen,
       opening: deps.opening,

@@ -7,6 +7,7 @@ import { leftHere } from '../network/away/absence.js';
 import { canStopCommand, leftText } from '../network/away/command.js';
 import { NodeStatus } from '../status/node-status.js';
 import { Overview } from '../status/overview.js';
+import { UserCopies } from '../status/user-copies.js';
 import type { NodeServices } from './network-services.js';
 
 export function createReports(
@@ -33,6 +34,18 @@ export function createReports(
     network: () => neighbours.now.facts(),
     isGoingAway: () => neighbours.now.absence?.isGoing ?? false,
     drain: () => drain.status(),
+  });
+  const userCopies = new UserCopies({
+    identity,
+    networkName: () => membership.record?.network,
+    isHome: (account) => core.guests.current(account) !== undefined,
+    isLocalOnly: () => false,
+    isPaused: () => neighbours.now.isPaused(),
+    blobs,
+    holders: neighbours.holders,
+    replication,
+    secondHolder,
+    status,
   });
   const here = { onlyHere: () => replication.onlyHere(), jobs, uploads: domain.uploads };
   const canStop = canStopCommand({
@@ -66,7 +79,7 @@ export function createReports(
       jobs.isolationProblem && `${notIsolatedText(jobs.isolationProblem)} ${jobs.isolationProblem.remedy}`,
     metricsUrl: monitor.metricsUrl,
   });
-  return { identity, status, canStop, overview, describe };
+  return { identity, status, canStop, overview, userCopies, describe };
 }
 
 export interface NodeDescription {

@@ -93,14 +93,16 @@ export function chartPage(script: string): string {
 }
 
 /** Framed by the client in its middle; links leave the frame. */
-export function welcomePage(node: { name: string }): string {
+export function welcomePage(node: { name: string }, paragraphs: readonly string[] = []): string {
+  const [lead = 'This is a Galaxy node.', ...more] = paragraphs;
   return plainPage(
     'Welcome',
     `<h1>${escapeHtml(node.name)}</h1>
-<p class="lead">This is a Galaxy node. It works on its own and as part of a network of nodes: there, what you make is
-copied in the background, and when this node stops you go on at another one with all of it.</p>
+<p class="lead">${escapeHtml(lead)}</p>
+${more.map((text) => `<p>${escapeHtml(text)}</p>`).join('')}
 <ul>
 <li>Upload data with <b>Upload</b> on the left, then choose a tool.</li>
+<li><a href="/tours" target="_top">Take a tour: the parts of the page, or a first analysis</a></li>
 <li><a href="/node" target="_top">This node, its copies and its peers</a></li>
 <li><a href="https://training.galaxyproject.org/" target="_blank" rel="noopener">Learn Galaxy: tutorials</a></li>
 </ul>

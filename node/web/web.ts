@@ -40,6 +40,8 @@ export interface WebDeps {
   visualizations?: { files(name: string): string | undefined };
   /** The network's address, which the page /node asks where its user is at home. */
   networkUrl?: () => string | undefined;
+  /** The paragraphs of the home page, which depend on who asks. */
+  welcome?: (request: FastifyRequest) => Promise<string[]> | undefined;
   /** Tests hand in their own. */
   fetchClient?: ClientKeeperDeps['fetch'];
 }
@@ -184,9 +186,9 @@ export function createWeb(deps: WebDeps, options: WebOptions = {}): Web {
         return reply.header('cache-control', 'no-store').sendFile('node/index.html', own);
       });
       for (const path of ['/welcome', '/static/welcome.html']) {
-        app.get(path, asFile, async (_request, reply) => {
+        app.get(path, async (request, reply) => {
           protect(reply);
-          return html(reply, welcomePage(deps.identity));
+          return html(reply, welcomePage(deps.identity, await deps.welcome?.(request)));
         });
       }
       app.get('/', async (request, reply) => {

@@ -75,7 +75,7 @@ const CHECKSUM_WAIT_MS = 2_000;
 
 type Uses = 'histories' | 'libraries' | 'checksums' | 'jobs' | 'datasets' | 'collections' | 'datatypes' | 'toolbox';
 
-export const datasetRoutes: Routes<Uses> = (app, deps) => {
+export const datasetRoutes: Routes<Uses | 'userCopies'> = (app, deps) => {
   const { histories, libraries, datasets, collections, datatypes } = deps;
   const rows = new RowReader();
 
@@ -150,7 +150,10 @@ export const datasetRoutes: Routes<Uses> = (app, deps) => {
     return reply.code(200).send(datasetDetailed(removed, datatypes, account));
   });
 
-  app.get('/api/datasets/:id/storage', async (request) => storageDetails((await facts(request)).facts));
+  app.get('/api/datasets/:id/storage', async (request) => {
+    const { view, facts: dataset } = await facts(request);
+    return storageDetails(dataset, await deps.userCopies?.storage(view, dataset.record));
+  });
 
   app.get('/api/datasets/:id/metrics', async (request) => {
     const { job } = (await facts(request)).facts;

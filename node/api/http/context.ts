@@ -38,6 +38,7 @@ import type { JobService } from '../../jobs/job.js';
 import type { JobNotices } from '../../jobs/notices.js';
 import type { ToolRequests } from '../../jobs/submit/tool-requests.js';
 import type { NodeOptions } from '../../options.js';
+import type { UserCopies } from '../../status/user-copies.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { ShedService } from '../../toolbox/shed/shed-service.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -70,6 +71,7 @@ export interface ApiDeps {
   histories: Histories;
   datasets: Datasets;
   checksums: Checksums;
+  userCopies?: Pick<UserCopies, 'storage'> | undefined;
   collections: Collections;
   uploads: Uploads;
   datatypes: Datatypes;

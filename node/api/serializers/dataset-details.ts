@@ -12,16 +12,12 @@ type ChainEntry = components['schemas']['DatasetInheritanceChainEntry'];
 
 const CHAIN_MAX = 100;
 
-const BLOBS = {
-  object_store_id: 'blobs',
-  name: 'Blob store of this network',
-  description: 'Kept as immutable files named by their content, with copies at other nodes.',
-};
+const UNCOUNTED = { name: 'this Galaxy', description: 'The copies of this dataset were not counted.' };
 
-export function storageDetails(facts: DatasetFacts): StorageDetails {
+export function storageDetails(facts: DatasetFacts, copies = UNCOUNTED): StorageDetails {
   const linked = facts.content?.linked;
   return {
-    ...(linked ? storageOfLink(linked) : BLOBS),
+    ...(linked ? storageOfLink(linked) : { object_store_id: 'blobs', ...copies }),
     percent_used: null,
     dataset_state: facts.state,
     hashes: [

@@ -1,0 +1,130 @@
+/** Tells one user where she is and where her data is, for the home page and the details of a dataset. */
+import { type AccountView, contentOf, type DatasetRecord } from '../../protocol/account/records.js';
+import { counted } from '../../protocol/runtime/text/amounts.js';
+import { type Holders, holderOf } from '../network/replication/holders.js';
+import type { Replication } from '../network/replication/replication.js';
+import type { SecondHolder } from '../network/replication/second-holder.js';
+import type { NodeStatus } from './node-status.js';
+
+/** In an account with more datasets, the home page counts only the latest ones of the current history. */
+const DATASETS_MAX = 500;
+const LIST = new Intl.ListFormat('en-GB');
+
+export interface UserCopiesDeps {
+  identity: { name: string };
+  /** Undefined on a standalone node. */
+  networkName: () => string | undefined;
+  isHome: (account: string) => boolean;
+  isLocalOnly: (account: string) => boolean;
+  isPaused: () => boolean;
+  blobs: { has(blob: string): boolean };
+  holders: Holders;
+  replication: Pick<Replication, 'durability'>;
+  secondHolder: Pick<SecondHolder, 'isAvailable'>;
+  status: Pick<NodeStatus, 'datasets' | 'report'>;
+}
+
+export class UserCopies {
+  constructor(private readonly deps: UserCopiesDeps) {}
+
+  /** Returns paragraphs of plain text. `view` is undefined for a caller without an account. */
+  async welcome(view: AccountView | undefined): Promise<string[]> {
+    const { identity, networkName, status } = this.deps;
+    const network = networkName();
+    if (network === undefined) {
+      return [
+        `You are at ${identity.name}, a Galaxy node that is not part of a network.`,
+        'Your data has 1 copy, on this node. Ask its administrator whether there are backups.',
+      ];
+    }
+    const place = `You are at ${identity.name}, a Galaxy node in the network "${network}".`;
+    if (view === undefined) return [place, 'Sign in to see how many copies your data has.'];
+    const { waitingElsewhere } = status.report({ admin: false, account: view.account });
+    return [
+      place,
+      await this.summary(view),
+      ...this.limits(view.account),
+      ...waitingElsewhere.map(({ name, what }) => `Waiting at ${name} until it is back: ${what}.`),
+    ];
+  }
+
+  /** Describes where a dataset of this account is stored. */
+  async storage(view: AccountView, dataset: DatasetRecord): Promise<{ name: string; description: string }> {
+    const { identity, networkName } = this.deps;
+    const network = networkName();
+    const name = network === undefined ? identity.name : `the network "${network}"`;
+    return { name, description: await this.describe(view, dataset) };
+  }
+
+  private async describe(view: AccountView, dataset: DatasetRecord): Promise<string> {
+    const { identity, networkName, isHome } = this.deps;
+    if (!hasFiles(view, dataset)) return 'This dataset has no stored content.';
+    if (networkName() === undefined) {
+      return `This dataset has 1 copy, at ${identity.name}. This node is not part of a network.`;
+    }
+    const place = `You are at ${identity.name}.`;
+    if (!isHome(view.account)) return `${place} This dataset's owner is at another node, which counts its copies.`;
+    const { places, isSafe, wanted } = await this.copiesOf(view, dataset);
+    const count =
+      places.length === 0
+        ? 'No copy of this dataset is confirmed at the moment.'
+        : `This dataset has ${copiesText(places.length)}, at ${LIST.format(places)}.`;
+    if (isSafe) return `${place} ${count} It is safe if this node is lost.`;
+    const risk = `It counts as at risk until it is stored, with its latest changes, in ${counted(wanted, 'other place')}.`;
+    return [place, count, risk, ...this.limits(view.account)].join(' ');
+  }
+
+  private async summary(view: AccountView): Promise<string> {
+    const all = allDatasets(view);
+    const latest = async () =>
+      (await this.deps.status.datasets(view)).items.flatMap(({ id }) => view.get('dataset', id) ?? []);
+    const stored = (all ?? (await latest())).filter((dataset) => hasFiles(view, dataset));
+    const subject = all ? 'your data' : 'the latest data in your current history';
+    if (stored.length === 0) return 'The details of each dataset show how many copies it has, and where.';
+    const found = await Promise.all(stored.map((dataset) => this.copiesOf(view, dataset)));
+    const counts = found.map(({ places }) => places.length);
+    const [fewest, most] = [Math.min(...counts), Math.max(...counts)];
+    const atRisk = found.filter(({ isSafe }) => !isSafe).length;
+    const state = atRisk === 0 ? 'All of it was safe.' : `At risk: ${atRisk} of ${counted(stored.length, 'dataset')}.`;
+    return `When this page was opened, ${subject} had ${fewest < most ? `${fewest} to ` : ''}${copiesText(most)}. ${state}`;
+  }
+
+  /** Says why new data of the account gets no copies, or only some. */
+  private limits(account: string): string[] {
+    const { isLocalOnly, isPaused, secondHolder } = this.deps;
+    if (isLocalOnly(account)) return ['The account is local-only: its data is not copied outside its institution.'];
+    if (isPaused()) return ['Copying is paused, so new work is on this node only.'];
+    return secondHolder.isAvailable(account)
+      ? []
+      : ['No other node takes copies now, so new work is on this node only.'];
+  }
+
+  /** A copy at a holder that has left, or does not respond, is not counted. */
+  private async copiesOf(view: AccountView, dataset: DatasetRecord) {
+    const { identity, blobs, replication } = this.deps;
+    const { state, holders, copies } = await replication.durability(view, dataset);
+    const { files = [], linked } = contentOf(view, dataset) ?? {};
+    const own = files.every(({ blob }) => blobs.has(blob)) ? [linked?.nodeName ?? identity.name] : [];
+    const others = holders.filter(({ peer }) => {
+      const holder = holderOf(this.deps.holders, peer);
+      return holder?.serving && (holder.absence === undefined || holder.absence === 'away');
+    });
+    return { places: [...own, ...others.map(({ name }) => name).sort()], isSafe: state === 'safe', wanted: copies };
+  }
+}
+
+/** Undefined if there are too many to count for one page. */
+function allDatasets(view: AccountView): DatasetRecord[] | undefined {
+  const all: DatasetRecord[] = [];
+  for (const dataset of view.list('dataset')) if (all.push(dataset) > DATASETS_MAX) return undefined;
+  return all;
+}
+
+function hasFiles(view: AccountView, dataset: DatasetRecord): boolean {
+  const content = dataset.purged ? undefined : contentOf(view, dataset);
+  return content !== undefined && (content.files.length > 0 || content.linked !== undefined);
+}
+
+function copiesText(count: number): string {
+  return count === 1 ? '1 copy' : `${count} copies`;
+}
