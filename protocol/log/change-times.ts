@@ -7,16 +7,17 @@
  * A time from a faster clock is followed, or a page that knows it would see no change until this clock has caught up. The
  * lead then counts from that time.
  *
- * The times go back in one case: when they are more than WRONG_CLOCK_MS ahead of the clock, which was then corrected.
+ * The times go back in one case: when they are more than REWIND_AFTER_MS ahead of the clock, which was then corrected.
  */
 
-import { WRONG_CLOCK_MS } from '../runtime/cautious-clock.js';
 import type { Clock } from '../runtime/clock.js';
 import { CLOCK_SKEW_MAX_MS } from '../wire/limits.js';
 
 const OWN_LEAD_MS = 300;
 /** Less than half a second: a new home begins above the lead of the former one, and adds its own. */
 export const LEAD_MAX_MS = 480;
+/** A smaller lead soon runs out by itself. Keeping it spares scripts that filter by the last time they saw. */
+const REWIND_AFTER_MS = 90 * 60_000;
 
 export class ChangeTimes {
   private last = 0;
@@ -49,7 +50,7 @@ export class ChangeTimes {
 
   /** A time from the disk. An earlier process may have told it. */
   found(time: number): void {
-    if (time > this.now() + WRONG_CLOCK_MS || time <= this.last) return;
+    if (time > this.now() + REWIND_AFTER_MS || time <= this.last) return;
     this.last = time;
     this.followed = time;
     this.isTold = true;
@@ -69,10 +70,10 @@ export class ChangeTimes {
 
   private now(): number {
     const now = Math.floor(this.deps.clock.now());
-    if (this.last > now + WRONG_CLOCK_MS) {
+    if (this.last > now + REWIND_AFTER_MS) {
       // Changes from just before the clock went wrong may have led it.
       this.last = now + LEAD_MAX_MS;
-      this.followed = 0;
+      this.followed = this.last;
       this.isTold = true;
       this.deps.onRewind?.(now);
     }

@@ -97,6 +97,6 @@ it('the last saved revision is the current one, although a node that started wit
     const page = { title: 'notes', slug: 'notes', content: 'old', content_format: 'markdown' };
     const path = `/api/pages/${(await api(home, 'POST', '/api/pages', page)).body.id}`;
     await scene.rehome(anna, other);
-    await api(other, 'POST', `${path}/revisions`, { content: 'new' });
+    await api(other, 'PUT', path, { ...page, content: 'new' });
     expect((await api(other, 'GET', path)).body.content).toBe('new');
   }));

@@ -29,7 +29,7 @@ describe('appending to an account log', () => {
     ]);
     expect(view.get('history', HISTORY)).toMatchObject({ name: 'a history', purged: false });
     expect(view.items(HISTORY).datasets.map(({ hid }) => hid)).toEqual([1]);
-    expect(told).toEqual([{ account: ACCOUNT, entries, own: true }]);
+    expect(told).toEqual([{ account: ACCOUNT, entries, own: true, journal: { writer: log.writer, position: 2 } }]);
     expect(await log.entry(entries[1] as never, 2)).toEqual(entries[1]);
     expect(await log.entry(entries[1] as never, 3)).toBeUndefined();
   });
