@@ -425,7 +425,14 @@ export class Accounts implements Part {
     const { directory } = this.deps;
     const isId = /^[0-9a-f]{16}$/.test(addressOrId);
     if (!isId && !addressOrId.includes('@')) return undefined;
-    const found = await (isId ? directory.byId(addressOrId) : directory.find(addressOrId));
+    const found = await (isId ? directory.byId(addressOrId) : directory.find(addressOrId)).catch(
+      async (error: unknown) => {
+        // While the directory is away, a log that is held here still shows whose an id is.
+        const email = isId && isDomainError(error, 'directory/away') && (await this.addressOf(addressOrId));
+        if (!email) throw error;
+        return { account: addressOrId, email };
+      },
+    );
     if (found === undefined) return undefined;
     const isGone = this.isHome(found.account) && (await this.record(found.account)).deleted;
     return isGone ? undefined : { account: found.account, email: found.email };

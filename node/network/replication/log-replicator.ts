@@ -4,6 +4,7 @@
  * highest contiguous journal position that is fsynced there. Logs are small and come first: no bandwidth cap and no hours
  * hold for them.
  */
+
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -16,6 +17,7 @@ import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import { LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
+import { DeferringLane } from './deferring-lane.js';
 import { ForeignSegments } from './foreign-segments.js';
 import { canReach, type Holders, holderOf, type LogLane, type LogPush, type SegmentLane } from './holders.js';
 import { paddedPush, SharedPushes } from './journal-push.js';
@@ -57,6 +59,7 @@ export class LogReplicator implements LogPartners, Part {
   private readonly releases: (() => void)[] = [];
   private readonly foreign: ForeignSegments;
   private readonly pushes: SharedPushes;
+  private readonly deferring: DeferringLane;
   private readonly toCount: Wakeup;
   private readonly progressed = new Listeners();
   private paused: boolean;
@@ -79,6 +82,7 @@ export class LogReplicator implements LogPartners, Part {
     this.foreign = new ForeignSegments(deps);
     this.pushes = new SharedPushes({ log: deps.log, partners: () => this.workers.size });
     this.toCount = new Wakeup(deps.clock);
+    this.deferring = new DeferringLane({ ...deps, background: this.background, onResumed: (peer) => this.wake(peer) });
   }
 
   async start(): Promise<void> {
@@ -310,7 +314,7 @@ export class LogReplicator implements LogPartners, Part {
         await this.confirm(writer, peer, position, storeId);
         asked.add(writer);
       }
-      const position = ledger.logConfirmation(writer, peer)?.position ?? 0;
+      const position = this.deferring.sentAhead(peer, writer) ?? ledger.logConfirmation(writer, peer)?.position ?? 0;
       if (position >= last) continue;
       const push = await this.pushes.next(writer, position, width);
       if (push === undefined) continue;
@@ -325,11 +329,11 @@ export class LogReplicator implements LogPartners, Part {
   private async push(peer: string, push: LogPush, last: number, signal: AbortSignal): ReturnType<LogLane['push']> {
     const { lane, log } = this.deps;
     try {
-      return await lane.push(peer, push, signal);
+      return await this.deferring.push(peer, push, signal);
     } catch (error) {
       if (!push.erased || !isDomainError(error, 'exchange/incomplete')) throw error;
       const padded = await paddedPush(log, push.writer, push.after);
-      if (padded !== undefined) return lane.push(peer, padded, signal);
+      if (padded !== undefined) return this.deferring.push(peer, padded, signal);
       // Every entry of this journal was erased, so the peer lacks nothing.
       return { ...(await lane.position(peer, push.writer, signal)), position: last };
     }

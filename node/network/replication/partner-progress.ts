@@ -42,7 +42,7 @@ export class PartnerProgress {
   }
 
   /** Awaits a call that reports the partner's position in a journal, and probes the partner while the call is slow. */
-  async track<T extends { position: number }>(writer: string, call: Promise<T>): Promise<T> {
+  async track<T extends { position: number; sentAhead?: number }>(writer: string, call: Promise<T>): Promise<T> {
     const { clock, background } = this.deps;
     let probing: AbortController | undefined;
     const cancel = clock.after(PROBE_AFTER_MS, () => {
@@ -52,7 +52,8 @@ export class PartnerProgress {
     });
     try {
       const answer = await call;
-      this.positions.set(writer, answer.position);
+      // A user's write need not wait for an institution's entry that the partner defers (deferring-lane.ts).
+      this.positions.set(writer, answer.sentAhead ?? answer.position);
       this.heard();
       return answer;
     } finally {

@@ -1,6 +1,9 @@
 /** Roles, groups and quotas follow a user to any node, and only her institution defines them. */
-import { expect, it } from 'vitest';
+
+import { expect, it, onTestFinished, vi } from 'vitest';
 import type { NodeCore } from '../../../node/app/core.js';
+import { NetworkLanes } from '../../../node/peers/lanes.js';
+import { directoryErrors } from '../../../protocol/calls/directory-errors.js';
 import { institutionLogId } from '../../../protocol/trust/institution.js';
 import { playScript, type Scene, type Script } from '../../sim/mends/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';
@@ -87,7 +90,7 @@ it.each(['runs', 'is down'])(
   'a host applies her rights, and a removal within 10 s, while the coordinator %s',
   (state) =>
     play(async (scene) => {
-      const { uppsala, ada, ben, group, dataset, setMembers } = await lab(scene);
+      const { uppsala, ada, ben, group, dataset } = await lab(scene);
       const host = await nodeWithoutLog(scene);
       await scene.rehome(ada.user, host);
       expect(host.parts.accounts.quotas.limitOf(ada.id)).toBe(GB);
@@ -98,7 +101,9 @@ it.each(['runs', 'is down'])(
       );
 
       if (state === 'is down') scene.world.coordinator.kill();
-      await setMembers(uppsala, [ben.id]);
+      await at(scene, uppsala, ({ accounts }) => accounts.admins.grant(ben.id));
+      const removal = await ben.call('PUT', `/api/groups/${group.id}`, { at: uppsala, body: { user_ids: [ben.id] } });
+      expect(removal).toMatchObject({ status: 200 });
       await scene.world.pass(10_000);
       expect([await ada.read(dataset, { at: host }), await ada.quota({ at: host })]).toEqual([403, MB]);
       if (state === 'is down') await scene.restart(scene.world.coordinator);
@@ -236,4 +241,35 @@ it('a standalone node takes its roles and quotas into the network that it joins'
       const { roles, quotas } = node.parts.accounts;
       expect([[...roles.of(account)], quotas.limitOf(account)]).toEqual([[cohort.id], GB]);
     }
+  }));
+
+it("users' entries reach partners that refuse the institution's log, as 0.2.0 does without the coordinator", () =>
+  play(async (scene) => {
+    const { uppsala, ada, ben, setMembers } = await lab(scene);
+    const holders = await holdersOfLog(scene);
+    const { push } = NetworkLanes.prototype;
+    const refusing = vi.spyOn(NetworkLanes.prototype, 'push').mockImplementation(async function (
+      this: NetworkLanes,
+      peer,
+      sent,
+      signal,
+    ) {
+      if (sent.runs.some(({ key }) => key.account === UPPSALA)) throw directoryErrors('away');
+      return push.call(this, peer, sent, signal);
+    });
+    onTestFinished(() => refusing.mockRestore());
+    const expectReplicated = async (id: string) => {
+      const vectorAt = (node: NodeMachine) => at(scene, node, ({ log }) => log.vector(id));
+      for (const holder of holders) expect(await vectorAt(holder)).toEqual(await vectorAt(uppsala));
+    };
+    await setMembers(uppsala, [ben.id]);
+    await scene.world.pass(20_000);
+    await scene.world.until(ada.user.newHistory());
+    await scene.world.pass(1000);
+    await expectReplicated(ada.id);
+    expect(uppsala.isAllSafe).toBe(false);
+
+    refusing.mockRestore();
+    await scene.until('Uppsala is safe', () => uppsala.isAllSafe);
+    await expectReplicated(UPPSALA);
   }));
