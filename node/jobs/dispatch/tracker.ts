@@ -59,6 +59,8 @@ export class Keeper {
   readonly operations: OperationJobs;
   /** Other nodes' jobs, for which this one lends slots. */
   readonly loans = new Set<TrackedJob>();
+  /** The notes of batches that are being written. The view shows their jobs already, but they are not tracked yet. */
+  readonly accepting = new Set<readonly JobNote[]>();
   readonly forgotten = new Listeners<TrackedJob>();
   private readonly table = new Map<string, TrackedJob>();
   /** With the node that has the run, or the bytes. */

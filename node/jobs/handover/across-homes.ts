@@ -51,7 +51,9 @@ export class AcrossHomes {
     if (lease.standIn !== undefined) return keeper.wake(keeper.of(account).map(({ job }) => job));
     const { epoch } = lease;
     const notes: JobNote[] = [];
-    const open = view.openJobs().flatMap(({ id }) => (keeper.get(id) === undefined ? [id] : []));
+    // A second note for a job that is being accepted would replace the one that names its uploaded files.
+    const accepting = new Set([...keeper.accepting].flat().map(({ job }) => job));
+    const open = view.openJobs().flatMap(({ id }) => (keeper.get(id) === undefined && !accepting.has(id) ? [id] : []));
     const ended = outbox.brings(account, open);
     for (const id of open) {
       if (ended.has(id)) continue;

@@ -15,6 +15,7 @@ import { withNewAccess } from './new-access.js';
 
 export interface ConversionSubmitterDeps extends Pick<ConversionDeps, 'toolbox'> {
   keeper: {
+    accepting?: Set<readonly JobNote[]>;
     placeOf(item: TrackedJob, view: AccountView): Place;
     track(note: JobNote, record: undefined): TrackedJob;
     consider(item: TrackedJob, view: AccountView): void;
@@ -68,6 +69,7 @@ export class ConversionSubmitter {
             const note = { account: item.account, job, order: queue.nextOrder(), epoch, forgiven: 0 };
             return fetch ? { ...note, fetch } : note;
           });
+          keeper.accepting?.add(notes);
           const drafts = withNewAccess(
             before,
             planned.flatMap(({ drafts }) => withStandIn(leases.current(item.account), drafts)),
@@ -82,6 +84,7 @@ export class ConversionSubmitter {
         logger.info({ job: item.job, err: error }, 'a conversion could not be started yet');
         await sleep(clock, this.options.retryMaxMs, signal);
       } finally {
+        keeper.accepting?.delete(notes);
         this.converting.delete(item.job);
       }
       keeper.wake([item.job]);

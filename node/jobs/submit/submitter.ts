@@ -42,7 +42,8 @@ export interface SubmitterDeps extends ConversionDeps {
   log: Pick<AccountLog, 'view'>;
   leases: Pick<LeaseSource, 'current'>;
   queue: JobQueue<TrackedJob>;
-  keeper: Pick<Keeper, 'early' | 'operations' | 'consider' | 'track' | 'wake' | 'of'>;
+  keeper: Pick<Keeper, 'early' | 'operations' | 'consider' | 'track' | 'wake' | 'of'> &
+    Partial<Pick<Keeper, 'accepting'>>;
   dataManagers?: Pick<DataManagers, 'admit'> | undefined;
   /** For texts that were pasted. */
   spool: Spool;
@@ -201,7 +202,7 @@ export class Submitter {
   ): Promise<SubmittedJob[]> {
     const notes: JobNote[] = [];
     const planned: PlannedJob[] = [];
-    const { view } = await this.deps.keeper.early.append(account, (before) => {
+    const build = (before: AccountView) => {
       const epoch = outcomeEpoch(this.deps.leases.current(account)) ?? 0;
       const hids = new Map<string, number>();
       const now = this.deps.clock.now();
@@ -232,9 +233,16 @@ export class Submitter {
       );
       staged?.();
       return { drafts, notes, also: notes.map((note) => this.deps.queue.record(note)) };
-    });
-    if (request) this.deps.logger.info({ request, account, jobs: notes.map(({ job }) => job) }, 'jobs were accepted');
-    for (const note of notes) this.deps.keeper.consider(this.deps.keeper.track(note, undefined, true), view);
+    };
+    const { keeper, logger } = this.deps;
+    keeper.accepting?.add(notes);
+    try {
+      const { view } = await keeper.early.append(account, build);
+      if (request) logger.info({ request, account, jobs: notes.map(({ job }) => job) }, 'jobs were accepted');
+      for (const note of notes) keeper.consider(keeper.track(note, undefined, true), view);
+    } finally {
+      keeper.accepting?.delete(notes);
+    }
     return planned.map(({ submitted }) => submitted);
   }
 
