@@ -7,6 +7,7 @@
  * Rejected: chunks as files, or only as values of the key-value store (tools could not open them), and hard links to files
  * that someone may still write.
  */
+
 import { open, readdir, rename, rm, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import type { Clock } from '../runtime/clock.js';
@@ -33,6 +34,7 @@ import { DirectWrites, suitsDirectWrites } from './direct-writes.js';
 import { type Disk, errnoOf, systemDisk } from './disk.js';
 import { blobErrors } from './errors.js';
 import { Intake } from './intake.js';
+import { Integrity } from './integrity.js';
 import { Keeping } from './keeping.js';
 import { parseManifest, verifyManifest } from './manifest.js';
 import { type Bucket, Offsite } from './offsite.js';
@@ -118,6 +120,7 @@ class FileBlobStore implements BlobStore {
   readonly open?: (id: BlobId) => Promise<BlobFile>;
   readonly problem?: () => string | null;
   readonly comparison?: () => { isUnderWay: boolean; missing: number };
+  readonly verify?: Integrity['verify'];
   readonly siblings?: Siblings;
   readonly takeFromSibling?: (id: BlobId, signal: AbortSignal, onComing?: OnComing) => Promise<boolean>;
   private stopped = false;
@@ -142,6 +145,10 @@ class FileBlobStore implements BlobStore {
       this.open = (id) => this.openBlob(id);
       this.problem = () => offsite.problem;
       this.comparison = () => offsite.comparison;
+    } else {
+      const integrity = new Integrity(this, deps.clock);
+      this.verify = (...given) => integrity.verify(...given);
+      deps.shelf.onAdded(({ blob }) => integrity.remember(blob));
     }
     if (options.shared !== undefined) {
       const siblings = new Siblings(

@@ -74,6 +74,9 @@ export type Reinstated = 'whole' | 'wrong' | 'unreadable';
 /** Told which blob a file becomes, before it leaves its place. When it throws, the file stays. */
 export type OnNamed = (ref: BlobRef) => void;
 
+/** A job can wait for a thorough check of its input; a download or a preview cannot. */
+export type BlobUser = 'job' | 'reader';
+
 export interface BlobStore extends Part {
   has(id: BlobId): boolean;
   size(id: BlobId): number | undefined;
@@ -107,6 +110,11 @@ export interface BlobStore extends Part {
    * `blobs/no-space`, `blobs/bad-manifest`. `isCold`: nobody here waits to read it.
    */
   partial(id: BlobId, manifestBytes: Uint8Array, options?: { isCold?: boolean }): Promise<PartialBlob>;
+  /**
+   * Whether the blob's file is here and intact; see integrity.ts. A damaged one is quarantined, so that it can be fetched again.
+   * Callers share one check, so `signal` should abort only when the program stops. Absent with a bucket.
+   */
+  verify?(id: BlobId, user: BlobUser, signal?: AbortSignal): Promise<boolean>;
   /** Moves a damaged blob aside so that it is no longer served; it may be fetched again. */
   quarantine(id: BlobId, reason: string): Promise<void>;
   /** Reads the file of a damaged blob once more, and serves it again if it is whole. */

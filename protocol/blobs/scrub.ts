@@ -9,8 +9,8 @@
  * A round goes through all blobs in order of id and takes most of the time that it may, so that nobody notices it; where
  * it stands is noted, for the next start. It rests while the machine has more to do, unless it would come too late.
  */
+
 import { z } from 'zod';
-import { blake3 } from '../runtime/blake3.js';
 import { type Clock, sleep } from '../runtime/clock.js';
 import { describeError, isDomainError } from '../runtime/errors.js';
 import { Background, type Part } from '../runtime/lifecycle.js';
@@ -18,10 +18,8 @@ import type { Logger } from '../runtime/logging/logger.js';
 import { readJson, type Store } from '../runtime/store/store.js';
 import { Wakeup } from '../runtime/waiting/wakeup.js';
 import type { BlobId, BlobStore, KeptBlob } from './blob.js';
-import { chunksOf } from './chunker.js';
 import { errnoOf } from './disk.js';
-import { encodeManifest, manifestId } from './manifest.js';
-import { HashList } from './recover.js';
+import { matchesId } from './integrity.js';
 
 export interface ScrubStatus {
   /** Not served until they were fetched again. */
@@ -176,8 +174,8 @@ export class Scrub implements Part {
   /** Rejects when the file cannot be read. */
   private async check(blob: BlobId, rest: (bytes: number) => Promise<void>, signal: AbortSignal): Promise<void> {
     try {
-      if (await this.matches(blob, rest)) return;
-      if (await this.matches(blob, (bytes) => this.pause(bytes, signal))) return;
+      if (await matchesId(this.deps.blobs, blob, rest)) return;
+      if (await matchesId(this.deps.blobs, blob, (bytes) => this.pause(bytes, signal))) return;
       await this.deps.blobs.quarantine(blob, 'its bytes do not match its name any more');
     } catch (error) {
       // Deleted meanwhile.
@@ -186,17 +184,6 @@ export class Scrub implements Part {
       if (!isDomainError(error, 'blobs/damaged')) throw error;
     }
     this.wakeup.wake();
-  }
-
-  private async matches(blob: BlobId, rest: (bytes: number) => Promise<void>): Promise<boolean> {
-    const hashes = new HashList();
-    let size = 0;
-    for await (const chunk of chunksOf(this.deps.blobs.read(blob))) {
-      hashes.add(blake3(chunk));
-      size += chunk.length;
-      await rest(chunk.length);
-    }
-    return manifestId(encodeManifest(size, hashes.bytes())) === blob;
   }
 
   /** A second reading is no part of the round, and keeps only to the highest rate. */

@@ -14,7 +14,7 @@ import type { SeenFile } from './looks.js';
 
 export interface DatasetFilesDeps {
   clock: Clock;
-  blobs: Pick<BlobStore, 'has' | 'path' | 'read'>;
+  blobs: Pick<BlobStore, 'has' | 'path' | 'read' | 'verify'>;
   /** Brings a blob of the account from another holder; absent on a stand-alone node. Resolves when it is here. */
   bringBlob?: ((account: string, blob: string, signal: AbortSignal, onComing?: OnComing) => Promise<void>) | undefined;
   /** Absent where nothing is linked. */
@@ -42,7 +42,7 @@ export class DatasetFiles {
   async here(file: MainFile | undefined, name: string): Promise<SeenFile | undefined> {
     if (file === undefined) return undefined;
     const { id, linked } = file;
-    if (linked === undefined) return this.deps.blobs.has(id) ? { id, path: this.deps.blobs.path(id) } : undefined;
+    if (linked === undefined) return (await this.isIntact(id)) ? { id, path: this.deps.blobs.path(id) } : undefined;
     const path = await this.deps.links?.path(linked, name).catch(() => undefined);
     return path === undefined ? undefined : { id, path };
   }
@@ -51,7 +51,7 @@ export class DatasetFiles {
   async bring({ id, linked }: MainFile, { account, name, ms, signal }: Awaited): Promise<SeenFile> {
     const { blobs, bringBlob, clock } = this.deps;
     if (linked !== undefined) return { id, path: await this.linksFor(linked, name).path(linked, name) };
-    if (!blobs.has(id)) {
+    if (!(await this.isIntact(id))) {
       if (bringBlob === undefined) throw datasetErrors('elsewhere', { name });
       try {
         await within(clock, ms, signal, (limit) => bringBlob(account, id, limit));
@@ -68,11 +68,12 @@ export class DatasetFiles {
    * Errors: those of `bring`.
    */
   async open(file: MainFile, awaited: Awaited): Promise<(range?: Range) => AsyncIterable<Uint8Array>> {
-    const { blobs, bringBlob } = this.deps;
+    const { bringBlob } = this.deps;
     const { id, size, linked } = file;
     const { account, name, ms: waitMs, signal } = awaited;
-    if (linked !== undefined || bringBlob === undefined || blobs.has(id)) {
-      await this.bring(file, awaited);
+    const isHere = linked === undefined && (await this.isIntact(id));
+    if (isHere || linked !== undefined || bringBlob === undefined) {
+      if (!isHere) await this.bring(file, awaited);
       return (range) => this.read(file, name, range);
     }
     const { through } = this;
@@ -97,6 +98,10 @@ export class DatasetFiles {
   read({ id, size, linked }: MainFile, name: string, range?: Range): AsyncIterable<Uint8Array> {
     if (size === 0) return nothing();
     return linked ? this.linksFor(linked, name).read(linked, name, range) : this.deps.blobs.read(id, range);
+  }
+
+  private async isIntact(blob: string): Promise<boolean> {
+    return (await this.deps.blobs.verify?.(blob, 'reader')) ?? this.deps.blobs.has(blob);
   }
 
   private linksFor({ nodeName }: { nodeName: string }, name: string): LinkedFiles {

@@ -83,6 +83,7 @@ export interface DispatcherOptions extends AfterRunOptions {
 export interface DispatcherEvents extends HeldEvents {
   /** May it run at this moment? */
   mayRun(item: TrackedJob, view: AccountView): boolean;
+  verifyInputs?(item: TrackedJob): Promise<boolean>;
 }
 
 export const BATCH_SLOTS = 200;
@@ -268,6 +269,9 @@ export class Dispatcher {
     // A stop of the node forgives the attempts of jobs in this phase.
     if (isEarly) this.events.moved(item, 'starting', RECORDING);
     try {
+      const isIntact = item.note.fetch !== undefined || (await this.events.verifyInputs?.(item)) !== false;
+      // Hashing a large input takes long enough for the job's inputs to change.
+      if (!isIntact || !this.events.mayRun(item, view)) return next(item, { is: 'noted', start: 'refused' });
       const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
       const sharedHome = join(this.options.jobsFolder, 'home');
       const asked = { job, view, fetch: item.note.fetch, run, sharedHome, destination: item.destination };

@@ -13,6 +13,7 @@ export interface OperationJobsDeps extends OperatorDeps {
     move(item: TrackedJob, phase: Phase, reason: string): void;
     forget(item: TrackedJob): void;
     wake(jobs: Iterable<string>): void;
+    verifyInputs?(item: TrackedJob): Promise<boolean>;
   };
   dispatcher: Pick<Dispatcher, 'isTaking' | 'endWithout'>;
   queue: Pick<JobQueue<TrackedJob>, 'forget'>;
@@ -58,8 +59,10 @@ export class OperationJobs {
     this.operating.set(item.job, new Promise((done) => (resolve = done)));
     background.run('an operation on collections', async (signal) => {
       try {
-        await this.operator.perform(item.account, item.job, item.attempt + 1, [queue.forget(item.job)]);
-        keeper.forget(item);
+        if ((await keeper.verifyInputs?.(item)) !== false) {
+          await this.operator.perform(item.account, item.job, item.attempt + 1, [queue.forget(item.job)]);
+          keeper.forget(item);
+        }
       } catch (error) {
         if (FINAL_ERRORS.some((code) => isDomainError(error, code))) {
           await dispatcher.endWithout(item, 'error', describeError(error));

@@ -29,7 +29,7 @@ import { type Place, placeOf } from './placement.js';
 
 export interface KeeperDeps extends DispatcherDeps {
   store: Store;
-  blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded'>;
+  blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'put' | 'onAdded' | 'verify'>;
   /** Brings a blob of the account to this node; rejects when no holder can be reached now. */
   bringBlob: (account: string, blob: string, signal: AbortSignal, from?: string) => Promise<void>;
   /** A job that ran in a lent slot has left this node's care, with an outcome or without. */
@@ -51,6 +51,7 @@ export interface JobChange {
 
 /** So many jobs are routed again before others get a turn. */
 const PLACED_PER_TURN = 200;
+const NO_COPY = 'this node has no intact copy, and no other node provides one at the moment';
 
 export class Keeper {
   readonly dispatcher: Dispatcher;
@@ -78,6 +79,7 @@ export class Keeper {
     this.dispatcher = new Dispatcher(deps, options, {
       moved: (...change) => this.move(...change),
       mayRun: (item, view) => this.placeOf(item, view).in === 'queue',
+      verifyInputs: (item) => this.verifyInputs(item),
       refused: (item, view, why) => this.consider(item, view, why),
       ended: (item) => this.forget(item),
       gaveUp: ({ account, job }, reason) => {
@@ -266,15 +268,28 @@ export class Keeper {
     );
   }
 
-  placeOf(item: TrackedJob, view: AccountView, record = view.get('job', item.job)): Place {
+  placeOf(item: TrackedJob, view: AccountView, record = view.get('job', item.job), needed?: Set<string>): Place {
     return placeOf(item, record, view, {
       peerId: this.options.executor,
       isHome: item.note.loan !== undefined || this.isHome(item.account),
-      hasBlob: (blob) => this.deps.blobs.has(blob),
+      hasBlob: (blob) => {
+        needed?.add(blob);
+        return this.deps.blobs.has(blob);
+      },
       isExpression: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'expression',
       isPaused: (upstream) => this.table.get(upstream)?.phase === 'paused',
       conversions: (job) => conversionsFor(this.deps, view, job),
     });
+  }
+
+  /** False if a file that the job reads is damaged or missing. Placing the job again then fetches that file. */
+  async verifyInputs(item: TrackedJob): Promise<boolean> {
+    const { log, blobs, background } = this.deps;
+    const needed = new Set<string>();
+    this.placeOf(item, viewOfLoan(item.note) ?? (await log.view(item.account)), undefined, needed);
+    let isIntact = true;
+    for (const blob of needed) if ((await blobs.verify?.(blob, 'job', background.signal)) === false) isIntact = false;
+    return isIntact;
   }
 
   move(item: TrackedJob, phase: Phase, reason: string, isHindered = false): void {
@@ -389,6 +404,10 @@ export class Keeper {
         } catch (error) {
           signal.throwIfAborted();
           this.deps.logger.debug({ blob, err: error }, 'an input could not be fetched yet');
+          for (const job of this.waiters.of('blob', blob)) {
+            const item = this.table.get(job);
+            if (item && !item.isHindered) this.move(item, item.phase, `${item.reason}; ${NO_COPY}`, true);
+          }
           await sleep(this.deps.clock, pauseAfter(failures++, { firstMs: retryMs, mostMs: retryMaxMs }), signal);
         }
       }

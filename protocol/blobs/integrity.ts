@@ -1,0 +1,96 @@
+/**
+ * Checks a blob's file just before it is used. The scrub finds damage only within weeks, and a tool that opens a damaged
+ * file by its path would end with a wrong result.
+ */
+import { statSync } from 'node:fs';
+import { blake3 } from '../runtime/blake3.js';
+import type { Clock } from '../runtime/clock.js';
+import { isDomainError } from '../runtime/errors.js';
+import type { BlobId, BlobStore, BlobUser } from './blob.js';
+import { chunksOf } from './chunker.js';
+import { encodeManifest, manifestId } from './manifest.js';
+import { HashList } from './recover.js';
+
+const MIB = 2 ** 20;
+/** Files up to these sizes are hashed before every use, since a disk can change bytes without changing a file's time. */
+const ALWAYS_HASHED_BYTES: Record<BlobUser, number> = { job: 16 * MIB, reader: MIB };
+/** A reader does not wait for the hash of a larger file, unless the file is known to have changed. */
+const READER_HASHED_BYTES_MAX = 64 * MIB;
+const TRUSTED_MS = 24 * 3_600_000;
+const REMEMBERED_MAX = 10_000;
+
+/** `onChunk` may pause the reading, or end it by throwing. Errors: those of `read`. */
+export async function matchesId(
+  blobs: Pick<BlobStore, 'read'>,
+  blob: BlobId,
+  onChunk: (bytes: number) => Promise<void> | void,
+): Promise<boolean> {
+  const hashes = new HashList();
+  let size = 0;
+  for await (const chunk of chunksOf(blobs.read(blob))) {
+    hashes.add(blake3(chunk));
+    size += chunk.length;
+    await onChunk(chunk.length);
+  }
+  return manifestId(encodeManifest(size, hashes.bytes())) === blob;
+}
+
+export class Integrity {
+  /** The state of each large file when it was last hashed, oldest first. */
+  private readonly hashed = new Map<BlobId, { stamp: string | undefined; at: number }>();
+  /** Jobs that start together on one file share its check. */
+  private readonly checks = new Map<BlobId, Promise<boolean>>();
+
+  constructor(
+    private readonly blobs: Pick<BlobStore, 'size' | 'path' | 'read' | 'quarantine'>,
+    private readonly clock: Pick<Clock, 'monotonic'>,
+  ) {}
+
+  /** Records that the blob's file has just been hashed, as every new one is. */
+  remember(blob: BlobId, stamp?: string): void {
+    if ((this.blobs.size(blob) ?? 0) <= ALWAYS_HASHED_BYTES.reader) return;
+    this.hashed.delete(blob);
+    this.hashed.set(blob, { stamp: stamp ?? this.stampOf(blob), at: this.clock.monotonic() });
+    if (this.hashed.size > REMEMBERED_MAX) this.hashed.delete(this.hashed.keys().next().value as BlobId);
+  }
+
+  /** See `BlobStore.verify`. */
+  async verify(blob: BlobId, user: BlobUser, signal?: AbortSignal): Promise<boolean> {
+    const size = this.blobs.size(blob);
+    if (size === undefined) return false;
+    const stamp = this.stampOf(blob);
+    if (stamp === undefined) {
+      await this.blobs.quarantine(blob, 'its file is missing or has another size');
+      return false;
+    }
+    const known = this.hashed.get(blob);
+    if (size > ALWAYS_HASHED_BYTES[user] && (known === undefined || known.stamp === stamp)) {
+      if (known !== undefined && this.clock.monotonic() - known.at < TRUSTED_MS) return true;
+      if (user === 'reader' && size > READER_HASHED_BYTES_MAX) return true;
+    }
+    const check = this.checks.get(blob) ?? this.hash(blob, stamp, signal).finally(() => this.checks.delete(blob));
+    this.checks.set(blob, check);
+    return check;
+  }
+
+  private async hash(blob: BlobId, stamp: string, signal: AbortSignal | undefined): Promise<boolean> {
+    const matches = () => matchesId(this.blobs, blob, () => signal?.throwIfAborted());
+    try {
+      // One bad reading may be a fault of memory or a cable, and this copy may be the last.
+      if ((await matches()) || (await matches())) {
+        this.remember(blob, stamp);
+        return true;
+      }
+      await this.blobs.quarantine(blob, 'its bytes do not match its name any more');
+    } catch (error) {
+      if (!isDomainError(error, 'blobs/not-found') && !isDomainError(error, 'blobs/damaged')) throw error;
+    }
+    return false;
+  }
+
+  /** Undefined if the file is missing or has the wrong size. The change time is left out, because a hard link alters it. */
+  private stampOf(blob: BlobId): string | undefined {
+    const stats = statSync(this.blobs.path(blob), { throwIfNoEntry: false });
+    return stats !== undefined && stats.size === this.blobs.size(blob) ? `${stats.ino} ${stats.mtimeMs}` : undefined;
+  }
+}

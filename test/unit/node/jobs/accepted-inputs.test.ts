@@ -1,0 +1,85 @@
+import { chmodSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { Readable } from 'node:stream';
+import { buffer } from 'node:stream/consumers';
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { DatasetFiles } from '../../../../node/data/datasets/dataset-files.js';
+import { draftOf } from '../../../../protocol/account/entries.js';
+import { systemClock } from '../../../../protocol/runtime/clock.js';
+import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
+import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
+
+afterEach(removeWorlds);
+
+it('an upload that is accepted during a merge survives a restart', async () => {
+  const world = await World.create();
+  world.fake.slotCount = 0;
+  await world.open();
+  const append = world.log.append.bind(world.log);
+  vi.spyOn(world.log, 'append').mockImplementationOnce(async (...given) => {
+    const appended = await append(...given);
+    await world.jobs.across.adopt(ANNA);
+    return appended;
+  });
+  const unchanged = { toPosixLines: false, spaceToTab: false, autoDecompress: false };
+  const item = { ...unchanged, name: 'a', extension: 'txt', genomeBuild: '?', tags: [] };
+  const items = [{ ...item, source: { kind: 'text' as const, text: 'reads\n' } }];
+  const { job } = await world.jobs.submitFetch(ANNA, { history: HISTORY, tool: 'upload1', items });
+  await world.close();
+  world.executor = new FakeExecutor();
+  await world.open();
+  const failure = world.ended(job).then(({ message }) => message);
+  expect(await Promise.race([world.fake.until(1), failure])).toBeUndefined();
+});
+
+function flipByte(path: string): void {
+  const bytes = readFileSync(path);
+  bytes[3] = 0x23;
+  chmodSync(path, 0o644);
+  writeFileSync(path, bytes);
+  utimesSync(path, 1, 1);
+}
+
+async function damaged(size: number, damage: (path: string) => void, hasHolder = true) {
+  const world = await World.create();
+  const bytes = Buffer.alloc(size, 'ACGT');
+  const put = () => world.blobs.put(Readable.from([bytes]));
+  const bringBlob = async () => void (await put());
+  if (hasHolder) world.deps = { bringBlob };
+  await world.open();
+  const [{ blob }, id] = [await put(), nextId()];
+  const files = [{ role: 'primary' as const, path: '', blob, size }];
+  const content = { state: 'ok' as const, extension: 'txt', files, size, peek: '', blurb: '', info: '', metadata: {} };
+  const dataset = { id, history: HISTORY, hid: 1, uuid: '', createdAt: 1, name: 'reads', extension: 'txt', content };
+  await world.log.append(ANNA, () => [draftOf('dataset.created', dataset)]);
+  damage(world.blobs.path(blob));
+  return { world, id, blob, bytes, bringBlob };
+}
+
+describe.each([
+  ['a small file with a wrong byte', 40_000, flipByte],
+  ['a large file with a wrong byte', 17 * 2 ** 20, flipByte],
+  ['a missing file', 40_000, rmSync],
+])('%s', (_, size, damage) => {
+  it('is fetched again before a job reads it', async () => {
+    const { world, id, blob, bytes } = await damaged(size, damage);
+    await world.submit('cat $in', { input: id });
+    await world.fake.until(1);
+    expect(readFileSync(world.blobs.path(blob)).equals(bytes)).toBe(true);
+  });
+
+  it('is fetched again for a download', async () => {
+    const { world, blob, bytes, bringBlob } = await damaged(size, damage);
+    const files = new DatasetFiles({ clock: systemClock, blobs: world.blobs, bringBlob });
+    const read = await files.open({ id: blob, size }, { account: ANNA, name: 'reads', ms: 60_000 });
+    expect((await buffer(read())).equals(bytes)).toBe(true);
+  });
+});
+
+it('a job whose damaged input has no other holder waits, says why, and runs when the file is back', async () => {
+  const { world, id, bringBlob } = await damaged(40_000, flipByte, false);
+  const { job } = await world.submit('cat $in', { input: id });
+  expect(await world.until(() => world.jobs.local(job)?.notice)).toContain('no intact copy');
+  expect(world.fake.given).toEqual([]);
+  await bringBlob();
+  await world.fake.until(1);
+});
