@@ -30,6 +30,7 @@ import { AcrossHomes } from './handover/across-homes.js';
 import { GiveUps } from './handover/give-ups.js';
 import { outcomeEpoch } from './handover/guest-jobs.js';
 import { type HomeLine, Outbox } from './handover/outbox.js';
+import { ResultConflicts } from './handover/result-conflicts.js';
 import type { JobIsolation } from './isolation/job-isolation.js';
 import type {
   FetchSubmission,
@@ -57,7 +58,7 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'>, Pick<Opera
   log: AccountLog;
   store: Store;
   leases: LeaseSource;
-  blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'read' | 'put' | 'onAdded' | 'keep' | 'room'>;
+  blobs: Pick<BlobStore, 'has' | 'adopt' | 'path' | 'read' | 'put' | 'onAdded' | 'keep' | 'room' | 'verify'>;
   toolbox: Pick<Toolbox, 'tool' | 'outputPlan' | 'prepare' | 'evaluate' | 'ofUser' | 'conversions'> &
     Partial<Pick<Toolbox, 'expand'>>;
   tables: Pick<DataTables, 'table'>;
@@ -145,7 +146,9 @@ export class JobManager implements JobService, Part {
     this.keeper = new Keeper(this.keeperDeps, this.keeperOptions);
     const { queue, outbox, keeper } = this;
     this.submitter = new Submitter({ ...deps, queue, keeper, spool: this.spool }, options.peerId);
-    this.across = new AcrossHomes({ ...deps, queue, outbox, keeper, tellGaveUp });
+    const conflicts = new ResultConflicts({ ...deps, background: this.background });
+    this.background.signal.addEventListener('abort', conflicts.listen());
+    this.across = new AcrossHomes({ ...deps, conflicts, queue, outbox, keeper, tellGaveUp });
     this.jobSide = {
       ...deps,
       queue,

@@ -2,6 +2,7 @@
  * Which outcome of a job counts when there are several: that of the highest (epoch, attempt). Below all of them ranks the
  * word of a node that only lacked what the job needed (`unable`): uploaded bytes, the tool. A home that took over says so
  * in a higher epoch than the node that had it all, and must not win over what that one did.
+ * Since 0.3.0 every failure is written with epoch 0 (node/jobs/handover/ranked-outcome.ts).
  */
 
 /** What of an outcome decides it. Entries as they lie in a log have values of any kind. */

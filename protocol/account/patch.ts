@@ -7,6 +7,7 @@
  * - `keys`: an object, each key with the rule `last` (null removes);
  * - `once`: true for ever after it was true once;
  * - `best`: the value with the highest rank [epoch, attempt] wins, among equals the earliest stamp (what was shown stays).
+ *   Values with a `variant` are not lost: the best of each other variant stays as a rival.
  */
 import type { JsonObject, JsonValue, Stamp } from './entry.js';
 
@@ -20,7 +21,14 @@ export interface Patch {
   last?: JsonObject;
   keys?: { [field: string]: JsonObject };
   once?: string[];
-  best?: { [field: string]: { rank: [number, number]; value: JsonValue } };
+  best?: { [field: string]: { rank: [number, number]; value: JsonValue; variant?: string | undefined } };
+}
+
+export interface RankedValue {
+  rank: [number, number];
+  stamp: Stamp;
+  value: JsonValue;
+  variant?: string;
 }
 
 /** A record as it is stored: each value with the stamp that decides over it. */
@@ -32,7 +40,7 @@ export interface StoredRecord {
   last: { [field: string]: [Stamp, JsonValue] };
   keys: { [field: string]: { [key: string]: [Stamp, JsonValue] } };
   once: { [field: string]: true };
-  best: { [field: string]: { rank: [number, number]; stamp: Stamp; value: JsonValue } };
+  best: { [field: string]: RankedValue & { rivals?: RankedValue[] } };
   /** Local and outside the view's equality: when this node applied the last change, milliseconds. See ChangeTimes. */
   applied: number;
 }

@@ -45,6 +45,8 @@ export interface AccountView {
   nextHid(history: string): number;
   /** Jobs without an outcome, in order of creation: without looking at those that have one. */
   openJobs(): JobRecord[];
+  /** Ids of the jobs that have had `outcomeRivals`. Absent from a view that is made for one use. */
+  jobsWithRivals?(): ReadonlySet<string>;
   /** Datasets that name this job, also where their creation has not arrived. */
   madeBy(job: string): string[];
   /** Bytes of everything that is not purged, each blob once; and every tag, sorted. */

@@ -157,8 +157,8 @@ function unreadRow(account: string, blob: string): StoreOp {
 }
 
 /** Not what only changes a name or a mark. With a job's outcome every dataset that shows what it made. */
-function concernedBy(view: FoldedView, { kind, id, creates, once, best }: Patch): string[] {
-  const mayMatter = creates || once !== undefined || best !== undefined;
+function concernedBy(view: FoldedView, { kind, id, creates, once, best, keys }: Patch): string[] {
+  const mayMatter = creates || once !== undefined || best !== undefined || keys?.keptResults !== undefined;
   if (!mayMatter || kindOf(kind)?.needs === undefined) return [];
   const shown = kind === 'job' && best !== undefined ? view.madeBy(id) : [];
   return [`${kind}/${id}`, ...shown.map((dataset) => `dataset/${dataset}`)];

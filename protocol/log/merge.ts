@@ -7,7 +7,7 @@
 import { type JsonObject, type JsonValue, type Stamp, timeOf } from '../account/entry.js';
 import { UNNAMEABLE } from '../account/json.js';
 import { defaultsOf, kindOf } from '../account/kinds.js';
-import type { Patch, StoredRecord } from '../account/patch.js';
+import type { Patch, RankedValue, StoredRecord } from '../account/patch.js';
 import { canonicalJson } from './canonical.js';
 import { parseHybridTime } from './hybrid-clock.js';
 
@@ -45,10 +45,11 @@ export function mergePatch(record: StoredRecord | undefined, patch: Patch, stamp
   }
   for (const [field, offered] of Object.entries(patch.best ?? {})) {
     if (field === UNNAMEABLE) continue;
-    const candidate = { rank: offered.rank, stamp, value: offered.value };
+    const { rank, value, variant } = offered;
     const held = own(next.best, field);
-    if (held && !isBetter(candidate, held)) continue;
-    next.best = { ...next.best, [field]: candidate };
+    const merged = mergeBest(held, variant === undefined ? { rank, stamp, value } : { rank, stamp, value, variant });
+    if (merged === held) continue;
+    next.best = { ...next.best, [field]: merged };
     changed = true;
   }
   return changed ? next : (record as StoredRecord);
@@ -80,6 +81,19 @@ function isLater(stamp: Stamp, value: JsonValue, [heldStamp, heldValue]: [Stamp,
 }
 
 type Best = StoredRecord['best'][string];
+
+/** Returns `held` itself when the candidate changes nothing. */
+function mergeBest(held: Best | undefined, candidate: RankedValue): Best {
+  if (held === undefined) return candidate;
+  const { rivals: before = [], ...shown } = held;
+  const known = [shown, ...before];
+  const peer = candidate.variant === undefined ? shown : known.find(({ variant }) => variant === candidate.variant);
+  if (peer !== undefined && !isBetter(candidate, peer)) return held;
+  const others = known.filter(({ variant }) => variant !== candidate.variant);
+  const [best = candidate, ...rest] = [candidate, ...others].sort((a, b) => (isBetter(a, b) ? -1 : 1));
+  const rivals = rest.filter(({ variant }) => variant !== undefined);
+  return rivals.length > 0 ? { ...best, rivals } : best;
+}
 
 /** Higher [epoch, attempt]; among equals the earlier, because that is what was shown. */
 function isBetter(candidate: Best, held: Best): boolean {
@@ -134,6 +148,7 @@ export function asFarAsKnown(record: StoredRecord): JsonObject {
   for (const [field, best] of Object.entries(record.best)) {
     if (PART.test(field)) hasParts = true;
     else plain[field] = best.value;
+    if (best.rivals) plain[`${field}Rivals`] = best.rivals.map(({ value }) => value);
   }
   for (const [field, { rank, items }] of hasParts ? Object.entries(listsOf(record)) : []) {
     const before = plain[field];

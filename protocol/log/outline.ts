@@ -27,6 +27,8 @@ export interface Outline {
   from?: readonly string[];
   /** A job without an outcome. */
   open?: true;
+  /** A job that also has the result of another run. */
+  hasRivals?: true;
   tags?: readonly string[];
   /** Of a dataset that is not purged: the blobs that it needs, each by the end of its id, and their sizes. */
   files?: readonly (readonly [blob: string, size: number])[];
@@ -48,6 +50,7 @@ export function outlineOf(record: StoredRecord, outcomeOf: (job: string) => Made
   const outline: Outline = { id };
   if (created === undefined) outline.hidden = true;
   if (kind === 'job' && best.outcome === undefined) outline.open = true;
+  if (best.outcome?.rivals !== undefined) outline.hasRivals = true;
   const tags = TAGGED.has(kind) ? last.tags?.[1] : undefined;
   if (Array.isArray(tags) && tags.length > 0) outline.tags = tags.filter((tag) => typeof tag === 'string');
   if (!isItem(kind)) return outline;
@@ -104,6 +107,7 @@ export class Outlines {
   private readonly dependents = new ItemIndex<string | Set<string>>(this.items(), noteSources);
   private uses: Uses | undefined;
   private open: Set<string> | undefined;
+  private withRivals: Set<string> | undefined;
 
   /** As they were written: a later one takes the place of an earlier one. Only before anything is asked. */
   load(kind: string, some: readonly Outline[]): void {
@@ -140,6 +144,7 @@ export class Outlines {
       if (isOpen(outline)) this.open.add(outline.id);
       else this.open.delete(outline.id);
     }
+    if (outline.hasRivals) this.withRivals?.add(outline.id);
     if (!isItem(kind)) return true;
     this.histories.change(kind, before, outline);
     this.dependents.change(kind, before, outline);
@@ -190,6 +195,15 @@ export class Outlines {
       for (const outline of this.kinds.get('job')?.values() ?? []) if (isOpen(outline)) this.open.add(outline.id);
     }
     return this.open;
+  }
+
+  /** May also name a job whose only rival has become its outcome since. */
+  jobsWithRivals(): ReadonlySet<string> {
+    if (!this.withRivals) {
+      this.withRivals = new Set();
+      for (const { id, hasRivals } of this.kinds.get('job')?.values() ?? []) if (hasRivals) this.withRivals.add(id);
+    }
+    return this.withRivals;
   }
 
   /** Bytes of all blobs, each once however many datasets show it, and all tags, sorted. */
@@ -324,6 +338,7 @@ function isSame(a: Outline, b: Outline): boolean {
     a.hid === b.hid &&
     a.hidMax === b.hidMax &&
     a.open === b.open &&
+    a.hasRivals === b.hasRivals &&
     areSame(a.from, b.from) &&
     areSame(a.tags, b.tags) &&
     areSame(a.files?.flat(), b.files?.flat())

@@ -182,6 +182,10 @@ export class FoldedView implements AccountView {
     return this.outlines.openJobs().map((id) => this.get('job', id) as JobRecord);
   }
 
+  jobsWithRivals(): ReadonlySet<string> {
+    return this.outlines.jobsWithRivals();
+  }
+
   usage(): { bytes: number; tags: string[] } {
     if (this.successor) return this.successor.usage();
     return this.outlines.usage();

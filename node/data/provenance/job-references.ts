@@ -103,6 +103,8 @@ export function redactedJob(
   const {
     outcome,
     copiedFrom: _cached,
+    outcomeRivals: _rivals,
+    submittedInputs: _submitted,
     ...renamed
   } = renamedJob({ ...job, params: anonymous }, (kind, id) => {
     isComplete &&= mayRead(kind === 'collection' ? 'elements' : kind, id);

@@ -19,6 +19,7 @@ import type { JobNote, JobQueue } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
 import { appendOutcome, isTooLate, type Outbox } from './outbox.js';
 import type { ElsewhereJob, JobWord, RunsElsewhere } from './remote-runs.js';
+import type { ResultConflicts } from './result-conflicts.js';
 
 export interface AcrossHomesDeps {
   log: AccountLog;
@@ -29,6 +30,7 @@ export interface AcrossHomesDeps {
   queue: JobQueue<TrackedJob>;
   keeper: Keeper;
   outbox: Outbox;
+  conflicts?: Pick<ResultConflicts, 'check'>;
   /** Tells the account's home that a job of it will not be reported. */
   tellGaveUp: (account: string, job: string, reason: string) => void;
   logger: Logger;
@@ -49,6 +51,7 @@ export class AcrossHomes {
     const lease = leases.current(account);
     if (lease === undefined) return;
     if (lease.standIn !== undefined) return keeper.wake(keeper.of(account).map(({ job }) => job));
+    this.deps.conflicts?.check(account);
     const { epoch } = lease;
     const notes: JobNote[] = [];
     // A second note for a job that is being accepted would replace the one that names its uploaded files.

@@ -3,7 +3,7 @@
  *
  * Here at home: appended to the log, in one batch with the removal of the job's note. Elsewhere: kept in the store
  * first, then delivered until it is acknowledged; what is kept survives a restart. Delivered twice is harmless: the
- * outcome with the highest (epoch, attempt) wins, and the same one is not appended again.
+ * same outcome is not appended again (ranked-outcome.ts).
  *
  * A home may be lost before any other node has its entry. So a delivered outcome stays for a day, and goes out again when
  * the next home asks about the job. That home stops asking when this node is out of reach for long, so all of them are
@@ -12,8 +12,8 @@
  */
 
 import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
-import { outcomeRank } from '../../../protocol/account/outcome-rank.js';
-import type { JobRecord } from '../../../protocol/account/records.js';
+import type { Draft } from '../../../protocol/account/entry.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { DAY_MS } from '../../../protocol/deletion/verdict.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
@@ -30,6 +30,7 @@ import { JOB_NAMESPACES } from '../namespaces.js';
 import { type FoundList, foundDrafts, readFound } from '../outputs/found.js';
 import { withoutRun } from '../outputs/outcome.js';
 import { withNewAccess } from '../submit/new-access.js';
+import { isOutranked, rankedOutcome } from './ranked-outcome.js';
 import { GRACE_MAX_MS } from './remote-runs.js';
 
 /** The way to the node that is an account's home; the root injects the door. */
@@ -191,8 +192,8 @@ export class Outbox implements Part {
       const key = `${outcome.id}-${outcome.attempt}`;
       const kept: Kept = { account, outcome, ...(isLoan ? { isLoan } : {}) };
       try {
-        const known = (await this.deps.log.view(account)).get('job', outcome.id)?.outcome;
-        if (isOutranked(outcome, known)) {
+        const known = (await this.deps.log.view(account)).get('job', outcome.id);
+        if (rankedOutcome(outcome, known) === undefined) {
           await this.deps.store.commit([...also]);
           return;
         }
@@ -344,7 +345,7 @@ function removal(key: string): StoreOp {
 }
 
 /**
- * Appends an outcome, with the things that its run found, unless one that wins over it is there; `also` is committed in
+ * Appends an outcome, with the things that its run found, unless it adds nothing to the job; `also` is committed in
  * any case.
  */
 export async function appendOutcome(
@@ -354,26 +355,25 @@ export async function appendOutcome(
   found: FoundList | undefined,
   also: readonly StoreOp[],
 ): Promise<void> {
-  await log.append(account, (view) => {
-    if (isTooLate(outcome, view.get('job', outcome.id))) return { drafts: [], also: [...also] };
-    // The outcome last: who has only a part of the log does not take the job for ended without what it found.
-    return {
-      drafts: [...withNewAccess(view, foundDrafts(view, outcome, found)), draftOf('job.outcome', outcome)],
-      also: [...also],
-    };
-  });
+  await log.append(account, (view) => ({
+    drafts: isFenced(view.get('job', outcome.id), outcome) ? [] : outcomeDrafts(view, outcome, found),
+    also: [...also],
+  }));
+}
+
+export function outcomeDrafts(view: AccountView, reported: JobOutcome, found: FoundList | undefined): Draft[] {
+  const job = view.get('job', reported.id);
+  const outcome = rankedOutcome(reported, job);
+  if (outcome === undefined) return [];
+  // A second good result gets its datasets from result-conflicts.ts.
+  const made = isOutranked(outcome, job?.outcome) ? [] : withNewAccess(view, foundDrafts(view, outcome, found));
+  // The outcome comes last, so that a node with only a part of the log never shows the job as ended without its datasets.
+  return [...made, draftOf('job.outcome', outcome)];
 }
 
 /** Whether an outcome changes nothing any more. */
 export function isTooLate(outcome: JobOutcome, job: JobRecord | undefined): boolean {
-  return isOutranked(outcome, job?.outcome) || isFenced(job, outcome);
-}
-
-/** Whether the outcome that is shown stays when this one comes. */
-export function isOutranked(outcome: JobOutcome, known: Omit<JobOutcome, 'id'> | undefined): boolean {
-  if (known === undefined) return false;
-  const [[epoch, attempt], [knownEpoch, knownAttempt]] = [outcomeRank(outcome), outcomeRank(known)];
-  return knownEpoch > epoch || (knownEpoch === epoch && knownAttempt >= attempt);
+  return rankedOutcome(outcome, job) === undefined || isFenced(job, outcome);
 }
 
 function isElsewhere(error: unknown): boolean {

@@ -83,6 +83,8 @@ const outcome = z.object({
   message: z.string().max(4096).optional(),
   /** It never ran: that node lacked what it needs. Any other outcome counts more (outcome-rank.ts). */
   unable: z.literal(true).optional(),
+  /** A digest of a good run's outputs. The job keeps one outcome for each digest, whichever is shown. Since 0.3.0. */
+  result: z.string().max(64).optional(),
   commandLine: z.string().max(16_384),
   /** The first 8 KiB; the rest is a blob. */
   stdout: z.string().max(8192),
@@ -111,6 +113,16 @@ export interface JobRecord extends Folded, Submitted {
   cancelled: boolean;
   cancelReason?: string;
   outcome?: Omit<JobOutcome, 'id'>;
+  /** Good outcomes of other runs, with other results, best rank first. */
+  outcomeRivals?: Omit<JobOutcome, 'id'>[];
+  /** The digests of the rivals that the home has turned into datasets. */
+  keptResults?: Record<string, true>;
+  /** For each input that is the result of another run: the item that the job was submitted with. */
+  submittedInputs?: Record<string, string>;
+}
+
+export function unkeptResults({ outcomeRivals = [], keptResults }: Partial<JobRecord>): Omit<JobOutcome, 'id'>[] {
+  return outcomeRivals.filter(({ result = '' }) => keptResults?.[result] !== true);
 }
 
 /** What a run leaves besides its outputs: the list of what was found, and its logs. */
@@ -121,12 +133,16 @@ function blobsBeside({ found, stdoutBlob, stderrBlob }: Beside): NamedBlob[] {
   return [...(found ? [found] : []), ...logs];
 }
 
+function blobsOfRun({ outputs, ...beside }: Omit<JobOutcome, 'id'>): NamedBlob[] {
+  return [...Object.values(outputs).flatMap(({ files }) => blobsOfFiles(files)), ...blobsBeside(beside)];
+}
+
 export const job = defineKind<JobRecord, Submitted>()({
   defaults: { attempts: {}, cancelled: false },
   isShareable: true,
   listedFor: ({ outcome }) => nodesOfLinks(Object.values(outcome?.outputs ?? {})),
-  // What it made is needed by the datasets that show it.
-  needs: ({ outcome }) => (outcome ? blobsBeside(outcome) : []),
+  // What it made is needed by the datasets that show it. A rival has no datasets until it is kept.
+  needs: (job) => (job.outcome ? [...blobsBeside(job.outcome), ...unkeptResults(job).flatMap(blobsOfRun)] : []),
   entries: {
     'job.submitted': entry({
       said: 'a job: tool, parameters, inputs, outputs',
@@ -171,17 +187,34 @@ export const job = defineKind<JobRecord, Submitted>()({
       said: 'how a run ended: state, exit code, the beginning of its logs, content of every declared output, `found`',
       schema: outcome,
       patches: ({ id, ...outcome }) => [
-        { kind: 'job', id, best: { outcome: { rank: outcomeRank(outcome), value: outcome as JsonObject } } },
+        {
+          kind: 'job',
+          id,
+          best: { outcome: { rank: outcomeRank(outcome), value: outcome as JsonObject, variant: outcome.result } },
+        },
       ],
       thing: ({ id, outputs }): Thing[] => {
         const names = Object.keys(outputs);
         if (names.length === 0) return [{ kind: 'job', id }];
         return names.map((name) => ({ kind: 'dataset', id: derivedId(id, name) }));
       },
-      blobs: ({ outputs, ...beside }) => [
-        ...Object.values(outputs).flatMap(({ files }) => blobsOfFiles(files)),
-        ...blobsBeside(beside),
-      ],
+      blobs: blobsOfRun,
+    }),
+    'job.result_kept': entry({
+      said: 'the different result of another run has become a job and datasets of its own',
+      schema: z.object({ id: entityId, result: z.string().max(64) }),
+      patches: ({ id, result }) => [{ kind: 'job', id, keys: { keptResults: { [result]: true } } }],
+      thing: 'nothing',
+      blobs: 'none',
+    }),
+    'job.inputs': entry({
+      said: 'the inputs that the job really read, where these are the results of other runs',
+      schema: submitted
+        .pick({ id: true, inputs: true, params: true })
+        .extend({ submittedInputs: z.record(entityId, entityId) }),
+      patches: (payload) => [upsert('job', payload)],
+      thing: 'nothing',
+      blobs: 'none',
     }),
   },
 });

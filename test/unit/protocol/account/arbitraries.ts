@@ -391,7 +391,10 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
   'job.started': fc.record({ id: job, attempt: fc.integer({ min: 1, max: 3 }), executor: name, startedAt: time }),
   'job.pinned': fc.record({ id: job, references: fc.subarray([{ table: 'all_fasta', key: 'hg38', digest: 'a' }]) }),
   'job.cancelled': fc.record({ id: job, reason: optional(name) }),
+  'job.result_kept': fc.record({ id: job, result: name }),
+  'job.inputs': fc.record({ id: job, inputs: fc.constant({}), params: jsonObject, submittedInputs: fc.constant({}) }),
   'job.outcome': fc.record({
+    result: optional(name),
     id: job,
     epoch: fc.integer({ min: 0, max: 2 }),
     attempt: fc.integer({ min: 1, max: 2 }),

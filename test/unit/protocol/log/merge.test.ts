@@ -9,6 +9,11 @@ const value = fc.oneof(fc.constantFrom<JsonValue>(1, 2, 'x', null, true), fc.con
 const values = fc.dictionary(field, value, { maxKeys: 3 }) as fc.Arbitrary<JsonObject>;
 const ranks = fc.tuple(fc.nat(2), fc.nat(2));
 
+/** As in an outcome, the variant follows from the value, and several values share one. */
+const ranked = fc
+  .record({ rank: ranks, value })
+  .map((one) => ({ ...one, variant: one.value === true ? undefined : typeof one.value }));
+
 /** Stamps from a pool so small that different patches share one: a broken writer must not part the nodes. */
 const patch: fc.Arbitrary<[Patch, string]> = fc.tuple(
   fc.record(
@@ -19,7 +24,7 @@ const patch: fc.Arbitrary<[Patch, string]> = fc.tuple(
       last: values,
       keys: fc.dictionary(field, values, { maxKeys: 2 }),
       once: fc.array(field, { maxLength: 2 }),
-      best: fc.dictionary(field, fc.record({ rank: ranks, value }), { maxKeys: 2 }),
+      best: fc.dictionary(field, ranked, { maxKeys: 2 }),
     },
     { requiredKeys: ['kind', 'id'] },
   ) as fc.Arbitrary<Patch>,

@@ -1,0 +1,242 @@
+/**
+ * The entries that keep the result of a job's other run, and that point later jobs at the result that they read. Pure.
+ *
+ * The other run becomes a job of its own, with its log and outputs. All ids derive from the originals and the result's digest,
+ * so two homes that resolve one conflict write the same records.
+ */
+import { draftOf, type EntryPayload, type JobOutcome, mainFile } from '../../../protocol/account/entries.js';
+import type { Draft } from '../../../protocol/account/entry.js';
+import {
+  type AccountView,
+  type CollectionRecord,
+  contentOf,
+  type DatasetRecord,
+  type JobRecord,
+} from '../../../protocol/account/records.js';
+import { derivedId } from '../../../protocol/wire/ids.js';
+import { type Level, levelDrafts, levelFrom, rowDrafts } from '../../data/collections/collection-drafts.js';
+import { datasetsIn } from '../../data/collections/places.js';
+import { withFileDrafts } from '../../data/datasets/content-files.js';
+import { clip } from '../../data/datasets/outcome-size.js';
+import { renamedJob } from '../../data/provenance/job-references.js';
+import { COPY_DEPTH_MAX, restrictionOf } from '../../data/sharing/restrictions.js';
+import { uuidOf } from '../../formats/uuid.js';
+import { type FoundDataset, type FoundList, foundId } from '../outputs/found.js';
+import { withNewAccess } from '../submit/new-access.js';
+import { bytesOf } from './ranked-outcome.js';
+
+type Outcome = Omit<JobOutcome, 'id'>;
+type Output = Pick<FoundDataset, 'name' | 'extension' | 'visible' | 'content'> & { id: string; output?: string };
+
+const NOTE = 'This job ran on two nodes while they could not reach each other. This is the result of the other run.';
+
+const twinOf = (id: string, result: string | undefined) => derivedId(id, `other run/${result}`);
+const twinName = (name: string) => `${clip(name, 1000)} (other run)`;
+
+/** Empty if the run's outputs have the bytes that the job shows, or if the user has purged them. */
+export function otherRunDrafts(view: AccountView, job: JobRecord, run: Outcome, found: FoundList | undefined): Draft[] {
+  const twin = (id: string) => twinOf(id, run.result);
+  const outputs = outputsOf(view, job, run, found).filter(({ id }) => !view.get('dataset', id)?.purged);
+  if (view.get('history', job.history)?.purged || !differs(view, job, outputs, found)) return [];
+  const kept = new Set(outputs.map(({ id }) => id));
+  const base = { history: job.history, createdAt: run.endedAt, job: twin(job.id) };
+  let hid = view.nextHid(job.history);
+  const datasets = outputs.map(({ id, name, ...output }) => {
+    const original = view.get('dataset', id);
+    const access = original && restrictionOf(view, original);
+    return draftOf('dataset.created', {
+      ...base,
+      ...output,
+      id: twin(id),
+      uuid: uuidOf(twin(id)),
+      hid: hid++,
+      name: twinName(original?.name ?? name),
+      info: NOTE,
+      genomeBuild: original?.genomeBuild,
+      tags: original?.tags,
+      deleted: original?.deleted,
+      access: access?.length ? [...access] : undefined,
+    });
+  });
+  const collections = Object.entries(job.outputCollections ?? {}).flatMap(([output, id]) => {
+    const original = view.get('collection', id);
+    if (original === undefined) return [];
+    const element = (dataset: string) => (kept.has(dataset) ? twin(dataset) : dataset);
+    const members = found?.collections[output]?.map(({ identifiers, key }) => ({
+      identifiers,
+      kind: 'dataset' as const,
+      id: element(foundId(job.id, key)),
+    }));
+    const level = members ? levelFrom(members) : levelOf(view, original, element);
+    const visible = original.parent === undefined && original.visible !== false;
+    return collectionDrafts(original, level, { ...base, id: twin(id), hid: hid++, visible });
+  });
+  const renamed = renamedJob(
+    asSubmitted(job),
+    (_, id) => id,
+    (kind, id) => (kind === 'collection' || kept.has(id) ? twin(id) : undefined),
+  );
+  const { tool, toolVersion, history, params, inputs, outputCollections, createdAt } = renamed;
+  const submitted = {
+    tool,
+    toolVersion,
+    history,
+    params,
+    inputs,
+    outputs: renamed.outputs,
+    outputCollections,
+    createdAt,
+  };
+  // The outcome precedes the job, so that a node with only a part of these entries never runs it.
+  return withNewAccess(view, [
+    ...withFileDrafts(datasets),
+    ...collections,
+    draftOf('job.outcome', { ...run, id: base.job }),
+    draftOf('job.submitted', { ...submitted, id: base.job }),
+  ]);
+}
+
+function outputsOf(view: AccountView, job: JobRecord, run: Outcome, found: FoundList | undefined): Output[] {
+  const declared = Object.entries(job.outputs).flatMap(([output, id]) => {
+    const [record, content] = [view.get('dataset', id), run.outputs[output]];
+    if (record === undefined || content === undefined) return [];
+    const files = [...content.files, ...(found?.files[output] ?? [])];
+    const { name, visible = true } = record;
+    return [{ id, output, name, visible, extension: content.extension, content: { ...content, files } }];
+  });
+  const discovered = (found?.datasets ?? []).map(({ key, name, extension, visible, content }) => ({
+    id: foundId(job.id, key),
+    name,
+    extension,
+    visible,
+    content,
+  }));
+  return [...declared, ...discovered];
+}
+
+function differs(view: AccountView, job: JobRecord, outputs: readonly Output[], found: FoundList | undefined): boolean {
+  if (outputs.some(({ id, content }) => bytesOf(content) !== bytesOf(contentById(view, id)))) return true;
+  return Object.entries(found?.collections ?? {}).some(([output, elements]) => {
+    const shown = view.get('collection', job.outputCollections?.[output] ?? '');
+    const ids = new Set(Array.from(shown ? datasetsIn(view, shown) : [], ({ id }) => id));
+    return ids.size !== elements.length || elements.some(({ key }) => !ids.has(foundId(job.id, key)));
+  });
+}
+
+/** The entries that make a finished job name the inputs that it read. Empty if it does so already. */
+export function inputDrafts(view: AccountView, shown: JobRecord): Draft[] {
+  const { outcome } = shown;
+  if (outcome === undefined) return [];
+  const job = asSubmitted(shown);
+  const drafts: Draft[] = [];
+  const read = new Map<string, string>();
+  let hid = view.nextHid(job.history);
+  for (const { kind, id } of Object.values(job.inputs).flat()) {
+    if (read.has(id)) continue;
+    const collection = kind === 'collection' ? view.get('collection', id) : undefined;
+    read.set(id, collection ? collectionRead(view, collection, outcome) : datasetRead(view, id, outcome));
+    if (collection === undefined || read.get(id) !== id) continue;
+    // The elements of a mapped-over collection come from many jobs, so a hidden collection holds the mix that was read.
+    const level = levelOf(view, collection, (dataset) => datasetRead(view, dataset, outcome));
+    if (JSON.stringify(level) === JSON.stringify(levelOf(view, collection, (dataset) => dataset))) continue;
+    const mix = twinOf(id, JSON.stringify(level));
+    read.set(id, mix);
+    const place = { id: mix, history: job.history, createdAt: outcome.endedAt, visible: false };
+    if (!view.get('collection', mix)) drafts.push(...collectionDrafts(collection, level, { ...place, hid: hid++ }));
+  }
+  const replaced = [...read].filter(([id, other]) => id !== other);
+  if (replaced.length === 0 && job === shown) return [];
+  const { inputs, params } = renamedJob(job, (_, id) => read.get(id) ?? id);
+  if (JSON.stringify(inputs) === JSON.stringify(shown.inputs)) return drafts;
+  const submittedInputs = Object.fromEntries(replaced.map(([id, other]) => [other, id]));
+  return [...drafts, draftOf('job.inputs', { id: job.id, inputs, params, submittedInputs })];
+}
+
+function asSubmitted(job: JobRecord): JobRecord {
+  const { submittedInputs } = job;
+  return submittedInputs ? renamedJob(job, (_, id) => submittedInputs[id] ?? id) : job;
+}
+
+/** The dataset that holds the bytes which the run `reader` got for the input `id`. */
+function datasetRead(view: AccountView, id: string, reader: Outcome): string {
+  const blob = reader.inputBlobs?.[id];
+  const content = contentById(view, id);
+  if (blob !== undefined && blob === mainFile(content)?.id && !content?.files.some(({ role }) => role === 'extra'))
+    return id;
+  let source: DatasetRecord | undefined = view.get('dataset', id);
+  for (let step = 0; source !== undefined && step < COPY_DEPTH_MAX; step++) {
+    const hasBlob = (one: string) => blob === undefined || mainFile(contentById(view, one))?.id === blob;
+    const versions = versionsOf(view, 'dataset', source).filter((one) => hasBlob(one.id));
+    const read = likeliest(versions, reader);
+    if (read !== undefined && read !== source.id)
+      return bytesOf(contentById(view, read)) === bytesOf(content) ? id : read;
+    // A copy with bytes of its own keeps them, unless both nodes made it.
+    if (source.content !== undefined && hasBlob(source.id)) break;
+    source = view.get('dataset', source.copiedFrom ?? '');
+  }
+  return id;
+}
+
+/** Two runs of one job may also have discovered different elements. */
+function collectionRead(view: AccountView, collection: CollectionRecord, reader: Outcome): string {
+  const blobs = new Set(Object.values(reader.inputBlobs ?? {}));
+  const versions = versionsOf(view, 'collection', collection);
+  const matching = versions.filter(({ id }) =>
+    [...datasetsIn(view, view.get('collection', id) as CollectionRecord)].every((dataset) =>
+      blobs.has(mainFile(contentOf(view, dataset))?.id ?? ''),
+    ),
+  );
+  return likeliest(matching.length > 0 ? matching : versions, reader) ?? collection.id;
+}
+
+interface Version {
+  id: string;
+  /** The epoch of the run that made it. */
+  epoch: number;
+}
+
+/** The item and its counterparts from other runs, best rank first. Empty if its job has one result. */
+function versionsOf(
+  view: AccountView,
+  kind: 'dataset' | 'collection',
+  item: { id: string; job?: string | undefined },
+): Version[] {
+  const { outcome, outcomeRivals } = view.get('job', item.job ?? '') ?? {};
+  if (outcome === undefined || outcomeRivals === undefined) return [];
+  const twins = outcomeRivals.map(({ result, epoch }) => ({ id: twinOf(item.id, result), epoch }));
+  return [{ id: item.id, epoch: outcome.epoch }, ...twins.filter(({ id }) => view.get(kind, id) !== undefined)];
+}
+
+/**
+ * An outcome names no bytes for a converted input, in an operation on collections, or for hundreds of inputs. The epoch then
+ * decides, since a run cannot have read a result that was made under a later lease.
+ */
+function likeliest(versions: readonly Version[], reader: Outcome): string | undefined {
+  return (versions.find(({ epoch }) => epoch > 0 && epoch <= reader.epoch) ?? versions[0])?.id;
+}
+
+function contentById(view: AccountView, id: string) {
+  const dataset = view.get('dataset', id);
+  return dataset && contentOf(view, dataset);
+}
+
+function levelOf(view: AccountView, { elements }: CollectionRecord, rename: (dataset: string) => string): Level {
+  return elements.map(({ identifier, kind, id }) => {
+    const inner = kind === 'collection' ? view.get('collection', id) : undefined;
+    return inner ? { identifier, inner: levelOf(view, inner, rename) } : { identifier, kind, id: rename(id) };
+  });
+}
+
+function collectionDrafts(
+  { name, collectionType, sheet }: CollectionRecord,
+  level: Level,
+  place: Pick<EntryPayload<'collection.created'>, 'id' | 'history' | 'hid' | 'createdAt' | 'visible' | 'job'>,
+): Draft[] {
+  const { id, history, hid, createdAt } = place;
+  const columns = sheet ? { sheet: { ...sheet, rows: {} } } : {};
+  return [
+    ...levelDrafts(id, level, { history, hid, createdAt, collectionType }),
+    ...rowDrafts(id, sheet?.rows ?? {}),
+    draftOf('collection.created', { ...place, ...columns, name: twinName(name), collectionType, elements: [] }),
+  ];
+}

@@ -1,0 +1,161 @@
+/**
+ * Resolves jobs that ended on two nodes, for the accounts at home here: both results stay, the owner is notified, and later
+ * jobs name the result that they read. The log shows what is unresolved, so the work continues after a crash or a move.
+ */
+import { draftOf, type JobOutcome } from '../../../protocol/account/entries.js';
+import type { Draft } from '../../../protocol/account/entry.js';
+import { unkeptResults } from '../../../protocol/account/kinds/job.js';
+import { type AccountView, hidOf, type JobRecord } from '../../../protocol/account/records.js';
+import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { derivedId } from '../../../protocol/wire/ids.js';
+import { readFound } from '../outputs/found.js';
+import { inputDrafts, otherRunDrafts } from './other-run.js';
+import { outcomeDrafts } from './outbox.js';
+import { isFailure } from './ranked-outcome.js';
+
+export interface ResultConflictsDeps {
+  log: Pick<AccountLog, 'view' | 'append' | 'onApplied'>;
+  leases: LeaseSource;
+  blobs: Pick<BlobStore, 'has' | 'read'>;
+  bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
+  clock: Clock;
+  logger: Logger;
+  background: Background;
+}
+
+const RETRY = { firstMs: 1000, mostMs: 60_000 };
+/** A run over a long list can give thousands of conflicts. A history gets one notification in this time. */
+const NOTIFIED_ONCE_MS = 3_600_000;
+
+export class ResultConflicts {
+  /** By account, while its work runs: the jobs that have ended since the last pass. */
+  private readonly pending = new Map<string, { ended: Set<string>; isDue: boolean }>();
+  /** By account with conflicts: the epoch under which the inputs of all its jobs were checked. */
+  private readonly scanned = new Map<string, number>();
+
+  constructor(private readonly deps: ResultConflictsDeps) {}
+
+  /** Follows the log until the result is called. */
+  listen(): () => void {
+    return this.deps.log.onApplied(({ account, entries }) => {
+      const ended = entries.filter(({ type }) => type === 'job.outcome').map(({ payload }) => String(payload.id));
+      if (ended.length > 0) this.check(account, ended);
+    });
+  }
+
+  check(account: string, ended: readonly string[] = []): void {
+    if (this.epochOf(account) === undefined) return;
+    const running = this.pending.get(account);
+    const work = running ?? { ended: new Set<string>(), isDue: true };
+    for (const job of ended) work.ended.add(job);
+    work.isDue = true;
+    if (running !== undefined) return;
+    this.pending.set(account, work);
+    this.deps.background.run('resolving conflicting results', async (signal) => {
+      for (let failures = 0; work.isDue && !signal.aborted; ) {
+        const jobs = [...work.ended];
+        work.ended.clear();
+        work.isDue = false;
+        try {
+          await this.resolve(account, jobs, signal);
+        } catch (error) {
+          signal.throwIfAborted();
+          this.deps.logger.info({ account, reason: describeError(error) }, 'conflicting results are not resolved yet');
+          for (const job of jobs) work.ended.add(job);
+          work.isDue = true;
+          await sleep(this.deps.clock, pauseAfter(failures++, RETRY), signal);
+        }
+      }
+      this.pending.delete(account);
+    });
+  }
+
+  /** Undefined unless this node is the account's home. A stand-in resolves nothing. */
+  private epochOf(account: string): number | undefined {
+    const lease = this.deps.leases.current(account);
+    return lease?.standIn === undefined ? lease?.epoch : undefined;
+  }
+
+  private async resolve(account: string, ended: readonly string[], signal: AbortSignal): Promise<void> {
+    const epoch = this.epochOf(account);
+    if (epoch === undefined) return;
+    const view = await this.deps.log.view(account);
+    const contested = view.jobsWithRivals?.();
+    if (!contested?.size) return;
+    const unkept = this.scanned.get(account) === epoch ? ended.filter((id) => contested.has(id)) : [...contested];
+    // A run whose list of files is at an absent node must not hold up the others.
+    const errors = new Map<string, unknown>();
+    for (const id of unkept) {
+      for (const run of unkeptResults(view.get('job', id) ?? {})) {
+        await this.keep(account, { ...run, id }, signal).catch((error: unknown) => errors.set(id, error));
+      }
+    }
+    const slices = new Slices('checking the inputs of jobs');
+    const jobs =
+      this.scanned.get(account) === epoch ? ended.flatMap((id) => view.get('job', id) ?? []) : view.list('job');
+    for (const job of jobs) {
+      signal.throwIfAborted();
+      if (inputDrafts(view, job).length > 0) await this.correctInputs(account, job.id);
+      if (slices.isDue()) await slices.pause();
+    }
+    this.scanned.set(account, epoch);
+    for (const id of errors.keys()) this.pending.get(account)?.ended.add(id);
+    if (errors.size > 0) throw errors.values().next().value;
+  }
+
+  private async keep(account: string, run: JobOutcome, signal: AbortSignal): Promise<void> {
+    const { log, blobs, bringBlob, clock, logger } = this.deps;
+    if (run.found && !blobs.has(run.found.blob)) await bringBlob(account, run.found.blob, signal);
+    const found = await readFound(blobs, run);
+    this.scanned.delete(account);
+    await log.append(account, (view) => {
+      const job = view.get('job', run.id);
+      if (job?.outcome === undefined || !unkeptResults(job).some(({ result }) => result === run.result)) return [];
+      // Homes of earlier releases write a failure with its full rank.
+      if (isFailure(job.outcome)) return outcomeDrafts(view, run, found);
+      const drafts = otherRunDrafts(view, job, run, found);
+      const told = drafts.length > 0 && !job.cancelled ? notificationDrafts(view, job, clock.now()) : [];
+      return [...drafts, ...told, draftOf('job.result_kept', { id: job.id, result: run.result as string })];
+    });
+    logger.info({ account, job: run.id, executor: run.executor }, 'the result of another run of a job was kept');
+  }
+
+  private async correctInputs(account: string, id: string): Promise<void> {
+    try {
+      await this.deps.log.append(account, (view) => inputDrafts(view, view.get('job', id) as JobRecord));
+    } catch (error) {
+      if (!isDomainError(error, 'log/too-large')) throw error;
+      this.deps.logger.warn({ account, job: id }, 'a job read the result of another run, and is too large to say so');
+    }
+  }
+}
+
+function notificationDrafts(view: AccountView, job: JobRecord, now: number): Draft[] {
+  const id = derivedId(job.history, `other runs/${Math.floor(now / NOTIFIED_ONCE_MS)}`);
+  if (view.get('notification', id) !== undefined) return [];
+  const first = view.get('dataset', Object.values(job.outputs)[0] ?? '');
+  // The message is rendered as Markdown, so it links to the history instead of quoting a name.
+  const message =
+    `While two nodes could not reach each other, both ran the same job${first ? ` (dataset ${hidOf(first)})` : ''}, ` +
+    `and the results differ. Both are in [the history](/histories/view?id=${job.history}): search it for "other run", ` +
+    'also among the hidden items. The details of each later job show which result it read.';
+  return [
+    draftOf('notification.received', {
+      id,
+      source: 'galaxy',
+      variant: 'warning',
+      category: 'message',
+      content: { category: 'message', subject: 'A job ran twice with different results', message },
+      createdAt: now,
+      publishedAt: now,
+      expiresAt: null,
+    }),
+  ];
+}
