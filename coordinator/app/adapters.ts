@@ -19,6 +19,7 @@ import { serveHandover } from '../peers/handover.js';
 import { serveLobby } from '../peers/lobby.js';
 import { serveMembers } from '../peers/members.js';
 import { Registrations } from '../peers/registration.js';
+import { serveSharing } from '../peers/sharing.js';
 import { waitingFor } from '../repository/log-gaps.js';
 import type { CoordinatorCore } from './core.js';
 import { createOperatorPage, type OperatorPage } from './operator-page.js';
@@ -144,6 +145,7 @@ async function serveCalls(core: CoordinatorCore, networkUrl: () => string): Prom
   });
   await serveDeletion({ host, judges, calls: erasureAnswers(core), clock, log });
   await serveCatalog(core);
+  await serveSharing(core);
   await serveHandover({ host, drains, homes, moves: core.moves, directory, registry, clock, log });
   await serveLobby(
     { lobby, host, invitations, members, reachability, clock, log },

@@ -10,6 +10,7 @@ import {
 } from '../../protocol/calls/directory.js';
 import { directoryErrors } from '../../protocol/calls/directory-errors.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
+import { ownersListedFor } from '../../protocol/log/shareable.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
@@ -21,9 +22,6 @@ import type { Homes } from '../homes/homes.js';
 import type { Registry } from '../members/registry.js';
 import type { Missing } from '../repository/heads.js';
 import type { Reminders } from '../repository/reminders.js';
-
-/** Things that one answer about who shows something looks at, whoever owns them. */
-const LOOKED_AT_MAX = 10_000;
 
 export interface DirectoryDoorDeps {
   host: Pick<Host, 'handle'>;
@@ -171,16 +169,7 @@ export async function ownersShowing(
   whom: string,
   kinds: readonly RecordKind[],
 ): Promise<string[]> {
-  const owners = new Set<string>();
-  let looked = 0;
-  for (const kind of kinds) {
-    for await (const { account } of log.listedFor(whom, kind)) {
-      owners.add(account);
-      looked += 1;
-      if (owners.size >= OWNERS_MAX || looked >= LOOKED_AT_MAX) return [...owners];
-    }
-  }
-  return [...owners];
+  return ownersListedFor(log, whom, kinds, OWNERS_MAX);
 }
 
 function assertHash(passwordHash: string): void {

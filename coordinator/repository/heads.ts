@@ -54,6 +54,12 @@ export class Heads {
     return this.accounts.get(key.account)?.get(segmentKeyText(key))?.peer === peer;
   }
 
+  /** The last seq of each segment that this peer has announced for the account. */
+  announcedBy(peer: string, account: string): Record<string, number> {
+    const own = [...(this.accounts.get(account) ?? [])].filter(([, head]) => head.peer === peer);
+    return Object.fromEntries(own.map(([segment, { seq }]) => [segment, seq]));
+  }
+
   /** PeerId → what `vector` lacks of it, where that is anything a person would miss. */
   missing(account: string, vector: Vector): Map<string, Missing> {
     const lacking = new Map<string, { unnamed: number; things: Thing[] }>();

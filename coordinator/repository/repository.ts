@@ -169,6 +169,8 @@ export class Repository implements Part {
         if (isInstitutionLog(account)) return this.refusal(peer);
         const home = directory.homeOf(account);
         if (home === peer) return undefined;
+        // Members read shared items from the home, so the repository takes its place while it is down.
+        if (home !== undefined && registry.get(home)?.routable === false) return this.refusal(peer);
         const partners = home === undefined ? [] : (registry.get(home)?.logPartners ?? []);
         return partners.includes(peer) ? undefined : "it is neither the account's home nor follows it";
       },

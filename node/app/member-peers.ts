@@ -38,6 +38,7 @@ export interface NetworkListener {
   readonly written: WrittenUntil['written'];
   readonly takesDetours: boolean;
   logPartners(): string[];
+  followers?(): string[];
   onWelcome(welcome: Welcome): Promise<void>;
   onAway(): void;
   onErasures?(news: ErasureNews): void;
@@ -81,6 +82,7 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
         return { ...deps.digest(), ...(written === undefined ? {} : { written }) };
       },
       logPartners: () => listener()?.logPartners() ?? [],
+      followers: () => listener()?.followers?.(),
       isLarge: async (blob) => ((await deps.ledger.blob(blob))?.size ?? 0) >= DHT_BLOB_BYTES_MIN,
       acceptTunnel: deps.acceptTunnel,
       onRegistered: (welcome) => self().onWelcome(welcome),

@@ -15,7 +15,7 @@ import { filesThatStay } from '../network/drain/staying.js';
 import { Assignments } from '../network/homes/assignments.js';
 import { Homecoming } from '../network/homes/failback.js';
 import { Homes } from '../network/homes/homes.js';
-import { OtherHomes } from '../network/homes/other-homes.js';
+import type { OtherHomes } from '../network/homes/other-homes.js';
 import { Waiting } from '../network/homes/waiting.js';
 import { WaitingIds } from '../network/homes/waiting-ids.js';
 import { BlobReplicator } from '../network/replication/blob-replicator.js';
@@ -37,6 +37,7 @@ import { createFit, type Fit } from './member-fit.js';
 import { createInstitutionParts } from './member-institutions.js';
 import { createLending } from './member-lending.js';
 import { DHT_BLOB_BYTES_MIN, type JoinedDeps, type NetworkListener } from './member-peers.js';
+import { createSharedReads, type SharedReads } from './member-sharing.js';
 
 /** A push of blobs may be a terabyte; what counts is that bytes flow, which the lane itself watches. */
 const BLOB_PUSH_MS = 24 * 3600 * 1000;
@@ -72,6 +73,7 @@ export class JoinedParts implements NetworkListener, Part {
   /** As the coordinator named it last. */
   private repository: { peer: string; storeId: string } | undefined;
   private readonly institutions: ReturnType<typeof createInstitutionParts>;
+  private readonly sharedReads: SharedReads;
   private readonly adoption: Adoption;
   private readonly assignments: Assignments;
   readonly atWork: AtWork;
@@ -234,7 +236,8 @@ export class JoinedParts implements NetworkListener, Part {
       uploads,
       directory,
     });
-    this.otherHomes = new OtherHomes({ self: core.key.peerId, directory, leases, courier: lanes, clock });
+    this.sharedReads = createSharedReads(deps, { network, detours: this.detour.calls, member });
+    this.otherHomes = this.sharedReads.otherHomes;
     this.jobCalls = new JobCalls({
       host,
       across: jobs.across,
@@ -329,6 +332,8 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('catalog calls', this.fit.calls);
       this.lifecycle.add('report of tools and needs', this.fit.reporter);
       this.lifecycle.add('urgent moves', this.fit.moves);
+      this.lifecycle.add('sharing calls', this.sharedReads.calls);
+      this.lifecycle.add('checks of copies', this.sharedReads.copies);
       this.lifecycle.add('absence', this.absence);
       this.lifecycle.add('calls on detours', this.detour.calls);
       if (this.erasures) this.lifecycle.add('erasures', this.erasures);
@@ -409,6 +414,10 @@ export class JoinedParts implements NetworkListener, Part {
 
   logPartners(): string[] {
     return this.logReplicator.partners();
+  }
+
+  followers(): string[] {
+    return this.logReplicator.followers();
   }
 
   onAway(): void {

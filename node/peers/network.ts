@@ -2,6 +2,7 @@
  * A node's life in its network: host, member list, registration, the protocols it serves to others, and the lanes that
  * replication uses. Built when the node has joined; a stand-alone node has none of it.
  */
+
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { bringMembers } from '../../protocol/calls/bring-members.js';
@@ -10,6 +11,7 @@ import type { ErasureNews } from '../../protocol/calls/register.js';
 import { type Command, HEADS_PER_DIGEST_MAX, HELLO_STARTS_MAX } from '../../protocol/calls/register.js';
 import { ADDRESSES_MAX } from '../../protocol/calls/shapes.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
+import { FOLLOWERS_MAX } from '../../protocol/membership/announcement.js';
 import { peerParameters } from '../../protocol/membership/liveness.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { FolderInfo } from '../../protocol/runtime/data-folder.js';
@@ -77,6 +79,8 @@ export interface NetworkDeps {
   /** What changes from second to second. */
   digest: () => NodeLoad;
   logPartners: () => string[];
+  /** The log partners that have caught up. */
+  followers?: () => string[] | undefined;
   /** Whether a blob has a provider record of its own in the DHT. */
   isLarge: (blob: string) => boolean | Promise<boolean>;
   /** HTTP that came through the coordinator. */
@@ -180,7 +184,20 @@ export class Network implements Part {
           const { state, publicUrl, freeBytes } = deps.digest();
           const addresses = host.addresses().slice(0, ADDRESSES_MAX);
           const { capacityBytes } = options;
-          return { boot: info.boot, state, publicUrl, addresses, capacityBytes, freeBytes, version: packageVersion() };
+          const followers = deps
+            .followers?.()
+            ?.filter((peer) => peer !== record.coordinator)
+            .slice(0, FOLLOWERS_MAX);
+          return {
+            boot: info.boot,
+            state,
+            publicUrl,
+            addresses,
+            followers,
+            capacityBytes,
+            freeBytes,
+            version: packageVersion(),
+          };
         },
       },
       { network: record.network },

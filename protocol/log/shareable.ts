@@ -59,6 +59,28 @@ export class ShareableIndex {
   }
 }
 
+/** Things that one answer about who shows something looks at, whoever owns them. */
+const LOOKED_AT_MAX = 10_000;
+
+/** Up to `max` accounts that show something of these kinds to `whom`. */
+export async function ownersListedFor(
+  log: Pick<ShareableIndex, 'listedFor'>,
+  whom: string,
+  kinds: readonly RecordKind[],
+  max: number,
+): Promise<string[]> {
+  const owners = new Set<string>();
+  let looked = 0;
+  for (const kind of kinds) {
+    for await (const { account } of log.listedFor(whom, kind)) {
+      owners.add(account);
+      looked += 1;
+      if (owners.size >= max || looked >= LOOKED_AT_MAX) return [...owners];
+    }
+  }
+  return [...owners];
+}
+
 function textOf(bytes: Uint8Array | undefined): string | undefined {
   return bytes && Buffer.from(bytes).toString('latin1');
 }

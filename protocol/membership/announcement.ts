@@ -13,6 +13,8 @@ import { NODE_STATES } from './heartbeat.js';
 
 const KIND = 'announcement';
 
+export const FOLLOWERS_MAX = 16;
+
 const count = z.number().int().nonnegative();
 
 const announcementSchema = z.object({
@@ -32,6 +34,8 @@ const announcementSchema = z.object({
   /** Told again by `isOtherSpace` only. */
   freeBytes: count,
   version: z.string().min(1).max(64),
+  /** The nodes that follow its logs and have caught up. Readers trust their copies while it is down. Absent before 0.3.0. */
+  followers: z.array(peerIdSchema).max(FOLLOWERS_MAX).optional(),
 });
 type Said = z.output<typeof announcementSchema>;
 

@@ -15,6 +15,7 @@ export const PROTOCOLS = {
   handover: '/galaxy/handover/1',
   account: '/galaxy/account/1',
   catalog: '/galaxy/catalog/1',
+  sharing: '/galaxy/sharing/1',
   deletion: '/galaxy/deletion/1',
   detour: '/galaxy/detour/1',
   lending: '/galaxy/lending/1',
@@ -113,6 +114,13 @@ export const LIMITS: Record<ProtocolName, ProtocolLimits> = {
     outboundStreamsMax: 8,
     deadlineMs: 10_000,
     callsPerMinuteMax: 6_000,
+  },
+  sharing: {
+    messageBytesMax: 1 * MiB,
+    inboundStreamsMax: 32,
+    outboundStreamsMax: 16,
+    deadlineMs: 10_000,
+    callsPerMinuteMax: 60_000,
   },
   deletion: {
     messageBytesMax: 512 * KiB,

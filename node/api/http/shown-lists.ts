@@ -27,9 +27,12 @@ export async function shownTo<K extends ShownKind>(
 ): Promise<{ view: AccountView; ids: ReadonlySet<string> | undefined }[]> {
   if (user !== undefined && user !== caller.account && !caller.admin) throw apiErrors('admin-needed');
   const own = caller.view && (show_own || (!show_published && !show_shared)) ? [caller.view] : [];
+  const isPart = own.length > 0;
   const others: Owned<K>[] = [
-    ...(show_published ? await things.published(caller) : []),
-    ...(show_shared && caller.account !== undefined ? await things.sharedWith(caller.account) : []),
+    ...(show_published ? await things.published(caller, { isPart }) : []),
+    ...(show_shared && caller.account !== undefined
+      ? await things.sharedWith(caller.account, { isPart: isPart || show_published })
+      : []),
   ];
   const found = new Map<string, { view: AccountView; ids: Set<string> }>();
   for (const { account, view, record } of others) {

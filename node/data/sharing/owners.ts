@@ -4,10 +4,19 @@
  */
 
 import { EVERYBODY } from '../../../protocol/account/kind.js';
-import { type AccountView, isPurged, type Records, type ShownKind } from '../../../protocol/account/records.js';
+import {
+  type AccountView,
+  isPurged,
+  type RecordKind,
+  type Records,
+  type ShownKind,
+} from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { Listed } from '../../../protocol/log/shareable.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
 import { type Community, isServed, type Reader } from './access.js';
+import { sharingErrors } from './errors.js';
 
 /** What one list of others' things looks at. */
 const LISTED_MAX = 10_000;
@@ -21,11 +30,25 @@ export type OwnedHistory = Owned<'history'>;
 
 /** What a network adds: things of accounts that are at home on other nodes. */
 export interface AtOtherHomes {
+  /** Error: `sharing/unconfirmed`. */
   ownerOf(id: string): Promise<string | undefined>;
-  /** Brings what is new of an account, as far as its home can be reached. A copy younger than `freshMs` is kept. */
+  /** Brings what is new of an account, as far as its holders can be reached. A copy younger than `freshMs` is kept. */
   refresh(account: string, freshMs?: number): Promise<void>;
   refreshSharedWith(account: string): Promise<void>;
   refreshPublished(): Promise<void>;
+  /** As `refresh`, but the copy must be current afterwards. Error: `sharing/unconfirmed`. */
+  confirm?(account: string): Promise<void>;
+  /** Refreshes the accounts, and returns those whose copies are current. */
+  currentAmong?(accounts: readonly string[]): Promise<Set<string>>;
+  /** The accounts that show something to an account or to `EVERYBODY`. Undefined when nobody responds. */
+  ownersShowing?(whom: string): Promise<string[] | undefined>;
+  /** Asks the members who has a public name. */
+  named?(username: string): Promise<string | undefined>;
+}
+
+export interface ListOptions {
+  /** The list is only a part of a response, so it never fails because other nodes are down. */
+  isPart?: boolean;
 }
 
 export interface OwnersDeps {
@@ -53,21 +76,20 @@ export class Owners {
     return view && isServed(view, id) ? view : undefined;
   }
 
-  /** As it is at her home, wherever that is. */
+  /** As it is at her home, wherever that is. Error: `sharing/unconfirmed`. */
   async viewOf(account: string): Promise<AccountView> {
-    if (!isInstitutionLog(account)) await this.deps.otherHomes?.().refresh(account);
+    const others = this.deps.otherHomes?.();
+    if (!isInstitutionLog(account)) await (others?.confirm?.(account) ?? others?.refresh(account));
     await this.deps.refreshRights?.(account);
     return this.deps.log.view(account);
   }
 
-  async sharedWith<K extends ShownKind>(kind: K, account: string): Promise<Owned<K>[]> {
-    await this.deps.otherHomes?.().refreshSharedWith(account);
-    return this.listedFor(kind, account);
+  async sharedWith<K extends ShownKind>(kind: K, account: string, options?: ListOptions): Promise<Owned<K>[]> {
+    return this.listedFor(kind, account, options);
   }
 
-  async published<K extends ShownKind>(kind: K): Promise<Owned<K>[]> {
-    await this.refreshPublished();
-    return this.listedFor(kind, EVERYBODY);
+  async published<K extends ShownKind>(kind: K, options?: ListOptions): Promise<Owned<K>[]> {
+    return this.listedFor(kind, EVERYBODY, options);
   }
 
   /** Before a list of what is shown to everybody. */
@@ -81,14 +103,39 @@ export class Owners {
     return view && record ? { account: view.account, view, record } : undefined;
   }
 
-  /** What is published (`EVERYBODY`), or shared with an account. */
-  private async listedFor<K extends ShownKind>(kind: K, whom: string): Promise<Owned<K>[]> {
+  /**
+   * What is published (`EVERYBODY`), or shared with an account. The items of an owner whose log cannot be checked are left
+   * out. Error: `sharing/unconfirmed`, in place of a list that may be empty only because nodes do not respond.
+   */
+  async listed(kind: RecordKind, whom: string, { isPart = false }: ListOptions = {}): Promise<Listed[]> {
+    const others = this.deps.otherHomes?.();
+    if (others?.ownersShowing === undefined || others.currentAmong === undefined) {
+      await (whom === EVERYBODY ? others?.refreshPublished() : others?.refreshSharedWith(whom));
+      return this.listedHere(kind, whom);
+    }
+    const named = await others.ownersShowing(whom);
+    // Nobody names an owner who has stopped sharing, but an old copy here still lists her items.
+    const known = (await this.listedHere(kind, whom)).map(({ account }) => account);
+    const current = await others.currentAmong([...new Set([...known, ...(named ?? [])])]);
+    const all = await this.listedHere(kind, whom);
+    const listed = all.filter(({ account }) => current.has(account));
+    const isInDoubt = named === undefined || listed.length < all.length;
+    if (isInDoubt && listed.length === 0 && !isPart) throw sharingErrors('unconfirmed');
+    return listed;
+  }
+
+  private async listedHere(kind: RecordKind, whom: string): Promise<Listed[]> {
+    const listed: Listed[] = [];
+    for await (const one of this.deps.log.listedFor(whom, kind)) if (listed.push(one) >= LISTED_MAX) break;
+    return listed;
+  }
+
+  private async listedFor<K extends ShownKind>(kind: K, whom: string, options?: ListOptions): Promise<Owned<K>[]> {
     const found: Owned<K>[] = [];
-    for await (const { id, account } of this.deps.log.listedFor(whom, kind)) {
+    for (const { id, account } of await this.listed(kind, whom, options)) {
       const view = await this.deps.log.view(account, { inPassing: true });
       const record = view.get(kind, id);
       if (record && !isPurged(view)) found.push({ account, view, record });
-      if (found.length >= LISTED_MAX) break;
     }
     return found;
   }
@@ -104,11 +151,22 @@ export class Owners {
   }
 
   async named(username: string): Promise<string | undefined> {
-    if (this.deps.named) return this.deps.named(username);
+    if (this.deps.named)
+      return this.deps.named(username).catch((error: unknown) => this.namedByMembers(username, error));
     for await (const account of this.deps.log.accounts()) {
       const view = await this.deps.log.view(account, { inPassing: true });
       if (view.get('account', account)?.username === username) return account;
     }
     return undefined;
+  }
+
+  /** Rethrows the directory's error unless a member knows the name. Members also match e-mail addresses and former names. */
+  private async namedByMembers(username: string, error: unknown): Promise<string> {
+    const account = isDomainError(error, 'directory/away')
+      ? await this.deps.otherHomes?.().named?.(username)
+      : undefined;
+    if (account === undefined || (await this.viewOf(account)).get('account', account)?.username !== username)
+      throw error;
+    return account;
   }
 }

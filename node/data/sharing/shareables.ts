@@ -14,7 +14,7 @@ import {
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { historyErrors } from '../histories/errors.js';
 import { type Community, linkKey, mayRead, mayReadShown, type Reader, userOf } from './access.js';
-import { noteRead, type Owned, Owners, type OwnersDeps } from './owners.js';
+import { type ListOptions, noteRead, type Owned, Owners, type OwnersDeps } from './owners.js';
 import { freeSlugFor, isSlug, slugsBeside } from './slugs.js';
 
 export interface ShownThingsDeps extends OwnersDeps {
@@ -94,14 +94,14 @@ export class ShownThings<K extends ShownKind> {
     return undefined;
   }
 
-  async published(reader?: Reader): Promise<Owned<K>[]> {
+  async published(reader?: Reader, options?: ListOptions): Promise<Owned<K>[]> {
     if (reader && !userOf(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
-    return this.owners.published(this.kind);
+    return this.owners.published(this.kind, options);
   }
 
   /** Those of others that were shared with the account by name. */
-  sharedWith(account: string): Promise<Owned<K>[]> {
-    return this.owners.sharedWith(this.kind, account);
+  sharedWith(account: string, options?: ListOptions): Promise<Owned<K>[]> {
+    return this.owners.sharedWith(this.kind, account, options);
   }
 
   /** Every user's, for administrators. */

@@ -147,6 +147,12 @@ export class LogReplicator implements LogPartners, Part {
       }));
   }
 
+  /** The partners whose copies are up to date, apart from the entries that are on their way. */
+  followers(): string[] {
+    if (this.paused) return [];
+    return [...this.workers].flatMap(([peer, { progress }]) => (progress.hasCaughtUp ? [peer] : [])).sort();
+  }
+
   onProgress(listener: () => void): () => void {
     return this.progressed.add(listener);
   }
@@ -291,6 +297,8 @@ export class LogReplicator implements LogPartners, Part {
         // Ask again where the holder stands: it may have restarted or been set up anew.
         asked.clear();
         progress.failed(error);
+        // The last announcement of a node that stops must still name its followers.
+        if (!signal.aborted) progress.hasCaughtUp = false;
         throw error;
       }),
     );
@@ -306,6 +314,7 @@ export class LogReplicator implements LogPartners, Part {
   ): Promise<boolean> {
     const { lane, ledger, log } = this.deps;
     let sent = false;
+    let isBehind = false;
     for (const { writer, last } of await log.writers()) {
       if (!asked.has(writer)) {
         const { position, storeId } = await this.limited(signal, (limit) =>
@@ -321,8 +330,10 @@ export class LogReplicator implements LogPartners, Part {
       const answer = await this.limited(signal, (limit) => progress.track(writer, this.push(peer, push, last, limit)));
       await this.confirm(writer, peer, answer.position, answer.storeId);
       sent = true;
+      isBehind ||= answer.position < last;
     }
     if (asked.size > 0) progress.succeeded();
+    if (!isBehind) progress.hasCaughtUp = true;
     return sent;
   }
 

@@ -19,6 +19,8 @@ const PROBE_DEADLINE_MS = 3500;
 type PartnerState = 'new' | 'responding' | 'silent' | 'failing';
 
 export class PartnerProgress {
+  /** Whether the partner has had everything at some time since its last failure. */
+  hasCaughtUp = false;
   private state: PartnerState = 'new';
   /** The positions by writer. The ledger has them one fsync later, which a response need not wait for. */
   private readonly positions = new Map<string, number>();

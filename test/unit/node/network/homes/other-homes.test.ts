@@ -3,7 +3,6 @@ import type { DirectoryAccount } from '../../../../../node/accounts/directory.js
 import { OtherHomes } from '../../../../../node/network/homes/other-homes.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
-const MINUTE_MS = 60_000;
 let owners: string[];
 let clock: ManualClock;
 let pulled: string[];
@@ -42,7 +41,7 @@ beforeEach(() => {
   });
 });
 
-it('what is published at other nodes is brought before it is listed: each once a minute, and who is new within seconds', async () => {
+it('what is published at other nodes is brought before it is listed: every owner again after five seconds', async () => {
   await homes.refreshPublished();
   expect(pulled).toEqual(owners);
   clock.advance(4999);
@@ -51,10 +50,10 @@ it('what is published at other nodes is brought before it is listed: each once a
   owners.push('00000000000000a3');
   clock.advance(1);
   await homes.refreshPublished();
-  expect([questions, pulled.length]).toEqual([2, 3]);
-  clock.advance(MINUTE_MS - 5000);
+  expect([questions, pulled.length]).toEqual([2, 5]);
+  clock.advance(5000);
   await homes.refreshPublished();
-  expect([questions, pulled.length]).toEqual([3, 5]);
+  expect([questions, pulled.length]).toEqual([3, 8]);
 });
 
 it('a list does not wait for a home that is silent', async () => {
@@ -74,6 +73,6 @@ it('homes that do not answer hold up a list of shared histories once, and not ea
   sharing = Array.from({ length: 100 }, (_, at) => `owner ${at}`);
   answers = async () => clock.advance(10_000);
   await homes.refreshSharedWith('someone');
-  expect(pulled.length).toBeGreaterThan(0);
-  expect(pulled.length).toBeLessThan(10);
+  // Only the first batch of concurrent checks has begun.
+  expect(pulled).toEqual(sharing.slice(0, 32));
 });

@@ -1,0 +1,39 @@
+/** `/galaxy/sharing/1` at the coordinator: how far a reader's copy of a log must reach while the home does not answer. */
+import { directoryErrors } from '../../protocol/calls/directory-errors.js';
+import { sharingCalls } from '../../protocol/calls/sharing.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { answer, serveCalls } from '../../protocol/wire/rpc.js';
+import type { Directory } from '../directory/directory.js';
+import type { Registry } from '../members/registry.js';
+import type { Witnesses } from '../members/witnesses.js';
+import type { Heads } from '../repository/heads.js';
+import type { Repository } from '../repository/repository.js';
+
+export interface SharingDeps {
+  host: Pick<Host, 'handle'>;
+  directory: Pick<Directory, 'byId'>;
+  registry: Pick<Registry, 'get'>;
+  witnesses: Pick<Witnesses, 'about'>;
+  heads: Pick<Heads, 'announcedBy'>;
+  repository: Pick<Repository, 'accounts'>;
+  clock: Clock;
+  log: Logger;
+}
+
+export async function serveSharing(deps: SharingDeps): Promise<void> {
+  const { directory, registry, witnesses, heads, repository } = deps;
+  const extent = answer(sharingCalls.extent, async ({ account }) => {
+    const home = (await directory.byId(account))?.home;
+    if (home === undefined) throw directoryErrors('not-found');
+    const held = Object.entries(await repository.accounts.vector(account));
+    const segments = heads.announcedBy(home, account);
+    for (const [segment, { seq }] of held) segments[segment] = Math.max(seq, segments[segment] ?? 0);
+    const peer = registry.get(home);
+    // A home that only other nodes reach goes on writing.
+    const wasHeardLast = peer?.lastHeardAt !== undefined && (peer.routable || witnesses.about(home).reach.length === 0);
+    return { segments, isComplete: wasHeardLast && held.length > 0 };
+  });
+  await serveCalls(deps, 'sharing', [extent]);
+}

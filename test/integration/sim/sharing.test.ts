@@ -1,0 +1,156 @@
+/** What readers at other nodes see while the owner's home, its partners or the coordinator are down. */
+import { expect, it } from 'vitest';
+import { playScript, type Scene } from '../../sim/mends/scene.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
+import type { Web } from '../../sim/web.js';
+
+const KINDS = {
+  histories: (name: string) => ({ name }),
+  pages: (slug: string) => ({ title: slug, slug, content_format: 'markdown', content: 'text' }),
+  visualizations: (title: string) => ({ title, type: 'example', config: {} }),
+  workflows: (name: string) => ({ workflow: { a_galaxy_workflow: 'true', 'format-version': '0.1', name, steps: {} } }),
+};
+const LISTS = {
+  shared: 'show_own=false&show_published=false&show_shared=true',
+  published: 'show_own=false&show_published=true&show_shared=false',
+};
+
+type Client = Awaited<ReturnType<typeof clientAt>>;
+interface Item {
+  kind: string;
+  id: string;
+  how: keyof typeof LISTS;
+}
+
+async function clientAt(scene: Scene, at: NodeMachine) {
+  const { world } = scene;
+  const user = await scene.user(at.name.toLowerCase(), at);
+  const key = await world.until(user.ask('makes a key', ({ accounts }, account) => accounts.keys.create(account)));
+  const call = (method: string, path: string, body?: object) =>
+    world.until((scene.web as Web).call(method, `/api/${path}`, { key, at, ...(body && { body }) }));
+  const ok = async (method: string, path: string, body?: object) => {
+    const response = await call(method, path, body);
+    expect(response.status, `${path} at ${at.name}: ${JSON.stringify(response.body)}`).toBe(200);
+    return response.body;
+  };
+  return { at, user, call, ok };
+}
+
+async function expectShown(reader: Client, items: readonly Item[], isShown: boolean): Promise<void> {
+  for (const { kind, id, how } of items) {
+    const what = `${how} ${kind} at ${reader.at.name}`;
+    expect(JSON.stringify(await reader.ok('GET', `${kind}?${LISTS[how]}`)).includes(id), what).toBe(isShown);
+    expect((await reader.call('GET', `${kind}/${id}`)).status, what).toBe(isShown ? 200 : 403);
+  }
+}
+
+/** An owner at Uppsala and a reader at each other node, who has read all of her `old` items. Two nodes do not follow her log. */
+async function begin(scene: Scene) {
+  const clients: Client[] = [];
+  for (const node of scene.world.nodes) clients.push(await clientAt(scene, node));
+  const [owner, ...readers] = clients as [Client, ...Client[]];
+  const show = ({ kind, id, how }: Item, isShown: boolean) =>
+    how === 'shared'
+      ? owner.ok('PUT', `${kind}/${id}/share_with_users`, {
+          user_ids: isShown ? readers.map(({ user }) => user.account) : [],
+        })
+      : owner.ok('PUT', `${kind}/${id}/${isShown ? 'publish' : 'unpublish'}`);
+  const make = async (name: string) => {
+    const items: Item[] = [];
+    for (const [kind, bodyOf] of Object.entries(KINDS)) {
+      for (const how of ['shared', 'published'] as const) {
+        const { id } = (await owner.ok('POST', kind, bodyOf(`${name}-${how}`))) as { id: string };
+        if (kind === 'histories') {
+          owner.user.memory.histories.set(id, { name: `${name}-${how}` });
+          await scene.world.until(owner.user.upload(id));
+        }
+        items.push({ kind, id, how });
+        await show({ kind, id, how }, true);
+      }
+    }
+    await scene.world.pass(10_000);
+    return items;
+  };
+  const old = await make('old');
+  for (const reader of readers) await expectShown(reader, old, true);
+  const withdraw = async () => {
+    for (const item of old) await show(item, false);
+  };
+  const partners = () => {
+    const peers = scene.world.coordinator.parts.registry.get(owner.at.key.peerId)?.logPartners;
+    return scene.world.nodes.filter(({ key }) => peers?.includes(key.peerId));
+  };
+  return { home: owner.at, readers, old, make, withdraw, partners };
+}
+
+const play = (script: (scene: Scene) => Promise<void>) => playScript({ nodes: 5, hasWeb: true, play: script });
+
+it.each(['home', 'coordinator', 'home, coordinator', 'home, partners', 'home, coordinator, one partner'])(
+  'every kind of item and list is right at every node while these are down: %s',
+  (names) =>
+    play(async (scene) => {
+      const { home, readers, old, make, withdraw, partners } = await begin(scene);
+      await withdraw();
+      const fresh = await make('new');
+      const machines = {
+        home,
+        coordinator: scene.world.coordinator,
+        partners: partners(),
+        'one partner': partners().slice(1),
+      };
+      const down = names.split(', ').flatMap((name) => machines[name as keyof typeof machines]);
+      for (const machine of down) machine.kill();
+      await scene.world.pass(8000);
+      for (const reader of readers.filter(({ at }) => !down.includes(at))) {
+        await reader.ok('GET', `histories/${fresh[0]?.id}`);
+        await expectShown(reader, old, false);
+        await expectShown(reader, fresh, true);
+      }
+      for (const machine of down) await scene.restart(machine);
+    }),
+);
+
+it('a stale holder is no answer, and the other requests of a reader still work', () =>
+  play(async (scene) => {
+    const { world } = scene;
+    const { home, readers, old, withdraw, partners } = await begin(scene);
+    const former = partners()[0] as NodeMachine;
+    former.kill();
+    await world.pass(20_000);
+    const down = [home, ...partners()];
+    world.coordinator.kill();
+    await withdraw();
+    for (const node of down) node.kill();
+    await scene.restart(world.coordinator);
+    await scene.restart(former);
+    await world.pass(10_000);
+    const left = readers.filter(({ at }) => !down.includes(at));
+    expect(left).toHaveLength(2);
+    for (const reader of left) {
+      for (const { kind, id } of old) expect((await reader.call('GET', `${kind}/${id}`)).status).toBe(503);
+      expect((await reader.call('GET', 'histories/shared_with_me')).status).toBe(503);
+      expect(await reader.ok('GET', 'workflows')).toEqual([]);
+      const [own] = reader.user.memory.histories.keys();
+      await reader.ok('PUT', `histories/${own}/publish`);
+      const published = JSON.stringify(await reader.ok('GET', 'histories/published'));
+      expect(published).toContain(own);
+      expect(published).not.toContain('old-published');
+      expect(await reader.ok('GET', 'histories')).not.toEqual([]);
+    }
+    for (const node of down) await scene.restart(node);
+  }));
+
+it('a log partner that is cut off answers 503, and a home that hangs is not waited for', () =>
+  play(async (scene) => {
+    const { home, readers, old, withdraw, partners } = await begin(scene);
+    const alone = readers.find(({ at }) => partners().includes(at)) as Client;
+    const reconnect = [scene.cutOff(alone.at)];
+    await withdraw();
+    await scene.world.pass(10_000);
+    reconnect.push(scene.cutOff(home));
+    for (const reader of readers) if (reader !== alone) await expectShown(reader, old, false);
+    expect((await alone.call('GET', `histories/${old[0]?.id}`)).status).toBe(503);
+    expect((await alone.call('GET', 'histories/shared_with_me')).status).toBe(503);
+    expect(await alone.ok('GET', 'workflows')).toEqual([]);
+    for (const connect of reconnect) connect();
+  }));
