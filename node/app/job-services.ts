@@ -58,6 +58,7 @@ export async function createJobManager(core: NodeCore, tools: ToolServices): Pro
         toolbox,
         tables,
         programs,
+        capabilities: tools.capabilities,
         isolation,
         datatypes: lookInThread({ datatypes: tools.datatypes, clock }),
         dataManagers,

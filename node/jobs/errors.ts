@@ -39,6 +39,11 @@ export const jobErrors = defineErrors('jobs', {
     say: 'The parameters of job {index} of this request are {bytes} bytes long; at most {max} are possible.',
     mend: 'Put long texts into a dataset and give the tool that.',
   },
+  'too-many-references': {
+    kind: 'too-large',
+    say: 'A job of this request would read {count} lines of data tables; at most {max} are possible.',
+    mend: 'Choose fewer genomes or databases for one job.',
+  },
   'too-many-outputs': {
     kind: 'too-large',
     say: 'Job {index} of this request would make {count} datasets, and their end could not be told in one entry of the log.',

@@ -64,7 +64,7 @@ export interface SubmitOptions {
   request?: string | undefined;
 }
 
-export interface Submission extends Pick<JobRecord, 'outputChanges' | 'skipped'> {
+export interface Submission extends Pick<JobRecord, 'outputChanges' | 'skipped' | 'references'> {
   tool: string;
   toolVersion: string;
   history: string;

@@ -16,6 +16,7 @@ import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { deleteRows } from '../../protocol/runtime/store/delete-rows.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { LocalJobState } from '../data/datasets/job-state.js';
+import type { Capabilities } from '../toolbox/capabilities.js';
 import type { DataTables } from '../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../toolbox/tool.js';
 import type { OperatorDeps } from './collection-ops/operator.js';
@@ -64,6 +65,8 @@ export interface JobManagerDeps extends Omit<RouterDeps, 'executor'>, Pick<Opera
   tables: Pick<DataTables, 'table'>;
   /** What decides where tools run, and refuses those whose programs are not here. */
   programs?: Programs;
+  /** Without it, reference data is not identified, and a job whose tool is missing fails. */
+  capabilities?: Capabilities | undefined;
   isolation?: JobIsolation;
   dataManagers?: DataManagers | undefined;
   /** How long an interactive tool may run. */

@@ -19,6 +19,17 @@ export interface CapabilitiesDeps {
   log: Logger;
 }
 
+/** A need that this node does not meet. */
+export interface Lack {
+  need: Need;
+  /** The text of `Capabilities.lack`. */
+  text: string;
+  /** Finds a user's own tool, which is in no toolbox. */
+  findTool?: (() => Tool | undefined) | undefined;
+}
+
+/** The needs that work waits for are checked this often. */
+const WATCH_MS = 3000;
 /** Nothing announces an edited `.loc` file or a new program, so they are looked for while somebody listens. */
 const POLL_MS = 20_000;
 /** The bytes that one start of the node hashes before anybody needs them. The rest is hashed on first use. */
@@ -36,6 +47,9 @@ const LACKS: Record<Exclude<ReferenceState, 'present'>, string> = {
 export class Capabilities implements Part {
   readonly references: ReferenceData;
   private readonly listeners = new Listeners();
+  /** Thousands of jobs may wait for the same need, which is checked once for all of them. */
+  private readonly watched = new Map<string, { lack: Lack; listeners: Listeners }>();
+  private readonly watchWakeup: Wakeup;
   private readonly background: Background;
   private readonly wakeup: Wakeup;
   private readonly surveyed = new WeakSet<DataTable>();
@@ -48,14 +62,24 @@ export class Capabilities implements Part {
     this.references = deps.references;
     this.background = new Background(deps);
     this.wakeup = new Wakeup(deps.clock);
+    this.watchWakeup = new Wakeup(deps.clock);
     // A survey changes many lines, and announces them together.
     deps.references.changes.add(() => {
+      this.watchWakeup.wake();
       if (this.isSurveying) this.seen = [];
       else this.listeners.tell();
     });
   }
 
   async start(): Promise<void> {
+    this.background.run('checking the needs that work waits for', async (signal) => {
+      while (!signal.aborted) {
+        for (const { lack, listeners } of [...this.watched.values()]) {
+          if (this.lack(lack.need, lack.findTool) !== lack.text) listeners.tell();
+        }
+        await this.watchWakeup.wait(signal, this.watched.size > 0 ? WATCH_MS : undefined);
+      }
+    });
     this.background.run('watching tools and reference data', async (signal) => {
       while (!signal.aborted) {
         if (this.listeners.size > 0) this.look();
@@ -73,13 +97,40 @@ export class Capabilities implements Part {
   }
 
   /** Names the need and why this node does not meet it, to follow "waits for". Undefined if the node meets it. */
-  lack(need: Need): string | undefined {
-    if (need.kind === 'tool') return toolLack(this.deps.toolbox, need);
+  lack(need: Need, findTool?: Lack['findTool']): string | undefined {
+    if (need.kind === 'tool') {
+      const { toolbox } = this.deps;
+      const tool = findTool ? findTool() : toolbox.tool(need.id, need.version);
+      if (tool === undefined) return `${describeNeed(need)}, ${LACKS.missing}`;
+      const programs = toolbox.lacks?.(tool);
+      return programs && `${describeNeed(need)}, which cannot run at this node: ${programs.replace(/\.$/, '')}`;
+    }
     const state = this.references.stateOf(need);
     if (state === 'different' && need.digest?.startsWith(LOCAL_DIGEST)) {
       return `${describeNeed(need)}, whose content at this node is not known to be what the work was accepted with`;
     }
     return state === 'present' ? undefined : `${describeNeed(need)}, ${LACKS[state]}`;
+  }
+
+  firstLack(needs: readonly Need[], findTool?: Lack['findTool']): Lack | undefined {
+    for (const need of needs) {
+      const text = this.lack(need, findTool);
+      if (text !== undefined) return { need, text, findTool };
+    }
+    return undefined;
+  }
+
+  /** Calls the listener when the need is met or lacks for another reason, until the returned function is called. */
+  watch(lack: Lack, listener: () => void): () => void {
+    const key = needKey(lack.need) + lack.text;
+    const entry = this.watched.get(key) ?? { lack, listeners: new Listeners() };
+    if (this.watched.size === 0) this.watchWakeup.wake();
+    this.watched.set(key, entry);
+    const release = entry.listeners.add(listener);
+    return () => {
+      release();
+      if (this.watched.get(key)?.listeners.size === 0) this.watched.delete(key);
+    };
   }
 
   /** Every need that this node is known to meet. A line is listed without a digest, and once more with each known digest. */
@@ -102,6 +153,7 @@ export class Capabilities implements Part {
 
   /** Looks for changes now, for a caller that has installed something. */
   refresh(): void {
+    this.watchWakeup.wake();
     this.wakeup.wake();
   }
 
@@ -144,15 +196,4 @@ export class Capabilities implements Part {
       this.surveyBytesLeft -= await this.references.survey({ table: table.name, key }, this.surveyBytesLeft);
     }
   }
-}
-
-/** As `Capabilities.lack`. `tool` is given for a user's own tool, which is in no toolbox. */
-export function toolLack(
-  toolbox: Pick<Toolbox, 'tool' | 'lacks'>,
-  need: Need & { kind: 'tool' },
-  tool = toolbox.tool(need.id, need.version),
-): string | undefined {
-  if (tool === undefined) return `${describeNeed(need)}, ${LACKS.missing}`;
-  const programs = toolbox.lacks?.(tool);
-  return programs && `${describeNeed(need)}, which cannot run at this node: ${programs.replace(/\.$/, '')}`;
 }

@@ -114,6 +114,16 @@ export const toolErrors = defineErrors('toolbox', {
     say: 'The path {path} holds a character that no command line can carry safely.',
     mend: 'Move the data folder to a path without quotes, backslashes, dollar signs or line ends.',
   },
+  'reference-unreadable': {
+    kind: 'unavailable',
+    say: 'The files of the reference data "{key}" ({table}) cannot be read at the moment.',
+    mend: 'Try again later, or ask the administrator to check the disk that holds them.',
+  },
+  'line-missing': {
+    kind: 'conflict',
+    say: 'The data table {table} of this node has no line "{key}".',
+    mend: 'Choose other reference data, or ask the administrator to add the line.',
+  },
   programs: {
     kind: 'bad-request',
     say: 'The tool {tool} cannot run on this node: {missing} is not installed here.',

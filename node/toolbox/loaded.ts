@@ -118,6 +118,8 @@ export interface ToolBody {
   versionCommand: { text: string; interpreter: string | undefined; spot: Spot } | undefined;
   /** `<template>` macros: text that templates include by name. */
   templates: Record<string, string>;
+  /** The text of all templates of a run, with macros expanded. It shows which of the node's data they can read. */
+  templateText?: string | undefined;
   /** The `<tests>`, as far as they can be understood. */
   tests: ToolTest[];
 }

@@ -35,6 +35,11 @@ export const LOCAL_DIGEST = 'local:';
 /** A local digest of a tree that is too large to list. It identifies the place and not the content. */
 export const UNLISTED_DIGEST = `${LOCAL_DIGEST}unlisted:`;
 
+/** Whether hashing can still replace the digest by one that other nodes can match. */
+export function isProvisional({ digest = '' }: Reference): boolean {
+  return digest.startsWith(LOCAL_DIGEST) && !digest.startsWith(UNLISTED_DIGEST);
+}
+
 export const REFERENCES_MAX = 500;
 export const referencesSchema = z.array(referenceSchema).max(REFERENCES_MAX);
 
@@ -54,7 +59,7 @@ export function needsOfJob(job: { tool: string; toolVersion: string; references?
     : [{ kind: 'tool', id: job.tool, version: job.toolVersion }, ...references];
 }
 
-/** The needs of all steps, including those of subworkflows. An earlier release recorded none. */
+/** The needs of all steps, including those of subworkflows. Only the outermost invocation has them, since 0.3.0. */
 export function needsOfInvocation(invocation: { needs?: StepNeeds | undefined }): Need[] {
   return (invocation.needs ?? []).map(({ need }) => need);
 }

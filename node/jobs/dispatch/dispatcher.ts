@@ -19,6 +19,7 @@ import type { Background } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import type { Store } from '../../../protocol/runtime/store/store.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
+import type { Capabilities } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import type { DataManagers } from '../data-managers/data-managers.js';
@@ -51,6 +52,7 @@ export interface DispatcherDeps extends Omit<RouterDeps, 'executor'> {
   tables: Pick<DataTables, 'table'>;
   /** What decides where tools run; absent where none needs anything. */
   programs?: Programs;
+  capabilities?: Capabilities | undefined;
   isolation?: JobIsolation;
   dataManagers?: Pick<DataManagers, 'mayStart' | 'fillTables'> | undefined;
   interactiveWalltimeMs?: number;
@@ -262,6 +264,8 @@ export class Dispatcher {
     if (isEarly) await Promise.resolve();
     const view = viewOfLoan(item.note) ?? (await this.deps.log.view(item.account));
     const job = view.get('job', item.job);
+    // The files may have changed while the job was queued. `mayRun` sees the result.
+    for (const reference of job?.references ?? []) await this.deps.capabilities?.references.verify(reference);
     if (this.stopped || !this.held.holds(item)) return undefined;
     const first = next(item, { is: 'taken', isKnown: job !== undefined, mayRun: this.events.mayRun(item, view) });
     if (first.do !== 'prepare' || job === undefined) return first;
@@ -274,7 +278,15 @@ export class Dispatcher {
       if (!isIntact || !this.events.mayRun(item, view)) return next(item, { is: 'noted', start: 'refused' });
       const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };
       const sharedHome = join(this.options.jobsFolder, 'home');
-      const asked = { job, view, fetch: item.note.fetch, run, sharedHome, destination: item.destination };
+      const asked = {
+        job,
+        view,
+        fetch: item.note.fetch,
+        run,
+        sharedHome,
+        destination: item.destination,
+        isLoan: item.note.loan !== undefined,
+      };
       return { ...(await prepareRun(this.deps, asked)), epoch: this.runEnd.epochOf(item) };
     } catch (error) {
       if (isNoRoom(error)) return next(item, { is: 'noted', start: 'failed' });

@@ -1,6 +1,8 @@
 /** Where a job that does not run belongs now. Pure: the log and what this node knows in, a place with its reason out. */
+
 import { isUnable } from '../../../protocol/account/outcome-rank.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { Lack } from '../../toolbox/capabilities.js';
 import { operationOf } from '../collection-ops/operations.js';
 import { operationReadiness } from '../collection-ops/readiness.js';
 import { lentAttempt } from '../lending/fence.js';
@@ -16,6 +18,8 @@ export type Place =
   /** It is to be ended without a run. */
   | { in: 'outcome'; end: EndWithout; reason: string }
   | { in: 'queue' }
+  /** The inputs are ready, but this node lacks the tool, its programs or reference data. */
+  | { in: 'lacking'; lack: Lack }
   /** The node does it itself, at once: node/jobs/collection-ops. */
   | { in: 'operation' }
   | { in: 'elsewhere'; peer: string; reason: string; lender?: string }
@@ -32,6 +36,7 @@ export type Place =
 
 export interface PlaceFacts extends ReadinessFacts {
   isHome: boolean;
+  lackOf?(job: JobRecord): Lack | undefined;
   isExpression?(job: JobRecord): boolean;
 }
 
@@ -71,6 +76,9 @@ export function placeOf(
   }
   const operation = operationOf(job.tool);
   const ready = operation ? operationReadiness(view, job, operation, facts) : readiness(view, job, facts);
+  const lack = ready.is === 'ready' && !operation ? facts.lackOf?.(job) : undefined;
+  if (lack)
+    return item.note.loan ? { in: 'outcome', end: 'unable', reason: `it needs ${lack.text}` } : { in: 'lacking', lack };
   switch (ready.is) {
     case 'ready':
       return { in: operation || facts.isExpression?.(job) ? 'operation' : 'queue' };

@@ -8,6 +8,7 @@ import { type AccountView, contentOf, type JobRecord } from '../../../protocol/a
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { LinkedFiles } from '../../data/file-sources/linked-files.js';
+import { looksUpLines } from '../../toolbox/data-tables/used-lines.js';
 import { loaded } from '../../toolbox/loaded.js';
 import { currentJob, currentOutput } from '../../toolbox/parameters/former.js';
 import type { Toolbox } from '../../toolbox/tool.js';
@@ -21,6 +22,7 @@ import { staysInside } from '../outputs/work-files.js';
 import { type RunLink, type RunOutput, type RunSpec, type RunWork, runPaths } from '../run-spec.js';
 import { asConverted, conversionsFor, insteadOf, toolOf } from '../submit/conversions.js';
 import { runDigests } from '../submit/job-cache.js';
+import { otherLinesIn, recordingTables } from '../submit/references.js';
 import type { FetchFile } from '../submit/spool.js';
 import { type ToolContextDeps, toolContext, withoutContents } from '../submit/tool-context.js';
 import { fetchWork } from '../upload/fetch-work.js';
@@ -42,6 +44,8 @@ export interface ToPrepare {
   /** The files of an upload. */
   fetch: readonly FetchFile[] | undefined;
   sharedHome: string;
+  /** The job is another node's, so it may read only the reference data that it was accepted with. */
+  isLoan?: boolean;
   run: Omit<RunSpec, 'job' | 'work'>;
   destination?: Pick<Destination, 'env' | 'setUp'> | undefined;
 }
@@ -72,13 +76,14 @@ export async function prepareRun(
     interactiveWalltimeMs?: number;
     links: Pick<LinkedFiles, 'path'>;
   },
-  { job, view, fetch, run, sharedHome, destination }: ToPrepare,
+  { job, view, fetch, run, sharedHome, destination, isLoan }: ToPrepare,
 ): Promise<PreparedRun> {
   const { toolbox } = deps;
   // The job will see only the files that its preparation has asked for.
   const reads = new Set<string>();
   const linkedFiles: string[] = [];
-  const { tables, asked } = recording(deps.tables);
+  const recorded = recordingTables(deps.tables);
+  const { tables, asked } = recording(recorded.tables);
   const blobs = {
     path: (blob: string) => {
       const path = deps.blobs.path(blob);
@@ -160,6 +165,10 @@ export async function prepareRun(
   const command =
     (await toolbox.evaluate?.(tool, expanded, context, { ...files, cores, memoryMb })) ??
     toolbox.prepare(tool, expanded, context, files);
+  // A template can compute a key from an input that was unfinished when the job was accepted.
+  const [unforeseen] = looksUpLines(tool) ? otherLinesIn(command, recorded.read, job.references ?? []) : [];
+  if (unforeseen && isLoan)
+    throw new Error(`it reads "${unforeseen.key}" (${unforeseen.table}), which it was not accepted with`);
   const outputs = Object.keys(job.outputs).map((name): RunOutput => {
     const { fromWorkDir, metadata, discover, precreateFolder } = planned.get(currentOutput(tool, name)) ?? {};
     const record = view.get('dataset', job.outputs[name] ?? '');
@@ -209,7 +218,8 @@ export async function prepareRun(
     spec: asInteractive({ ...base, work }, tool.id, deps.interactiveWalltimeMs),
     commandLine,
     inputBlobs,
-    digests,
+    // The job cache could not tell whether an unforeseen line has changed.
+    digests: unforeseen ? undefined : digests,
     programs: programsUsed(deps.programs, tool),
   };
 }

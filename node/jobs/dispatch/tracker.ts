@@ -24,6 +24,7 @@ import { conversionsFor } from '../submit/conversions.js';
 import { newTracked, type Phase, stateOf, type TrackedJob } from '../tracked.js';
 import { Dispatcher, type DispatcherDeps, type DispatcherOptions } from './dispatcher.js';
 import { EarlyStart } from './early-start.js';
+import { JobNeeds } from './job-needs.js';
 import { OperationJobs } from './operation-jobs.js';
 import { type Place, placeOf } from './placement.js';
 
@@ -56,6 +57,7 @@ const NO_COPY = 'this node has no intact copy, and no other node provides one at
 export class Keeper {
   readonly dispatcher: Dispatcher;
   readonly early: EarlyStart;
+  readonly needs: JobNeeds;
   readonly prospects: Prospects;
   readonly operations: OperationJobs;
   /** Other nodes' jobs, for which this one lends slots. */
@@ -86,6 +88,7 @@ export class Keeper {
         if (!this.isHome(account)) this.deps.onGaveUp(account, job, reason);
       },
     });
+    this.needs = new JobNeeds(deps);
     this.early = new EarlyStart({ ...deps, keeper: this, dispatcher: this.dispatcher });
     this.conversions = new ConversionSubmitter({ ...deps, keeper: this }, options);
     this.operations = new OperationJobs(
@@ -198,9 +201,11 @@ export class Keeper {
   /** Puts a job that is not held by the dispatcher where it belongs now; `why` is said of it while it is in the queue. */
   consider(item: TrackedJob, ofAccount: AccountView, why = ''): void {
     const view = viewOfLoan(item.note) ?? ofAccount;
+    this.needs.completeDigests(item, view.get('job', item.job));
     if (this.table.get(item.job) !== item || this.dispatcher.holds(item.job) || this.operations.isWriting(item.job))
       return;
     this.waiters.leave(item.job);
+    this.needs.leave(item);
     const place = this.placeOf(item, view);
     if (place.in === 'queue') {
       this.enqueue(item, view, why);
@@ -212,6 +217,9 @@ export class Keeper {
       this.forget(item);
     } else if (place.in === 'outcome') {
       this.deps.background.run('ending a job', () => this.dispatcher.endWithout(item, place.end, place.reason));
+    } else if (place.in === 'lacking') {
+      this.needs.wait(item, place.lack, () => this.wake([item.job]));
+      this.move(item, 'waiting', `waits for ${place.lack.text}`, true);
     } else if (place.in === 'operation') {
       this.operations.begin(item);
     } else if (place.in === 'elsewhere') {
@@ -278,7 +286,12 @@ export class Keeper {
       },
       isExpression: ({ tool, toolVersion }) => this.deps.toolbox.tool(tool, toolVersion)?.action === 'expression',
       isPaused: (upstream) => this.table.get(upstream)?.phase === 'paused',
-      conversions: (job) => conversionsFor(this.deps, view, job),
+      lackOf: (job) => this.needs.lackOf(view, job),
+      conversions: (job) => {
+        const { toolbox, blobs, tables, programs, capabilities } = this.deps;
+        // A converter whose programs are missing waits like any other job.
+        return conversionsFor({ toolbox, blobs, tables, programs: capabilities ? undefined : programs }, view, job);
+      },
     });
   }
 
@@ -312,6 +325,7 @@ export class Keeper {
     if (!this.table.delete(item.job)) return;
     this.elsewhere.delete(item);
     this.waiters.leave(item.job);
+    this.needs.leave(item);
     if (isRunning(item.phase)) this.runningCount -= 1;
     this.deps.queue.finished();
     this.forgotten.tell(item);

@@ -1,6 +1,8 @@
 /** Galaxy's job cache: reuses the outcome of an earlier job with the same tool and inputs. */
+
 import type { JobOutcome } from '../../../protocol/account/entries.js';
 import type { JsonObject } from '../../../protocol/account/entry.js';
+import { needKey, type Reference, UNLISTED_DIGEST } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { jobsOfTools } from '../../data/datasets/job-queries.js';
@@ -53,8 +55,9 @@ const UNDECIDED = ['auto', '_sniff_', 'data', 'expression.json'];
 function isSame(
   view: AccountView,
   job: JobRecord,
-  { tool, toolVersion, state, outputs, validates }: Submission,
+  { tool, toolVersion, state, outputs, validates, references }: Submission,
 ): boolean {
+  if (!isSameData(job.references, references)) return false;
   if (validates && !job.validates) return false;
   // A workflow step may set another datatype, for which the earlier output has no metadata.
   const hasOutputs = outputs.every(({ name, extension }) => {
@@ -62,4 +65,14 @@ function isSame(
     return made?.state === 'ok' && (made.extension === extension || UNDECIDED.includes(extension));
   });
   return job.tool === tool && job.toolVersion === toolVersion && hasOutputs && ranAs(view, job, state);
+}
+
+/** A tree that is too large to list may have changed unnoticed, so it never counts as the same. */
+function isSameData(earlier: readonly Reference[] = [], now: readonly Reference[] = []): boolean {
+  const text = (all: readonly Reference[]) =>
+    all
+      .map((one) => needKey({ kind: 'reference', ...one }))
+      .sort()
+      .join();
+  return text(earlier) === text(now) && !now.some(({ digest }) => digest?.startsWith(UNLISTED_DIGEST));
 }

@@ -8,7 +8,8 @@ import type { Tool, Toolbox } from '../../toolbox/tool.js';
 import type { JobService, SubmittedJob } from '../job.js';
 import type { JobNotices } from '../notices.js';
 import { doneBefore } from './job-cache.js';
-import { type ToolContextDeps, toolContext } from './tool-context.js';
+import { type ReferencesDeps, withReferences } from './references.js';
+import { toolContext } from './tool-context.js';
 import { planInTurns } from './tool-run.js';
 
 export interface ToolRunResult {
@@ -17,7 +18,7 @@ export interface ToolRunResult {
   implicit?: Record<string, string> | undefined;
 }
 
-export interface ToolRunDeps extends ToolContextDeps {
+export interface ToolRunDeps extends ReferencesDeps {
   toolbox: Toolbox;
   jobs: Pick<JobService, 'submit'>;
   collections: Pick<Collections, 'create' | 'update'>;
@@ -58,7 +59,9 @@ export async function submitToolRun(
   }
   const replaces = request.replacedJob();
   const isReused = request.usesJobCache && replaces === undefined && tool.dataManager === undefined;
-  const submissions = isReused ? await doneBefore(caller.view, plan.submissions, tool) : plan.submissions;
+  const submissions = isReused
+    ? await doneBefore(caller.view, await withReferences(deps, caller.view, plan.submissions), tool)
+    : plan.submissions;
   const jobs = await deps.jobs.submit(caller.account, submissions, plan.implicit, {
     replaces,
     request: request.id,

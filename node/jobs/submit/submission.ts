@@ -51,10 +51,10 @@ export type Around = ReadonlyMap<string, { id: string; hid: number }>;
 
 /** Errors: `jobs/too-large`, `jobs/too-many-outputs` for the first one that would not fit into an entry, or could not end in one. */
 export function checkSizes(submissions: readonly Submission[], first = 0): void {
-  for (const [at, { state, inputs, outputs, collections, outputChanges }] of submissions.entries()) {
+  for (const [at, { state, inputs, outputs, collections, outputChanges, references }] of submissions.entries()) {
     const index = first + at;
     const names = [...outputs, ...(collections ?? [])].map(({ name }) => [name, '0123456789abcdef']);
-    const bytes = jsonBytes({ state, inputs, names, outputChanges });
+    const bytes = jsonBytes({ state, inputs, names, outputChanges, references });
     if (bytes > PARAMS_BYTES_MAX) throw jobErrors('too-large', { index: index + 1, bytes, max: PARAMS_BYTES_MAX });
     if (leastOutcomeBytes(outputs) > OUTCOME_BYTES_MAX) {
       throw jobErrors('too-many-outputs', { index: index + 1, count: outputs.length });
@@ -83,6 +83,7 @@ export function planSubmission(
     params: submission.state,
     inputs: submission.inputs,
     ...(submission.outputChanges && { outputChanges: submission.outputChanges as JsonObject }),
+    ...(submission.references && { references: submission.references as JsonObject[] }),
     ...(submission.skipped && { skipped: true }),
     ...(submission.validates ? { validates: true } : {}),
     ...(submission.copiedFrom === undefined ? {} : { copiedFrom: submission.copiedFrom }),

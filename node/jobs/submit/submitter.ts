@@ -21,6 +21,7 @@ import type { TrackedJob } from '../tracked.js';
 import type { ConversionDeps } from './conversions.js';
 import { withNewAccess } from './new-access.js';
 import { inOverlappingBatches } from './overlapping-batches.js';
+import { type ReferencesDeps, withReferences } from './references.js';
 import { refuseUnrunnable } from './refusals.js';
 import { planReplacement } from './replacement.js';
 import type { FetchFile, Spool } from './spool.js';
@@ -38,7 +39,7 @@ import {
   STEP_BATCH_JOBS,
 } from './submission.js';
 
-export interface SubmitterDeps extends ConversionDeps {
+export interface SubmitterDeps extends ConversionDeps, Pick<ReferencesDeps, 'capabilities'> {
   log: Pick<AccountLog, 'view'>;
   leases: Pick<LeaseSource, 'current'>;
   queue: JobQueue<TrackedJob>;
@@ -95,7 +96,8 @@ export class Submitter {
     implicit: ImplicitCollection[] = [],
     { replaces, jobs, drafts = [], request }: SubmitOptions = {},
   ): Promise<SubmittedJob[]> {
-    const submissions = asked.map((one) => this.admitted(account, one));
+    const admitted = asked.map((one) => this.admitted(account, one));
+    const submissions = await withReferences(this.deps, await this.deps.log.view(account), admitted);
     await inTurns(submissions, (some, first) => checkSizes(some, first));
     if (replaces !== undefined && submissions.length > 1) {
       throw jobErrors('not-replaceable', { job: replaces, reason: `this request makes ${submissions.length} jobs.` });
@@ -103,8 +105,10 @@ export class Submitter {
     await this.deps.requireRoom?.(account);
     const view = await this.deps.log.view(account);
     const running = submissions.filter(({ known }) => known === undefined);
+    // A step belongs to an accepted workflow, so its jobs wait for missing programs and are not refused.
+    const checked = jobs && this.deps.capabilities ? { ...this.deps, programs: undefined } : this.deps;
     await inTurns(running, async (some) => {
-      refuseUnrunnable(this.deps, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
+      refuseUnrunnable(checked, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
       for (const { tool, state: params, inputs, skipped } of some) {
         if (!skipped) await this.deps.keeper.operations.operator.check(view, tool, { params, inputs });
       }

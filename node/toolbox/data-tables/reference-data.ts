@@ -5,7 +5,8 @@
  * Nobody waits for a large index to be hashed. Until then it has a local digest, made of this node's id and the files' paths,
  * sizes and times. Only this node can match that digest, so work that carries it never runs with another node's data.
  */
-import { LOCAL_DIGEST, type Reference, UNLISTED_DIGEST } from '../../../protocol/account/needs.js';
+
+import { isProvisional, LOCAL_DIGEST, type Reference, UNLISTED_DIGEST } from '../../../protocol/account/needs.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { Background } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -14,11 +15,13 @@ import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import { NODE_NAMESPACE } from '../../namespaces.js';
+import { toolErrors } from '../errors.js';
 import type { DataTable } from './data-tables.js';
 import {
   contentDigest,
   digestOfJson,
   filesOfLine,
+  LINE_ENTRIES_MAX,
   type Line,
   type LineFile,
   linesByKey,
@@ -28,6 +31,7 @@ import {
   type TableSource,
   tableNamed,
 } from './line-files.js';
+import { lineId } from './used-lines.js';
 
 export interface ReferenceDataDeps {
   tables: TableSource;
@@ -48,7 +52,7 @@ interface Listing {
   content: string | undefined;
   unhashed: LineFile[];
   /** Monotonic. */
-  listedAt: number;
+  staleAt: number;
 }
 
 /** A request waits for the hashes of at most this many bytes, and at most this long. */
@@ -57,9 +61,9 @@ const HASH_WAIT_MS = 2000;
 const LIST_WAIT_MS = 20_000;
 /** Files that do not match a need are listed again after this time, because somebody may have replaced them. */
 const RELIST_MS = 3000;
+const RELIST_MS_PER_FILE = 20;
 const RETRY_MS = 60_000;
 
-const idOf = ({ table, key }: Reference) => `${table}\0${key}`;
 const stampOf = ({ size, mtimeMs, ctimeMs }: LineFile) => `${size} ${mtimeMs} ${ctimeMs} `;
 const bytesOf = (files: readonly LineFile[]) => files.reduce((sum, { size }) => sum + size, 0);
 
@@ -94,7 +98,7 @@ export class ReferenceData {
     const known = this.current(reference);
     if (digest === known?.content || digest === known?.local) return 'present';
     if (this.hasFailed(reference)) return 'unreadable';
-    if (known === undefined || this.deps.clock.monotonic() - known.listedAt > RELIST_MS) void this.list(reference);
+    if (known === undefined || this.deps.clock.monotonic() > known.staleAt) void this.list(reference);
     if (known === undefined) return 'checking';
     if (known.unhashed.length === 0 || digest.startsWith(LOCAL_DIGEST)) return 'different';
     void this.hash(reference);
@@ -103,11 +107,18 @@ export class ReferenceData {
 
   /** Lists the files now, so that `stateOf` is up to date. A disk that does not respond leaves the data unknown. */
   async verify(reference: Reference): Promise<void> {
-    if (!(await this.endsWithin(this.list(reference), LIST_WAIT_MS))) this.listings.delete(idOf(reference));
+    if (!(await this.endsWithin(this.list(reference), LIST_WAIT_MS))) this.listings.delete(lineId(reference));
   }
 
-  /** The digest to record with new work: of the content if that is known soon, else the local one. Undefined if unreadable. */
-  async identify(reference: Reference): Promise<string | undefined> {
+  /**
+   * Returns those of the lines that exist, with the digests to record for new work: that of the content if it is known soon, and
+   * otherwise the local one. Errors: `toolbox/reference-unreadable`.
+   */
+  pin(lines: readonly Reference[]): Promise<Reference[]> {
+    return Promise.all(lines.filter((line) => this.linesOf(line)).map((line) => this.identify(line)));
+  }
+
+  private async identify(reference: Reference): Promise<Reference> {
     await this.verify(reference);
     const unhashed = this.current(reference)?.unhashed ?? [];
     if (unhashed.length > 0) {
@@ -115,7 +126,9 @@ export class ReferenceData {
       if (bytesOf(unhashed) <= SMALL_BYTES) await this.endsWithin(hashed, HASH_WAIT_MS);
     }
     const known = this.current(reference);
-    return known?.content ?? known?.local;
+    const { table, key } = reference;
+    if (known === undefined) throw toolErrors('reference-unreadable', { table, key });
+    return { table, key, digest: known.content ?? known.local };
   }
 
   /** The content digest, however long the hashing takes. Undefined if the line is missing, unreadable or too large to list. */
@@ -125,12 +138,14 @@ export class ReferenceData {
     return this.current(reference)?.content;
   }
 
-  /** The content digest of the files that a local digest stands for, once it is known. */
-  contentFor(reference: Reference): string | undefined {
-    const known = this.current(reference);
-    if (known === undefined || known.local !== reference.digest) return undefined;
-    if (known.unhashed.length > 0) void this.hash(reference);
-    return known.content;
+  /** Replaces a local digest of this node by the content digest of the same files. Returns any other reference itself. */
+  async complete<T extends Reference>(reference: T, signal: AbortSignal): Promise<T> {
+    if (!isProvisional(reference)) return reference;
+    const matching = () => (this.current(reference)?.local === reference.digest ? this.current(reference) : undefined);
+    await this.endsWithin(this.list(reference), LIST_WAIT_MS, signal);
+    if (matching()) await this.endsWithin(this.hash(reference), undefined, signal);
+    const digest = matching()?.content;
+    return digest === undefined ? reference : { ...reference, digest };
   }
 
   /** Identifies a line that nobody has asked for, if that reads at most `bytesMax`. Returns the bytes that it read. */
@@ -163,17 +178,17 @@ export class ReferenceData {
   }
 
   private current(reference: Reference): Listing | undefined {
-    const known = this.listings.get(idOf(reference));
+    const known = this.listings.get(lineId(reference));
     return known && known.text === digestOfJson(this.linesOf(reference)?.lines ?? []) ? known : undefined;
   }
 
   private hasFailed(reference: Reference): boolean {
-    const failedAt = this.failedAt.get(idOf(reference));
+    const failedAt = this.failedAt.get(lineId(reference));
     return failedAt !== undefined && this.deps.clock.monotonic() - failedAt < RETRY_MS;
   }
 
   private list(reference: Reference): Promise<void> {
-    const id = idOf(reference);
+    const id = lineId(reference);
     return this.shared(this.listing, reference, async () => {
       const before = this.listings.get(id);
       let after: Listing | undefined;
@@ -209,7 +224,8 @@ export class ReferenceData {
       content:
         isComplete && unhashed.length === 0 ? contentDigest(table, listed, (file) => hashes.get(file)) : undefined,
       unhashed,
-      listedAt: this.deps.clock.monotonic(),
+      staleAt:
+        this.deps.clock.monotonic() + RELIST_MS + RELIST_MS_PER_FILE * (isComplete ? files.length : LINE_ENTRIES_MAX),
     };
   }
 
@@ -242,7 +258,7 @@ export class ReferenceData {
     reference: Reference,
     work: (signal: AbortSignal) => Promise<void>,
   ): Promise<void> {
-    const id = idOf(reference);
+    const id = lineId(reference);
     if (!running.has(id)) {
       this.background.run('identifying reference data', (signal) => {
         const done = work(signal)
@@ -258,14 +274,18 @@ export class ReferenceData {
     return running.get(id) ?? Promise.resolve();
   }
 
-  private async endsWithin(work: Promise<void>, ms: number): Promise<boolean> {
+  private async endsWithin(
+    work: Promise<void>,
+    ms: number | undefined,
+    signal = this.background.signal,
+  ): Promise<boolean> {
     const wakeup = new Wakeup(this.deps.clock);
     let hasEnded = false;
     void work.then(() => {
       hasEnded = true;
       wakeup.wake();
     });
-    await wakeup.wait(this.background.signal, ms);
+    await wakeup.wait(signal, ms);
     return hasEnded;
   }
 }

@@ -31,6 +31,10 @@ export interface DynamicOptions {
   /** Only lines that begin so. */
   startsWith: string | undefined;
   filters: OptionFilter[];
+  /** The choices that filters add, which are in no line of the source. */
+  addedValues?: string[];
+  /** Whether a filter makes several choices of one field. */
+  splitsValues?: boolean;
   /** Names of parameters that decide: when one changes, the form is asked again. */
   depends: string[];
   /** `<options>` of a data parameter: what of a dataset must be among the values. */
@@ -88,12 +92,15 @@ export function dynamicOptionsOf(given: XmlElement): DynamicOptions | undefined 
     if (!INSIDE.has(child.name)) throw unsupported(`<${child.name}> in <options>`, child);
   }
   const startsWith = attributes.startswith;
+  const written = elements(given, 'filter').map((filter) => filter.attributes);
   return {
     source: url ?? sourceOf(table, file, dataset),
     columns: columnPlaces(given),
     separator: separatorOf(attributes.separator),
     startsWith,
     filters,
+    addedValues: written.flatMap(({ type, value }) => (type === 'add_value' ? (value ?? []) : [])),
+    splitsValues: written.some(({ type }) => type?.endsWith('_splitter')),
     depends: [
       ...new Set([...(dataset ? [dataset] : []), ...filters.flatMap(({ depends }) => (depends ? [depends] : []))]),
     ],

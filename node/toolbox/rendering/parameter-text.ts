@@ -1,10 +1,12 @@
 /** A plain parameter as templates see it: it prints as the wrapper wants it, and compares as what it holds. */
+
 import type { JsonValue } from '../../../protocol/account/entry.js';
 import { attributeError } from '../cheetah/errors.js';
 import { methodOf } from '../cheetah/methods.js';
 import { STRING_METHODS } from '../cheetah/string-methods.js';
 import { str } from '../cheetah/template.js';
 import { Callable, Float, numeric, plain, TemplateObject, Tuple, type Value } from '../cheetah/values.js';
+import { toolErrors } from '../errors.js';
 import type { LoadedParameter } from '../loaded.js';
 import { allRowsOf, choicesOf, type OptionSource, type Rows, rowsOf } from '../parameters/dynamic-options.js';
 import { flatTree } from '../parameters/parameter-value.js';
@@ -192,7 +194,7 @@ function flatLeaves(tree: readonly ToolOptionNode[]): string[] {
 
 /**
  * `$ref.fields.path`: the other columns of the line that was chosen. They are what the operator of the node wrote, so
- * they are not sanitized; a choice whose line is gone since has none.
+ * they are not sanitized. A line that is gone is an error, because a command with an empty path may still succeed.
  */
 class FieldsValue extends TemplateObject {
   readonly typeName = 'FieldAttributes';
@@ -218,6 +220,13 @@ class FieldsValue extends TemplateObject {
     const lineOf = (value: string, among: Rows['rows']) => among.find((row) => row[columns.value] === value);
     const isHere = this.values.every((value) => lineOf(value, rows) !== undefined);
     const among = isHere ? rows : allRowsOf(dynamic, this.source);
+    const isOfWrapper = (value: string) =>
+      dynamic.addedValues?.includes(value) || this.parameter.options?.some((option) => option.value === value);
+    const key = this.values.find((value) => value !== '' && !lineOf(value, among) && !isOfWrapper(value));
+    const { source } = dynamic;
+    if (key !== undefined && (source.kind === 'table' || source.kind === 'file')) {
+      throw toolErrors('line-missing', { table: source.kind === 'table' ? source.table : source.file, key });
+    }
     const found = this.values.map((value) => lineOf(value, among)?.[place]);
     if (found.length === 0 || found.includes(undefined)) return null;
     const text = found.join(this.parameter.attributes.separator ?? ',');

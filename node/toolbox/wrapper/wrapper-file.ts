@@ -179,6 +179,10 @@ class LazyBody implements ToolBody {
     return this.#body.versionCommand;
   }
 
+  get templateText() {
+    return this.#body.templateText;
+  }
+
   get templates() {
     return this.#body.templates;
   }

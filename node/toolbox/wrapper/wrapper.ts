@@ -170,6 +170,10 @@ function bodyOf(
     home: (sharedHome === undefined ? rules.jobHome : !flag(sharedHome, false)) ? 'job' : 'shared',
     versionCommand: versionCommandOf(element(root, 'version_command')),
     templates: Object.fromEntries(templates),
+    get templateText() {
+      const others = ['configfiles', 'environment_variables'].flatMap((name) => elements(element(root, name)));
+      return [...[command, ...others].map((one) => textOf(one)), ...templates.values()].join('\n');
+    },
     // Nobody but the test runner asks, and no test makes a tool unusable.
     get tests() {
       tests ??= parseTests(elements(root, 'tests'));

@@ -1,0 +1,64 @@
+/** Holds back the jobs whose tool, programs or reference data this node lacks, and wakes them when that changes. */
+import { draftOf } from '../../../protocol/account/entries.js';
+import { isProvisional, type Need } from '../../../protocol/account/needs.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Background } from '../../../protocol/runtime/lifecycle.js';
+import type { Capabilities, Lack } from '../../toolbox/capabilities.js';
+import { chosenLines } from '../../toolbox/data-tables/used-lines.js';
+import { type ConversionDeps, toolOf } from '../submit/conversions.js';
+import type { TrackedJob } from '../tracked.js';
+
+export interface JobNeedsDeps extends Pick<ConversionDeps, 'toolbox' | 'tables'> {
+  capabilities?: Capabilities | undefined;
+  log: Pick<AccountLog, 'append'>;
+  background: Background;
+}
+
+export class JobNeeds {
+  /** The jobs that wait only for something that this node lacks, each with the function that ends its watch. */
+  readonly waiting = new Map<TrackedJob, () => void>();
+  private readonly completing = new WeakSet<TrackedJob>();
+
+  constructor(private readonly deps: JobNeedsDeps) {}
+
+  lackOf(view: AccountView, job: JobRecord): Lack | undefined {
+    const { capabilities, tables } = this.deps;
+    if (capabilities === undefined) return undefined;
+    const findTool = () => toolOf(this.deps, view, job);
+    const lack = capabilities.firstLack([{ kind: 'tool', id: job.tool, version: job.toolVersion }], findTool);
+    const tool = findTool();
+    if (lack || tool === undefined) return lack;
+    // An earlier release recorded only the keys, in the parameters.
+    const lines = job.references ?? chosenLines(tool, job.params, tables);
+    return capabilities.firstLack(lines.map((line): Need => ({ kind: 'reference', ...line })));
+  }
+
+  wait(item: TrackedJob, lack: Lack, wake: () => void): void {
+    const release = this.deps.capabilities?.watch(lack, wake);
+    if (release) this.waiting.set(item, release);
+  }
+
+  leave(item: TrackedJob): void {
+    this.waiting.get(item)?.();
+    this.waiting.delete(item);
+  }
+
+  /** Records content digests in place of local ones once the files are hashed, so that other nodes can run the job. */
+  completeDigests(item: TrackedJob, job: JobRecord | undefined): void {
+    const { capabilities, background, log } = this.deps;
+    const before = job?.references;
+    if (!capabilities || !before?.some(isProvisional) || item.note.loan || this.completing.has(item)) return;
+    this.completing.add(item);
+    background.run('recording the digests of reference data', async (signal) => {
+      const references = await Promise.all(before.map((one) => capabilities.references.complete(one, signal)));
+      if (references.every((one, index) => one === before[index])) return;
+      await log
+        .append(item.account, () => [draftOf('job.pinned', { id: item.job, references })])
+        .catch((error: unknown) => {
+          if (!isDomainError(error, 'log/not-home')) throw error;
+        });
+    });
+  }
+}

@@ -1,0 +1,141 @@
+/** Finds the data table lines that a tool reads with given parameters. Pure. */
+import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
+import type { Reference } from '../../../protocol/account/needs.js';
+import { type LoadedParameter, loaded } from '../loaded.js';
+import { mapState } from '../parameters/state-map.js';
+import type { Tool } from '../tool.js';
+import { FILE_TABLE, keyOfLine, linesByKey, type TableSource, tableNamed } from './line-files.js';
+
+interface TableUse {
+  /** The tables that parameters choose from. */
+  selected: Set<string>;
+  /** The quoted texts of templates that read `tool_data_tables`, which may name tables and keys. */
+  literals: string[] | undefined;
+  readsLengths: boolean;
+}
+
+const BUILDS_TABLE = '__dbkeys__';
+/** If nothing tells which line a template will take, all lines of a table up to this size count as used. */
+const WHOLE_TABLE_MAX = 50;
+const uses = new WeakMap<Tool, TableUse>();
+
+function tableUse(tool: Tool): TableUse {
+  let use = uses.get(tool);
+  if (use === undefined) {
+    const { inputs, templateText = '' } = loaded(tool);
+    const within = (one: LoadedParameter): LoadedParameter[] => {
+      const inner = [one.test ?? [], one.inputs ?? [], ...(one.cases ?? []).map((branch) => branch.inputs)].flat();
+      return [one, ...inner.flatMap(within)];
+    };
+    use = {
+      selected: new Set(inputs.flatMap(within).flatMap((one) => tableOfSelect(one) ?? [])),
+      literals: templateText.includes('tool_data_tables')
+        ? [...(templateText.match(/(?<=['"])[\w.+-]+(?=['"])/g) ?? [])]
+        : undefined,
+      readsLengths: templateText.includes('chromInfo'),
+    };
+    uses.set(tool, use);
+  }
+  return use;
+}
+
+export function tableOfSelect({ type, dynamic }: LoadedParameter): string | undefined {
+  const source = type === 'select' ? dynamic?.source : undefined;
+  if (source?.kind === 'file' && dynamic?.separator === '\t') return FILE_TABLE + source.file;
+  return source?.kind === 'table' ? source.table : undefined;
+}
+
+export function readsTables(tool: Tool): boolean {
+  return tableUse(tool).selected.size > 0 || looksUpLines(tool);
+}
+
+/** Whether a template finds lines by itself, and not only through a parameter's `fields`. */
+export function looksUpLines(tool: Tool): boolean {
+  const { literals, readsLengths } = tableUse(tool);
+  return literals !== undefined || readsLengths;
+}
+
+/** The lines that the parameters name, including those that `tables` lacks. */
+export function chosenLines(tool: Tool, state: JsonObject, tables: TableSource): Reference[] {
+  if (tableUse(tool).selected.size === 0) return [];
+  const found: Reference[][] = [];
+  mapState(loaded(tool).inputs, state, (parameter, held) => void found.push(linesOfChoice(parameter, held, tables)));
+  return distinctLines(found.flat());
+}
+
+export function linesOfChoice(parameter: LoadedParameter, held: JsonValue, tables: TableSource): Reference[] {
+  const { dynamic, options = [] } = parameter;
+  const name = tableOfSelect(parameter);
+  if (name === undefined || dynamic === undefined) return [];
+  const table = tableNamed(tables, name);
+  const column = dynamic.columns.get('value') ?? table?.columns.get('value') ?? 0;
+  return [held].flat().flatMap((value) => {
+    if (typeof value !== 'string' || value === '') return [];
+    const isChosen = (field = '') => (dynamic.splitsValues ? field.includes(value) : field === value);
+    const lines = table?.rows.filter((line) => isChosen(line[column])) ?? [];
+    if (table && lines.length > 0) return lines.map((line) => ({ table: name, key: keyOfLine(table, line) }));
+    const isOfWrapper = dynamic.addedValues?.includes(value) || options.some((option) => option.value === value);
+    return isOfWrapper ? [] : [{ table: name, key: value }];
+  });
+}
+
+/**
+ * The lines that templates may look up: those whose key or dbkey is a parameter's value, an input's genome build or a text in
+ * the template. A command cannot be rendered before its inputs exist, so this errs on the side of too many.
+ */
+export function lookedUpLines(
+  tool: Tool,
+  state: JsonObject,
+  builds: readonly string[],
+  tables: TableSource,
+): Reference[] {
+  const { selected, literals, readsLengths } = tableUse(tool);
+  const found = readsLengths ? linesMatching(tables, BUILDS_TABLE, builds) : [];
+  if (literals === undefined) return found;
+  const words = [...new Set([...literals, ...textsIn(state)])];
+  for (const table of words.flatMap((word) => tables.table(word) ?? [])) {
+    const matching = linesMatching(tables, table.name, [...words, ...builds]);
+    const isUnknown = matching.length === 0 && !selected.has(table.name) && table.rows.length <= WHOLE_TABLE_MAX;
+    found.push(...(isUnknown ? [...linesByKey(table).keys()].map((key) => ({ table: table.name, key })) : matching));
+  }
+  return found;
+}
+
+/** The lines whose key or dbkey is one of `words`. */
+export function linesMatching(tables: TableSource, name: string, words: readonly string[]): Reference[] {
+  const table = tableNamed(tables, name);
+  if (table === undefined) return [];
+  const wanted = new Set(words.filter((word) => word !== '' && word !== '?'));
+  return table.rows
+    .filter((line) => wanted.has(keyOfLine(table, line)) || wanted.has(line[table.columns.get('dbkey') ?? -1] ?? ''))
+    .map((line) => ({ table: name, key: keyOfLine(table, line) }));
+}
+
+export function textsIn(value: JsonValue | undefined): string[] {
+  if (typeof value === 'string') return [value];
+  return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : [];
+}
+
+export const lineId = ({ table, key }: Reference) => `${table}\0${key}`;
+
+export function distinctLines(lines: readonly Reference[]): Reference[] {
+  return [...new Map(lines.map((line) => [lineId(line), line])).values()];
+}
+
+/** `tables` with only the given lines. `others` says what becomes of the tables that none of them is in. */
+export function onlyLines(tables: TableSource, lines: readonly Reference[], others: 'kept' | 'emptied'): TableSource {
+  const keeps = (name: string) => {
+    const keys = new Set(lines.flatMap(({ table, key }) => (table === name ? [key] : [])));
+    return (key = '') => keys.has(key) || (keys.size === 0 && others === 'kept');
+  };
+  return {
+    table(name) {
+      const [table, isKept] = [tables.table(name), keeps(name)];
+      return table && { ...table, rows: table.rows.filter((line) => isKept(keyOfLine(table, line))) };
+    },
+    file(name, separator) {
+      const isKept = keeps(FILE_TABLE + name);
+      return tables.file?.(name, separator)?.filter(([key]) => isKept(key));
+    },
+  };
+}
