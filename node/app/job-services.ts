@@ -11,6 +11,7 @@ import { JobIsolation } from '../jobs/isolation/job-isolation.js';
 import { JOB_DEFAULTS, JobManager } from '../jobs/manager.js';
 import type { JobNotices } from '../jobs/notices.js';
 import { ThreadIsolate } from '../toolbox/user-tool/isolate.js';
+import { WorkflowNeeds } from '../workflows/invocations/needs.js';
 import { Scheduler } from '../workflows/invocations/scheduler.js';
 import { StepRun } from '../workflows/invocations/step-run.js';
 import { definitionOf } from '../workflows/versions.js';
@@ -99,7 +100,7 @@ interface JobServicesDeps {
 export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, bringBlob, notices }: JobServicesDeps) {
   const { options, lifecycle, key, log, blobs, accounts, guests: leases } = core;
   const { clock, logger } = core.runtime;
-  const { toolbox, tables } = tools;
+  const { toolbox, tables, capabilities } = tools;
   const interactive = options['interactive.enabled']
     ? lifecycle.add(
         'interactive tools',
@@ -111,7 +112,18 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
         }),
       )
     : undefined;
+  const needs = new WorkflowNeeds({
+    toolbox,
+    tables,
+    blobs,
+    capabilities,
+    log,
+    ids: core.ids,
+    definition: definitionOf,
+  });
   const steps = new StepRun({
+    needs,
+    capabilities,
     log,
     jobs,
     toolbox,
@@ -124,11 +136,11 @@ export function createJobServices(core: NodeCore, tools: ToolServices, { jobs, b
   });
   const scheduler = lifecycle.add(
     'workflows under way',
-    new Scheduler({ log, leases, jobs, steps, definition: definitionOf, clock, logger }),
+    new Scheduler({ log, leases, jobs, steps, needs, capabilities, definition: definitionOf, clock, logger }),
   );
   accounts.visitors.onMoved((account) => jobs.takeUp(account));
   const unwanted = lifecycle.add('unwanted jobs', new UnwantedJobs({ log, leases, jobs, logger }));
   // A poll compares these times with those of the log, which may lead the clock.
   const activity = new LocalJobActivity({ jobs, clock: { now: () => log.times.next() }, times: log.times }, key.peerId);
-  return { interactive, scheduler, unwanted, activity };
+  return { interactive, scheduler, unwanted, activity, workflowNeeds: needs };
 }

@@ -74,6 +74,7 @@ function createOffloader(deps: JoinedLendingDeps, calls: LendingCalls): Offloade
         list: () => peers.statuses().map((status) => ({ ...status, name: peers.nameOf(status.peerId) })),
         onChange: (listener) => peers.onChange(listener),
       },
+      nodesWith: (needs, signal) => deps.core.neighbours.now.nodesWith(needs, signal),
       bytesPerSecond: deps.bytesPerSecond,
       onLent: () => deps.elsewhere.look(),
     },

@@ -49,7 +49,11 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   const { datatypes, toolbox, userTools, dynamicTools, tables, sheds } = tools;
   const jobs = await createJobManager(core, tools);
   const notices = (): JobNotices => accountServices.notices;
-  const { interactive, scheduler, unwanted, activity } = createJobServices(core, tools, { jobs, bringBlob, notices });
+  const { interactive, scheduler, unwanted, activity, workflowNeeds } = createJobServices(core, tools, {
+    jobs,
+    bringBlob,
+    notices,
+  });
   const { openId, ...accountServices } = await createAccountServices(core, siteUrl);
   const { mail, notifications } = accountServices;
   const maintenance = createMaintenance(core, { ledger, jobs, isDeletionPaused });
@@ -70,6 +74,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     jobs,
     interactive,
     scheduler,
+    workflowNeeds,
     activity,
     ...accountServices,
     ...maintenance,

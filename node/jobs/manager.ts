@@ -281,7 +281,11 @@ export class JobManager implements JobService, Part {
 
   /** Why a job without an end went to another node, or did not. */
   lendingOf(job: string): string[] {
-    return this.keeper.get(job)?.lending ?? [];
+    const item = this.keeper.get(job);
+    const isLacking = item !== undefined && this.keeper.needs.waiting.has(item);
+    return (
+      item?.lending ?? (isLacking ? ['No other node was asked. That needs jobs.offload here and jobs.lend there.'] : [])
+    );
   }
 
   routeOf(view: AccountView, job: JobRecord): Route {

@@ -100,7 +100,7 @@ export class Capabilities implements Part {
   lack(need: Need, findTool?: Lack['findTool']): string | undefined {
     if (need.kind === 'tool') {
       const { toolbox } = this.deps;
-      const tool = findTool ? findTool() : toolbox.tool(need.id, need.version);
+      const tool = findTool ? findTool() : toolbox.tool(need.id, need.version || undefined);
       if (tool === undefined) return `${describeNeed(need)}, ${LACKS.missing}`;
       const programs = toolbox.lacks?.(tool);
       return programs && `${describeNeed(need)}, which cannot run at this node: ${programs.replace(/\.$/, '')}`;

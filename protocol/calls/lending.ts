@@ -2,11 +2,13 @@
  * `/galaxy/lending/1`, between nodes: a job's home finds it a free slot at another node. The outcome goes home as any other
  * does (outcome.ts, job-words.ts). Every call may be repeated. See docs/protocol/lending.md.
  */
+
 import { z } from 'zod';
 import { content } from '../account/content.js';
 import { entrySchemas } from '../account/entries.js';
 import { jsonObject } from '../account/kind.js';
 import { collectionElement } from '../account/kinds/collection.js';
+import { referencesSchema } from '../account/needs.js';
 import { defineCall } from '../wire/rpc.js';
 import { entityId, token, words } from './shapes.js';
 
@@ -60,6 +62,7 @@ const question = z.object({
   tool: z.string().max(255),
   toolVersion: z.string().max(255),
   toolDigest,
+  references: referencesSchema.optional(),
   files: z.array(z.object({ blob: z.string().max(128), size: z.number().int().nonnegative() })).max(LOAN_ITEMS_MAX),
 });
 export type SlotQuestion = z.output<typeof question>;
@@ -79,6 +82,8 @@ const offer = z.object({
   lease: token,
   attempt: z.number().int().positive(),
   records: loanRecords,
+  /** The home lacks what the job needs, so it could not check that the records alone give the same command. */
+  isUnchecked: z.boolean().optional(),
   toolDigest,
 });
 export type Offer = z.output<typeof offer>;

@@ -109,6 +109,11 @@ export class IdSource {
     return this.number;
   }
 
+  /** Whether this node gave the id out, before or after it joined a network. Meaningless for a derived id. */
+  isOwn(id: EntityId): boolean {
+    return [this.number, this.drawnNumber].includes(nodeNumberOf(id));
+  }
+
   /** Strictly rising within one node number. Errors: `wire/ids-exhausted`, only when the disk has not answered for long. */
   next(): EntityId {
     if (this.horizonMs < 0) throw new Error('ids are given out between start and stop');

@@ -45,6 +45,8 @@ import type { Toolbox } from '../../toolbox/tool.js';
 import type { DynamicTools } from '../../toolbox/user-tool/dynamic-tools.js';
 import type { UserTools } from '../../toolbox/user-tool/user-tools.js';
 import type { Invocations } from '../../workflows/invocations/invocations.js';
+import type { WorkflowNeeds } from '../../workflows/invocations/needs.js';
+import type { Scheduler } from '../../workflows/invocations/scheduler.js';
 import type { Workflows } from '../../workflows/workflows.js';
 
 export interface ApiDeps {
@@ -88,6 +90,8 @@ export interface ApiDeps {
   toolRequests: ToolRequests;
   landings: Landings;
   invocations: Invocations;
+  workflowNeeds?: Pick<WorkflowNeeds, 'pin'>;
+  scheduler?: Pick<Scheduler, 'whyWaiting'>;
   notices: Pick<JobNotices, 'ask'>;
   pages: Pages;
   workflows: Workflows;

@@ -60,7 +60,7 @@ type Body = z.output<typeof body>;
 export type RequestUses =
   | UploadUses
   | ('workflows' | 'histories' | 'datasets' | 'collections' | 'libraries')
-  | ('toolbox' | 'blobs' | 'tables');
+  | ('toolbox' | 'blobs' | 'tables' | 'workflowNeeds');
 
 export interface AskedInvocations {
   invocations: NewInvocation[];
@@ -106,7 +106,7 @@ export async function askedInvocations(
   const invocations: NewInvocation[] = [];
   for (const run of complete) {
     const history = await historyFor(deps, caller, asked, record.name, run);
-    invocations.push({
+    const invocation: NewInvocation = {
       workflow: record.id,
       history,
       replacements,
@@ -120,7 +120,9 @@ export async function askedInvocations(
       isCorrected: asked.allow_tool_state_corrections ?? false,
       isTidy: wantsTidying(definition),
       isTold,
-    });
+    };
+    const needs = await deps.workflowNeeds?.pin(caller.view, definition, invocation);
+    invocations.push({ ...invocation, ...(needs && { needs }) });
   }
   return {
     invocations,

@@ -57,7 +57,7 @@ const showQuery = z.object({
 });
 const reviewBody = z.object({ action: flag });
 
-type Uses = RequestUses | 'jobs' | 'invocations' | 'accounts' | 'datatypes' | 'siteUrl';
+type Uses = RequestUses | 'jobs' | 'invocations' | 'accounts' | 'datatypes' | 'siteUrl' | 'scheduler';
 
 export const invocationRoutes: Routes<Uses> = (app, deps) => {
   const { invocations, jobs, histories, accounts } = deps;
@@ -121,7 +121,11 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
       const { step_details: withJobs, view, legacy_job_state: isByJob } = parse(showQuery, request.query);
       const invocation = await found(request);
       if (view === 'collection') return invocationSummary(invocation.view, invocation.record);
-      const details = invocationDetails(invocation, jobs, { withJobs: withJobs ?? false });
+      const waiting = waitingSteps(deps, invocation);
+      const details = {
+        ...invocationDetails(invocation, jobs, { withJobs: withJobs ?? false }),
+        ...(waiting.length > 0 && { waiting }),
+      };
       return isByJob ? { ...details, steps: stepsByJob(invocation, jobs, withJobs ?? false) } : details;
     });
 
@@ -192,6 +196,19 @@ export const invocationRoutes: Routes<Uses> = (app, deps) => {
     ),
   );
 };
+
+/** The steps, including those of subworkflows, that wait for something other than their inputs and a slot. */
+function waitingSteps({ scheduler, jobs }: Pick<ApiDeps, 'scheduler' | 'jobs'>, invocation: Invocation) {
+  return withInner(invocation).flatMap((one) =>
+    one.definition.steps.flatMap((_, index) => {
+      const held = jobsIn(one, index)
+        .map((job) => jobs.local(job))
+        .find((local) => local?.state === 'waiting' && local.notice);
+      const reason = scheduler?.whyWaiting(one.record.id, index) ?? held?.reason;
+      return reason === undefined ? [] : [{ invocation_id: one.record.id, order_index: index, reason }];
+    }),
+  );
+}
 
 function noStep(id: string): Error {
   return apiErrors('not-found', { what: 'invocation step', id });

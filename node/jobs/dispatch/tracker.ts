@@ -15,6 +15,7 @@ import { type JobState, jobState, type LocalJobState } from '../../data/datasets
 import { expressionEvaluator } from '../collection-ops/expression-job.js';
 import type { KeptRun } from '../handler/run-state.js';
 import type { ElsewhereJob } from '../handover/remote-runs.js';
+import { RestedLenders } from '../lending/failed-runs.js';
 import { viewOfLoan } from '../lending/loan.js';
 import { Prospects } from '../queue/prospects.js';
 import type { JobNote } from '../queue/queue.js';
@@ -58,6 +59,7 @@ export class Keeper {
   readonly dispatcher: Dispatcher;
   readonly early: EarlyStart;
   readonly needs: JobNeeds;
+  readonly restedLenders: RestedLenders;
   readonly prospects: Prospects;
   readonly operations: OperationJobs;
   /** Other nodes' jobs, for which this one lends slots. */
@@ -89,6 +91,7 @@ export class Keeper {
       },
     });
     this.needs = new JobNeeds(deps);
+    this.restedLenders = new RestedLenders(deps);
     this.early = new EarlyStart({ ...deps, keeper: this, dispatcher: this.dispatcher });
     this.conversions = new ConversionSubmitter({ ...deps, keeper: this }, options);
     this.operations = new OperationJobs(
@@ -341,6 +344,7 @@ export class Keeper {
       const job = payload.id;
       if (typeof job !== 'string') continue;
       if (type === 'job.outcome') {
+        this.restedLenders.ended(job, payload.state === 'ok');
         for (const waiter of this.waiters.of('job', job)) woken.add(waiter);
         if (this.dispatcher.holds(job) && !isUnable(payload)) this.yieldTo(job, payload.executor);
         else woken.add(job);

@@ -5,7 +5,7 @@
  */
 
 import { entrySchemas, type JobOutcome } from '../../../protocol/account/entries.js';
-import type { JobRecord } from '../../../protocol/account/records.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -13,6 +13,7 @@ import type { Store } from '../../../protocol/runtime/store/store.js';
 import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
 import type { Keeper } from '../dispatch/tracker.js';
 import { jobErrors } from '../errors.js';
+import { isRunAgain } from '../lending/failed-runs.js';
 import { lentAttempt } from '../lending/fence.js';
 import { blobsOfFound, readFound } from '../outputs/found.js';
 import type { JobNote, JobQueue } from '../queue/queue.js';
@@ -138,6 +139,7 @@ export class AcrossHomes {
     if (current !== undefined && epoch > current) throw jobErrors('later-epoch', { job, epoch, current });
     const view = await log.view(account);
     if (view.get('job', job) === undefined) throw jobErrors('not-found', { job });
+    if (await this.retryLentFailure(view, outcome)) return;
     // A repeated outcome must not bring back bytes that were purged since.
     if (isTooLate(outcome, view.get('job', job))) return appendOutcome(log, account, outcome, undefined, []);
     const outputs = Object.values(outcome.outputs).flatMap(({ files }) => files.map(({ blob }) => blob));
@@ -163,6 +165,22 @@ export class AcrossHomes {
     if (!isAwaited) return;
     logger.info({ account, job, peer, reason }, 'a job was given up by the node that ran it');
     await this.reclaim(account, [job], `the node that had it gave it up (${reason})`);
+  }
+
+  /** Takes back a job that failed in a lent slot. Returns false if the outcome stands. */
+  private async retryLentFailure(view: AccountView, outcome: JobOutcome): Promise<boolean> {
+    const { keeper, logger } = this.deps;
+    const { id, executor: peer, exitCode } = outcome;
+    const job = view.get('job', id);
+    if (!job || !keeper.isHome(view.account) || !isRunAgain(job, outcome, () => !keeper.needs.lackOf(view, job)))
+      return false;
+    const item = keeper.get(id);
+    if (item?.note.elsewhere !== peer) return true;
+    logger.info({ job: id, peer, exitCode }, 'a job failed in a lent slot and runs again');
+    keeper.restedLenders.failed(job, peer);
+    item.note = { ...item.note, hasFailedAtLender: true };
+    await this.reclaim(view.account, [id], `it failed at ${item.lender} and runs once more`);
+    return true;
   }
 
   /** This node has registered: homes that could not reach it may have ended jobs whose outcomes it has. */

@@ -80,3 +80,16 @@ export function choose({ wait, inputBytes, bytesPerSecond, peers }: ChoiceFacts)
   reasons.push(best === undefined ? 'It stays: no other node is sooner.' : `It goes to ${best.name}.`);
   return { to: best && { peer: best.peer, name: best.name }, reasons };
 }
+
+/** Chooses a peer for a job that cannot run here: the one that has had it least often, and then lacks the fewest bytes. */
+export function chooseAny(peers: ChoiceFacts['peers'], had: readonly string[]): Choice {
+  const times = ({ peer }: { peer: string }) => had.filter((one) => one === peer).length;
+  const [best] = peers
+    .filter((one) => 'lackingBytes' in one)
+    .sort((a, b) => times(a) - times(b) || a.lackingBytes - b.lackingBytes);
+  const reasons = peers.flatMap((one) => ('whyNot' in one ? `Not ${one.name}: ${one.whyNot.replace(/\.$/, '')}.` : []));
+  const verdict = best
+    ? `It goes to ${best.name}, which has what this node lacks.`
+    : 'It waits: no other node takes it.';
+  return { to: best && { peer: best.peer, name: best.name }, reasons: [...reasons, verdict] };
+}

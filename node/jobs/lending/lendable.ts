@@ -2,7 +2,8 @@
  * Which jobs can run at another node, and the records that go with one.
  *
  * What a command reads of its node cannot be seen in the wrapper: a template may look into any data table. So the home renders it
- * twice, once as it would itself and once from the records alone, and lends only when both are the same.
+ * twice, once as it would itself and once from the records alone, and lends only when both are the same. A home that
+ * lacks what the job needs cannot render it. The lender then checks the tool, and the digests of the job's reference data.
  */
 
 import type { JsonValue } from '../../../protocol/account/entry.js';
@@ -18,8 +19,13 @@ import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { LOAN_BYTES_MAX, LOAN_ITEMS_MAX, type LoanRecords, loanRecords } from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { collectionsIn, findPlace, placesIn } from '../../data/collections/places.js';
+import { ownLengths } from '../../data/datasets/genome-builds.js';
 import { isUpload } from '../../data/datasets/job-state.js';
 import { jsonBytes } from '../../data/datasets/outcome-size.js';
+import type { Capabilities } from '../../toolbox/capabilities.js';
+import { onlyLines, readsTables } from '../../toolbox/data-tables/used-lines.js';
+import { genomeBuildOf } from '../../toolbox/dataset-facts.js';
+import { loaded } from '../../toolbox/loaded.js';
 import type { Toolbox } from '../../toolbox/tool.js';
 import { toolDigest } from '../../toolbox/tool-digest.js';
 import { operationOf } from '../collection-ops/operations.js';
@@ -38,6 +44,7 @@ export interface LendableDeps {
   tables: ToolContextDeps['tables'];
   blobs: Pick<BlobStore, 'path'>;
   programs?: Programs;
+  capabilities?: Capabilities | undefined;
 }
 
 const NO_TABLES: LendableDeps['tables'] = { table: () => undefined };
@@ -80,10 +87,13 @@ export function whyNotDestination(destination: Destination | undefined): string 
   return isSetUp || destination.gpus > 0 ? `environment ${destination.environment} is set up for it here` : undefined;
 }
 
-/** Why the parameters are not what this node's copy of the tool takes, with no data table to choose from. */
+/** Why the parameters are not what this node's copy of the tool takes, with only the job's own table lines to choose from. */
 export function whyNotParameters(deps: LendableDeps, view: AccountView, job: JobRecord): string | undefined {
   const tool = deps.toolbox.tool(job.tool, job.toolVersion);
-  const context = toolContext(view, job.history, { blobs: deps.blobs, tables: NO_TABLES });
+  const context = toolContext(view, job.history, {
+    blobs: deps.blobs,
+    tables: onlyLines(deps.tables, job.references ?? [], 'emptied'),
+  });
   const expansion = tool && deps.toolbox.expand?.(tool, job.params, context);
   if (expansion === undefined) return undefined;
   const [first] = Object.entries(expansion.errors);
@@ -115,12 +125,10 @@ export async function pack(
   job: JobRecord,
   run: Pick<RunSpec, 'cores' | 'memoryMb' | 'limits'>,
 ): Promise<{ records: LoanRecords } | { why: string }> {
-  const why = whyNotTool(deps, job.tool, job.toolVersion) ?? whyNotInputs(deps, view, job);
-  if (why !== undefined) return { why };
-  // The schema leaves out whatever the lender is not to learn.
-  const records = loanRecords.safeParse(recordsOf(deps, view, job)).data;
-  if (records === undefined || jsonBytes(records) > LOAN_BYTES_MAX) return { why: TOO_MANY };
-  if (filesOfRecords(records).length > LOAN_ITEMS_MAX) return { why: TOO_MANY };
+  const why = whyNotTool(deps, job.tool, job.toolVersion);
+  const packed = why === undefined ? packRecords(deps, view, job) : { why };
+  if ('why' in packed) return packed;
+  const { records } = packed;
   const render = async (seen: AccountView, tables: LendableDeps['tables']) => {
     const links = { path: () => Promise.reject(new Error('an input is linked')) };
     const asked = {
@@ -141,6 +149,45 @@ export async function pack(
   } catch (error) {
     return { why: `its command cannot be made: ${describeError(error)}` };
   }
+}
+
+/** As `pack`, for a job that this node cannot run. */
+export function packUnchecked(
+  deps: LendableDeps,
+  view: AccountView,
+  job: JobRecord,
+): { records: LoanRecords } | { why: string } {
+  const why = deps.toolbox.tool(job.tool, job.toolVersion) && whyNotTool(deps, job.tool, job.toolVersion);
+  if (why !== undefined) return { why };
+  const lengthsOf = ownLengths(view);
+  const hasOwnBuild = inputDatasets(view, job).some(
+    ({ dataset }) => dataset && lengthsOf(genomeBuildOf({ record: dataset, content: contentOf(view, dataset) })),
+  );
+  return hasOwnBuild ? { why: "an input has a genome build of its owner's" } : packRecords(deps, view, job);
+}
+
+/** Why a lender cannot be sure that the records alone give the command that the job was accepted with. */
+export function whyNotUnchecked({ toolbox }: LendableDeps, job: LoanRecords['job']): string | undefined {
+  const tool = toolbox.tool(job.tool, job.toolVersion);
+  if (tool === undefined) return undefined;
+  if (job.references === undefined && readsTables(tool)) return 'the job does not identify its reference data';
+  return /\.(?:creating_job|history)\b/.test(loaded(tool).templateText ?? '')
+    ? 'the tool reads where its inputs come from'
+    : undefined;
+}
+
+function packRecords(
+  deps: LendableDeps,
+  view: AccountView,
+  job: JobRecord,
+): { records: LoanRecords } | { why: string } {
+  const why = whyNotInputs(deps, view, job);
+  if (why !== undefined) return { why };
+  // The schema leaves out whatever the lender is not to learn.
+  const records = loanRecords.safeParse(recordsOf(deps, view, job)).data;
+  if (records === undefined || jsonBytes(records) > LOAN_BYTES_MAX) return { why: TOO_MANY };
+  if (filesOfRecords(records).length > LOAN_ITEMS_MAX) return { why: TOO_MANY };
+  return { records };
 }
 
 function whyNotInputs(deps: LendableDeps, view: AccountView, job: JobRecord): string | undefined {

@@ -5,6 +5,7 @@
  * and the outbox brings its outcome home. A home that does not answer ends nothing: it may be restarting, or its account moving.
  */
 
+import { describeNeed } from '../../../protocol/account/needs.js';
 import { isBlobId } from '../../../protocol/blobs/manifest.js';
 import type { LentAttempt, Offer, Refusal, SlotAnswer, SlotQuestion } from '../../../protocol/calls/lending.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -17,7 +18,7 @@ import { conversionsFor } from '../submit/conversions.js';
 import { newTracked, type TrackedJob } from '../tracked.js';
 import { isOver } from './fence.js';
 import { giveBack, type JobSide } from './job-side.js';
-import { digestHere, OTHER_TOOL, whyNotParameters, whyNotTool } from './lendable.js';
+import { digestHere, OTHER_TOOL, whyNotParameters, whyNotTool, whyNotUnchecked } from './lendable.js';
 import { bytesOf, filesOfRecords, type Loan, viewOfRecords } from './loan.js';
 
 export interface LenderDeps {
@@ -77,10 +78,13 @@ export class Lender implements Part {
   }
 
   /** Without a refusal the job is on the disk when this resolves. */
-  async offer(peer: string, { account, lease, attempt, records, toolDigest }: Offer): Promise<Refusal | undefined> {
+  async offer(
+    peer: string,
+    { account, lease, attempt, records, toolDigest, isUnchecked }: Offer,
+  ): Promise<Refusal | undefined> {
     const { side, epochOf } = this.deps;
     const { keeper, queue, store, blobs, clock, logger } = side;
-    const { id: job, tool, toolVersion } = records.job;
+    const { id: job, tool, toolVersion, references } = records.job;
     const epoch = epochOf(lease, account, peer);
     const known = keeper.get(job);
     if (known?.account === account && known.note.loan?.attempt === attempt) return undefined;
@@ -91,8 +95,10 @@ export class Lender implements Part {
     const loan: Loan = { home: peer, lender: side.self, attempt, acceptedAt: clock.now(), records };
     const note: JobNote = { account, job, order: queue.nextOrder(), epoch, forgiven: 1, loan };
     const coming = newTracked(note, { attempt, crashes: 0 });
+    const uncertain = isUnchecked ? whyNotUnchecked(side, records.job) : undefined;
     const refusal =
-      this.whyNotKind(peer, { tool, toolVersion, toolDigest, files }) ??
+      this.whyNotKind(peer, { tool, toolVersion, toolDigest, references, files }) ??
+      (uncertain === undefined ? undefined : refuse('tool', uncertain)) ??
       this.whyNotJob(coming, loan) ??
       this.whyNotNow(coming.cost ?? 1);
     if (refusal !== undefined) return refusal;
@@ -173,6 +179,12 @@ export class Lender implements Part {
       if (tool !== undefined) side.programs?.refuse(tool);
     } catch (error) {
       return refuse('tool', describeError(error));
+    }
+    for (const reference of question.references ?? []) {
+      const state = reference.digest === undefined ? 'different' : side.capabilities?.references.stateOf(reference);
+      const name = describeNeed({ kind: 'reference', ...reference });
+      if (state === 'checking') return refuse('busy', `it is still checking ${name}`);
+      if (state !== 'present') return refuse('tool', `it does not have ${name} with the same content`);
     }
     if (!files.every(({ blob }) => isBlobId(blob))) return refuse('job', 'an input is not named by a content id');
     return this.lacking(files) > side.blobs.room() ? refuse('job', 'it has no room for the inputs') : undefined;

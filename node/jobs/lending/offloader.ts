@@ -1,5 +1,6 @@
 /**
- * The home's side of lending: sends jobs from the far end of the queue to peers that have a free slot.
+ * The home's side of lending: sends jobs to peers that have a free slot. These are the jobs whose tool or reference data this
+ * node lacks, and those at the far end of the queue.
  *
  * The attempt is in the log, with the peer as its executor, before the peer hears of it. From then on the job is one that runs
  * elsewhere: handover/remote-runs.ts asks about it and takes it back, and fence.ts keeps a late outcome out.
@@ -7,7 +8,9 @@
  * It sleeps while nothing waits. While something does it also looks by the clock, ever more seldom, because the wait here grows
  * without any event when a run takes longer than was thought.
  */
-import type { JobRecord } from '../../../protocol/account/records.js';
+
+import { type Need, needsOfJob } from '../../../protocol/account/needs.js';
+import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type {
   LentAttempt,
   LoanRecords,
@@ -20,15 +23,27 @@ import type { Applied } from '../../../protocol/log/account-log.js';
 import { sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
 import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
 import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { JobNote } from '../queue/queue.js';
 import type { TrackedJob } from '../tracked.js';
-import { type ChoiceFacts, choose, HAND_OVER_MS, type Peer, type Wait, waitHere, whyNotPeer } from './choice.js';
+import {
+  type ChoiceFacts,
+  choose,
+  chooseAny,
+  HAND_OVER_MS,
+  type Peer,
+  type Wait,
+  waitHere,
+  whyNotPeer,
+} from './choice.js';
+import { lendersOf } from './failed-runs.js';
 import { lentAttempt } from './fence.js';
 import type { JobSide } from './job-side.js';
-import { digestHere, OTHER_TOOL, pack, whyNotDestination } from './lendable.js';
+import { digestHere, OTHER_TOOL, pack, packUnchecked, whyNotDestination } from './lendable.js';
 import { bytesOf, filesOfRecords } from './loan.js';
+import { kindOf, Refusals } from './refusals.js';
 
 /** Each call has the deadline of its protocol. */
 export interface LenderLine {
@@ -41,6 +56,8 @@ export interface OffloaderDeps {
   side: JobSide;
   line: LenderLine;
   peers: { list(): Peer[]; onChange(listener: () => void): () => void };
+  /** The members that advertise all of the needs. They are asked first. */
+  nodesWith?(needs: Need[], signal: AbortSignal): Promise<string[]>;
   bytesPerSecond(): number | undefined;
   /** A job more runs elsewhere. */
   onLent(): void;
@@ -56,9 +73,8 @@ const STAYING_MAX = 8;
 const LOOKED_MAX = 500;
 const ROUND_PAUSE_MS = 250;
 const LOOK_PAUSE = { firstMs: 1000, mostMs: 30_000 };
-/** How long a refusal is believed; that of a node only at length, because one that has just started may not answer yet. */
-const REFUSAL_MS = { busy: 2000, job: 0, tool: 300_000, node: 60_000 };
-const REFUSALS_MAX = 10_000;
+/** A job that only other nodes can run is never given up, but it pauses longer each time that it comes back. */
+const RETURN_PAUSE = { firstMs: 2000, mostMs: 6 * 3_600_000 };
 
 export class Offloader implements Part {
   private readonly background: Background;
@@ -69,8 +85,9 @@ export class Offloader implements Part {
   private readonly packed = new WeakMap<TrackedJob, LoanRecords>();
   /** They count against the limits of this node's rules wherever they run. */
   private readonly lent = new Map<string, TrackedJob>();
-  /** By peer, or by peer and tool; `until` is monotonic. */
-  private readonly refusals = new Map<string, { reason: string; until: number; times: number }>();
+  private readonly refusals: Refusals;
+  /** When a job that this node cannot run may be offered again; monotonic. */
+  private readonly pausedUntil = new WeakMap<TrackedJob, number>();
 
   constructor(
     private readonly deps: OffloaderDeps,
@@ -78,14 +95,15 @@ export class Offloader implements Part {
     private readonly options: { maySendTo: readonly string[] | null; isOff?: boolean },
   ) {
     this.background = new Background({ log: deps.side.logger });
+    this.refusals = new Refusals(deps.side);
     this.wakeup = new Wakeup(deps.side.clock);
   }
 
   async start(): Promise<void> {
-    const { keeper, log, queue } = this.deps.side;
+    const { keeper, log } = this.deps.side;
     for (const { job } of keeper.jobsElsewhere()) await this.countAgain(keeper.get(job));
     const look = () => {
-      if (queue.size > 0) this.wakeup.wake();
+      if (!this.isIdle) this.wakeup.wake();
     };
     this.releases.push(
       keeper.onChange(({ job, state }) => {
@@ -103,9 +121,14 @@ export class Offloader implements Part {
     await this.background.stop();
   }
 
+  private get isIdle(): boolean {
+    const { queue, keeper } = this.deps.side;
+    return queue.size === 0 && keeper.needs.waiting.size === 0;
+  }
+
   private async watch(signal: AbortSignal): Promise<void> {
-    const { queue, clock, logger } = this.deps.side;
-    for (let rounds = 0; !signal.aborted; rounds = queue.size === 0 ? 0 : rounds + 1) {
+    const { clock, logger } = this.deps.side;
+    for (let rounds = 0; !signal.aborted; rounds = this.isIdle ? 0 : rounds + 1) {
       try {
         if (!this.options.isOff && (await this.round(signal))) rounds = 0;
       } catch (error) {
@@ -113,7 +136,7 @@ export class Offloader implements Part {
         logger.warn({ reason: describeError(error) }, 'a job could not be sent to another node');
       }
       await sleep(clock, ROUND_PAUSE_MS, signal);
-      await this.wakeup.wait(signal, queue.size === 0 ? undefined : pauseAfter(rounds, LOOK_PAUSE));
+      await this.wakeup.wait(signal, this.isIdle ? undefined : pauseAfter(rounds, LOOK_PAUSE));
     }
   }
 
@@ -124,7 +147,7 @@ export class Offloader implements Part {
     for (const [job, item] of this.lent) if (keeper.get(job) !== item) this.uncount(job);
     const staying = new Set<TrackedJob>();
     const fits = (item: TrackedJob) => !this.bound.has(item) && !staying.has(item);
-    let wasOffered = false;
+    let wasOffered = await this.offerLacking(signal);
     while (staying.size < STAYING_MAX && keeper.dispatcher.isTaking && !signal.aborted) {
       const item = queue.last(['local'], fits, LOOKED_MAX);
       if (item === undefined) break;
@@ -132,6 +155,69 @@ export class Offloader implements Part {
       else staying.add(item);
     }
     return wasOffered;
+  }
+
+  /** Offers the jobs that this node cannot run. Once a job of a kind finds no lender, the others of that kind are not tried. */
+  private async offerLacking(signal: AbortSignal): Promise<boolean> {
+    const { keeper, log, clock } = this.deps.side;
+    const stuck = new Map<string, string[]>();
+    const slices = new Slices('finding nodes that have what jobs need');
+    let wasOffered = false;
+    for (const item of [...keeper.needs.waiting.keys()]) {
+      if (slices.isDue()) await slices.pause();
+      if (!keeper.dispatcher.isTaking || signal.aborted) break;
+      if (!this.isHome(item) || (this.pausedUntil.get(item) ?? 0) > clock.monotonic()) continue;
+      const view = await log.view(item.account);
+      const job = view.get('job', item.job);
+      if (job === undefined) continue;
+      const kind = `${item.account} ${kindOf(job)}`;
+      const reasons = stuck.get(kind);
+      if (reasons) item.lending = reasons;
+      else {
+        const result = await this.offerUnchecked(item, view, job, signal);
+        if (result === 'no lender') stuck.set(kind, item.lending ?? []);
+        else
+          this.pausedUntil.set(
+            item,
+            clock.monotonic() +
+              (result === 'offered' ? pauseAfter(lendersOf(job).length, RETURN_PAUSE) : LOOK_PAUSE.mostMs),
+          );
+        wasOffered ||= result === 'offered';
+      }
+    }
+    return wasOffered;
+  }
+
+  private async offerUnchecked(
+    item: TrackedJob,
+    view: AccountView,
+    job: JobRecord,
+    signal: AbortSignal,
+  ): Promise<'offered' | 'no lender' | 'stays'> {
+    const { side, nodesWith } = this.deps;
+    const { router } = side.keeper.dispatcher;
+    const route = router.route(view, job, item.note);
+    const packed = route.is === 'placed' ? packUnchecked(side, view, job) : { why: route.reason };
+    if ('why' in packed) {
+      item.lending = [`It stays: ${packed.why.replace(/\.$/, '')}.`];
+      return 'stays';
+    }
+    // Advertisements are only hints: the members that are asked give the binding answer.
+    const advertising = await nodesWith?.(needsOfJob(job), signal).catch(() => []);
+    const { open, closed } = this.sortPeers(job, [], advertising);
+    const question = this.questionOn(job, filesOfRecords(packed.records));
+    const asked = await Promise.all(open.map((peer) => this.ask(peer, question, signal)));
+    const { to, reasons } = chooseAny([...asked, ...closed], lendersOf(job));
+    item.lending = reasons;
+    if (to === undefined) return 'no lender';
+    if (route.is !== 'placed' || !side.keeper.needs.waiting.has(item)) return 'stays';
+    router.place(item, route.destination);
+    return (await this.send(item, to, packed.records, signal, true)) ? 'offered' : 'stays';
+  }
+
+  private questionOn(job: JobRecord, files: SlotQuestion['files']): SlotQuestion {
+    const { tool, toolVersion, references } = job;
+    return { tool, toolVersion, toolDigest: digestHere(this.deps.side, job), references, files };
   }
 
   private async weigh(item: TrackedJob, signal: AbortSignal): Promise<boolean> {
@@ -145,7 +231,8 @@ export class Offloader implements Part {
     const view = await side.log.view(item.account);
     const job = view.get('job', item.job);
     if (job === undefined) return false;
-    const had = Object.values(job.attempts).flatMap(({ executor, lender }) => (lender === undefined ? [] : executor));
+    if (item.note.hasFailedAtLender) return this.bind(item, 'it has failed in a lent slot');
+    const had = lendersOf(job);
     const why = had.length >= OFFERS_MAX ? 'it has come back too often' : whyNotDestination(item.destination);
     if (why !== undefined) return this.bind(item, why);
     const { open, closed } = this.sortPeers(job, had);
@@ -157,7 +244,7 @@ export class Offloader implements Part {
       this.packed.set(item, records);
     }
     const files = records === undefined ? [] : filesOfRecords(records);
-    const question = { tool: job.tool, toolVersion: job.toolVersion, toolDigest: digestHere(side, job), files };
+    const question = this.questionOn(job, files);
     const asked = await Promise.all(open.map((peer) => this.ask(peer, question, signal)));
     // The queue has moved while they answered.
     const now = this.waitOf(item);
@@ -202,19 +289,20 @@ export class Offloader implements Part {
   }
 
   /** Those to ask, the emptiest first, and some of the others with the reason. */
-  private sortPeers({ tool, toolVersion }: JobRecord, had: readonly string[]) {
+  private sortPeers(job: JobRecord, had: readonly string[], preferred: readonly string[] = []) {
     const open: Peer[] = [];
     const closed: ChoiceFacts['peers'][number][] = [];
     for (const peer of this.deps.peers.list()) {
       const { peerId, name } = peer;
       const whyNot =
         whyNotPeer(peer, this.options.maySendTo, had.includes(peerId)) ??
-        this.refusal(peerId) ??
-        this.refusal(`${peerId} ${tool} ${toolVersion}`);
+        this.deps.side.keeper.restedLenders.whyNot(peerId, job.tool) ??
+        this.refusals.whyNot(peerId, job);
       if (whyNot === undefined) open.push(peer);
       else if (closed.length < NAMED_MAX) closed.push({ peer: peerId, name, whyNot });
     }
-    open.sort((a, b) => b.slots - b.running - (a.slots - a.running));
+    const rank = ({ peerId }: Peer) => Number(preferred.includes(peerId));
+    open.sort((a, b) => rank(b) - rank(a) || b.slots - b.running - (a.slots - a.running));
     return { open: open.slice(0, ASKED_MAX), closed };
   }
 
@@ -224,34 +312,19 @@ export class Offloader implements Part {
       this.deps.side.logger.debug({ peer, err: error }, 'a node could not be asked for a slot');
       return { refusal: { of: 'node', reason: 'it lends no slots, or does not answer' } };
     });
-    // A lender of an earlier release ignores the digest and answers without one.
-    if (!('refusal' in answer) && answer.toolDigest !== question.toolDigest) {
+    // A lender of an earlier release ignores the digest and answers without one. A home without the tool has no digest.
+    if (
+      !('refusal' in answer) &&
+      (answer.toolDigest === undefined || answer.toolDigest !== (question.toolDigest ?? answer.toolDigest))
+    ) {
       answer = { refusal: { of: 'tool', reason: OTHER_TOOL } };
     }
     if (!('refusal' in answer)) {
-      this.refusals.delete(peer);
+      this.refusals.forget(peer);
       return { peer, name, lackingBytes: answer.lackingBytes };
     }
-    this.remember(peer, question, answer.refusal);
+    this.refusals.remember(peer, question, answer.refusal);
     return { peer, name, whyNot: answer.refusal.reason };
-  }
-
-  private remember(peer: string, job: { tool: string; toolVersion: string }, { of, reason }: Refusal): void {
-    const key = of === 'tool' ? `${peer} ${job.tool} ${job.toolVersion}` : peer;
-    const times = of === 'node' ? (this.refusals.get(key)?.times ?? 0) + 1 : 0;
-    const ms = pauseAfter(times - 1, { firstMs: REFUSAL_MS.busy, mostMs: REFUSAL_MS.node });
-    this.refusals.delete(key);
-    this.refusals.set(key, {
-      reason,
-      times,
-      until: this.deps.side.clock.monotonic() + (times > 0 ? ms : REFUSAL_MS[of]),
-    });
-    if (this.refusals.size > REFUSALS_MAX) this.refusals.delete(this.refusals.keys().next().value as string);
-  }
-
-  private refusal(key: string): string | undefined {
-    const known = this.refusals.get(key);
-    return known !== undefined && known.until > this.deps.side.clock.monotonic() ? known.reason : undefined;
   }
 
   private async send(
@@ -259,6 +332,7 @@ export class Offloader implements Part {
     to: { peer: string; name: string },
     records: LoanRecords,
     signal: AbortSignal,
+    isUnchecked = false,
   ): Promise<boolean> {
     const { side, line } = this.deps;
     const { account, job } = item;
@@ -268,7 +342,18 @@ export class Offloader implements Part {
       if (lease === undefined) return false;
       const { attempt } = item;
       const refusal = await line
-        .offer(to.peer, { account, lease, attempt, records, toolDigest: digestHere(side, records.job) }, signal)
+        .offer(
+          to.peer,
+          {
+            account,
+            lease,
+            attempt,
+            records,
+            toolDigest: digestHere(side, records.job),
+            ...(isUnchecked && { isUnchecked }),
+          },
+          signal,
+        )
         .catch((error: unknown) => {
           // The peer may have it all the same, and is asked after the next start.
           signal.throwIfAborted();
@@ -277,7 +362,7 @@ export class Offloader implements Part {
         });
       if (refusal === undefined) side.logger.info({ job, peer: to.peer, attempt }, 'a job was sent to another node');
       else {
-        this.remember(to.peer, records.job, refusal);
+        this.refusals.remember(to.peer, records.job, refusal);
         await side.across.reclaim(account, [job], `${to.name} did not take it`);
         item.lending = [`${to.name} did not take it: ${refusal.reason.replace(/\.$/, '')}.`];
       }
@@ -297,7 +382,8 @@ export class Offloader implements Part {
       const { view } = await log.append(item.account, (view) => {
         const job = view.get('job', item.job);
         const isOpen = job !== undefined && job.outcome === undefined && !job.cancelled;
-        if (!isOpen || !this.isHome(item) || !keeper.dispatcher.isTaking || !queue.remove(item.job)) return [];
+        if (!isOpen || !this.isHome(item) || !keeper.dispatcher.isTaking) return [];
+        if (!queue.remove(item.job) && !keeper.needs.waiting.has(item)) return [];
         lease = leases.current(item.account)?.token;
         const startedAt = clock.now();
         const note: JobNote = { ...item.note, elsewhere: to.peer, elsewhereRun: { startedAt, wasSilent: false } };

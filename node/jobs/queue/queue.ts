@@ -31,6 +31,8 @@ export interface JobNote {
   elsewhereBoot?: number;
   /** When it began there, ms since 1970, and whether that node was out of reach when this one took the job up. */
   elsewhereRun?: { startedAt: number; wasSilent: boolean };
+  /** The job has failed in a lent slot, so it is not lent again while this node can run it. */
+  hasFailedAtLender?: boolean;
   /** The rules had it run again, after so many failures. */
   resubmitted?: Resubmitted;
   /** An upload: every source is a file of this node. */

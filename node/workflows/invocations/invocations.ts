@@ -29,6 +29,7 @@ export interface NewInvocation {
   parameters: { [step: string]: JsonObject };
   replacements: Record<string, string>;
   useCached: boolean;
+  needs?: NonNullable<InvocationRecord['needs']>;
   fetched?: NonNullable<InvocationRecord['fetched']>;
   /** Values that a tool no longer takes give way to its defaults. */
   isCorrected?: boolean;

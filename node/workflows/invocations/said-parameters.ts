@@ -84,6 +84,52 @@ export function checkParameters(
   throw invocationErrors('cannot-run', { reason: reason.replace(/\.$/, '') });
 }
 
+/** Every step in the order of `allSteps`, with its state as far as that is known before any job has run. */
+export function knownStates(
+  definition: WorkflowDefinition,
+  run: { inputs: { [step: string]: InvocationInput }; parameters?: Parameters | undefined },
+): { step: WorkflowStep; stateFor(tool: Tool): JsonObject }[] {
+  const within = (level: Level): ReturnType<typeof knownStates> =>
+    level.definition.steps.flatMap((step, index) => {
+      const stateFor = ({ inputs }: Tool) =>
+        stateBeforeData(step.state, requestedOf(step, level.parameters[index]), knownConnections(level, index), inputs);
+      return [{ step, stateFor }, ...(step.subworkflow ? within(innerLevel(level, index, step.subworkflow)) : [])];
+    });
+  const inputValue = (index: number) => {
+    const step = definition.steps[index];
+    return step?.type === 'parameter_input' ? inputOf(step, run.inputs[index]) : undefined;
+  };
+  return within({ definition, parameters: run.parameters ?? {}, inputValue, mayBeSkipped: false });
+}
+
+function innerLevel(outer: Level, index: number, definition: WorkflowDefinition): Level {
+  const step = outer.definition.steps[index] as WorkflowStep;
+  const parameters = innerParameters(outer.parameters[index] ?? {}) as Parameters;
+  const inputValue = (inner: number) => {
+    const input = definition.steps[inner];
+    const source = step.connections.find((one) => one.inner === inner)?.from.step;
+    const value = source === undefined ? undefined : outer.inputValue(source);
+    return value && input?.type === 'parameter_input' ? inputOf(input, value) : undefined;
+  };
+  const mayBeSkipped = outer.mayBeSkipped || step.when !== undefined;
+  return { definition, parameters, inputValue, mayBeSkipped };
+}
+
+/** A connection whose value a job will compute has an empty list. */
+function knownConnections(level: Level, index: number): Connected {
+  const connected: Connected = new Map();
+  for (const [path, sources] of connectionsOf(level.definition, index)) {
+    const values = sources.map((from) => level.inputValue(from.step));
+    connected.set(
+      path,
+      values.every((value) => value !== undefined)
+        ? values.map((one) => (one.kind === 'value' && one.value === null ? UNSET : one))
+        : [],
+    );
+  }
+  return connected;
+}
+
 function problemsIn(level: Level, check: Check): string[] {
   return level.definition.steps.flatMap((step, index) => {
     const tool = check.toolOf(step);
@@ -97,14 +143,6 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
   const { subworkflow: definition, connections } = step;
   if (definition === undefined) return [];
   const requested = outer.parameters[index] ?? {};
-  const parameters = innerParameters(requested) as Parameters;
-  const inputValue = (inner: number) => {
-    const input = definition.steps[inner];
-    const source = connections.find((one) => one.inner === inner)?.from.step;
-    const value = source === undefined ? undefined : outer.inputValue(source);
-    return value && input?.type === 'parameter_input' ? inputOf(input, value) : undefined;
-  };
-  const mayBeSkipped = outer.mayBeSkipped || step.when !== undefined;
   const lost = connections.filter(({ input, inner }, position) => {
     if (inner === undefined) return !isControlInput(step, input);
     return (
@@ -145,7 +183,7 @@ function subworkflowProblems(outer: Level, index: number, check: Check): string[
       'has no parameter for the requested',
       unplaced.map(([path]) => path),
     ),
-    ...problemsIn({ definition, parameters, inputValue, mayBeSkipped }, check).map((problem) => `> ${problem}`),
+    ...problemsIn(innerLevel(outer, index, definition), check).map((problem) => `> ${problem}`),
   ];
 }
 
@@ -202,16 +240,7 @@ function toolProblems(level: Level, index: number, tool: Tool, check: Check): st
 function valueProblems(level: Level, index: number, tool: Tool, check: Check): string[] {
   const step = level.definition.steps[index] as WorkflowStep;
   const requested = requestedOf(step, level.parameters[index]);
-  const connected: Connected = new Map();
-  for (const [path, sources] of connectionsOf(level.definition, index)) {
-    const values = sources.map((from) => level.inputValue(from.step));
-    connected.set(
-      path,
-      values.every((value) => value !== undefined)
-        ? values.map((one) => (one.kind === 'value' && one.value === null ? UNSET : one))
-        : [],
-    );
-  }
+  const connected = knownConnections(level, index);
   const [condition] = connected.get(conditionInput(step.when ?? '') ?? '') ?? [];
   const isWanted = step.when === undefined || (condition?.kind === 'value' && condition.value === true);
   const isCertain = isWanted && !level.mayBeSkipped;

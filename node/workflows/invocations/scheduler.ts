@@ -1,11 +1,12 @@
 /**
  * Starts each step of an invocation the moment its inputs are known, while the jobs that make them may still be running.
  * Nothing is kept here that the log does not say: who becomes an account's home goes on from it, and a step that two homes
- * start is the same jobs twice. Woken by entries, never by a timer.
+ * start is the same jobs twice. It is woken by entries, and when a tool or a table line arrives that a step waits for.
  */
 
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import { isUnderWay, isUntidy } from '../../../protocol/account/kinds/invocation.js';
+import { describeNeed, type Need } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';
 import type { AccountLog, Applied, LeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
@@ -14,10 +15,12 @@ import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Turns } from '../../../protocol/runtime/waiting/turns.js';
 import type { JobService } from '../../jobs/job.js';
+import type { Capabilities } from '../../toolbox/capabilities.js';
 import type { WorkflowDefinition } from '../definition.js';
 import { endNotice } from './end-notice.js';
 import { missingOutputs, nextOf } from './next.js';
 import { type Invocation, invocationOf, type Message, openJobs } from './progress.js';
+import { type PinnedNeeds, StepLacks, waitNotice } from './step-needs.js';
 import type { StepRun } from './step-run.js';
 import { tidyingOf } from './tidying.js';
 import { StepFailure } from './when.js';
@@ -26,6 +29,8 @@ export interface SchedulerDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'census' | 'onApplied'>;
   leases: LeaseSource;
   steps: StepRun;
+  needs?: PinnedNeeds;
+  capabilities?: Pick<Capabilities, 'firstLack' | 'watch'>;
   jobs: Pick<JobService, 'cancel'>;
   /** What a version of a workflow does. Throws when it is not in the account's log. */
   definition: (view: AccountView, version: string) => WorkflowDefinition;
@@ -47,6 +52,9 @@ interface Open {
   done: Set<number>;
   /** Jobs whose ends it waits for. */
   jobs: Set<string>;
+  /** The steps that wait for something that this node lacks. */
+  lacks: Map<number, { reason: string; unwatch(): void }>;
+  isPinned?: boolean;
   /** For room in the queue. */
   isCrowded: boolean;
   isBusy: boolean;
@@ -88,6 +96,7 @@ export class Scheduler implements Part {
   async stop(): Promise<void> {
     this.unsubscribe();
     await this.background.stop();
+    for (const one of this.table.values()) this.forget(one);
   }
 
   /** This node became the account's home, or more of its log has arrived. */
@@ -104,7 +113,17 @@ export class Scheduler implements Part {
 
   /** One whose step is just being started finds out by itself, so that none is ever scheduled twice side by side. */
   release(account: string): void {
-    for (const one of this.table.values()) if (one.account === account && !one.isBusy) this.table.delete(one.id);
+    for (const one of this.table.values()) if (one.account === account && !one.isBusy) this.forget(one);
+  }
+
+  /** Why a step has no jobs although its inputs are known. */
+  whyWaiting(invocation: string, step: number): string | undefined {
+    return this.table.get(invocation)?.lacks.get(step)?.reason;
+  }
+
+  private forget(one: Open): void {
+    for (const { unwatch } of one.lacks.values()) unwatch();
+    this.table.delete(one.id);
   }
 
   look(account: string, id: string): void {
@@ -112,6 +131,7 @@ export class Scheduler implements Part {
     const fresh = {
       done: new Set<number>(),
       jobs: new Set<string>(),
+      lacks: new Map(),
       isCrowded: false,
       isBusy: false,
       isWanted: false,
@@ -129,7 +149,7 @@ export class Scheduler implements Part {
         }
       } finally {
         one.isBusy = false;
-        if (!this.isHome(account) && this.table.get(id) === one) this.table.delete(id);
+        if (!this.isHome(account) && this.table.get(id) === one) this.forget(one);
       }
     });
   }
@@ -201,7 +221,7 @@ export class Scheduler implements Part {
       const invocation = await this.read(one);
       if (invocation === undefined || invocation.record.ended || !this.isHome(one.account)) {
         const isOver = invocation === undefined || !this.isHome(one.account) || (await this.follow(one, invocation));
-        if (isOver) this.table.delete(one.id);
+        if (isOver) this.forget(one);
         // The workflow around it goes on, or ends for the same reason.
         if (invocation?.record.parent) this.look(one.account, invocation.record.parent.invocation);
         return;
@@ -211,10 +231,14 @@ export class Scheduler implements Part {
       if (invocation.view.get('history', history)?.deleted) {
         return this.end(one, 'cancelled', [{ reason: 'history_deleted', history_id: history }]);
       }
-      const unknown = step === 0 && this.deps.steps.unknownOutput(invocation.view, invocation.definition);
+      this.completeNeeds(one, invocation);
+      const isChecked = step === 0 && (this.deps.needs?.hasSameTools(invocation) ?? true);
+      const unknown = isChecked && this.deps.steps.unknownOutput(invocation.view, invocation.definition);
       if (unknown) return this.end(one, 'failed', [unknown]);
       const next = nextOf(invocation, step, this.deps.steps.takesValue(invocation, step));
       if (next.is === 'failed' || next.is === 'cancelled') return this.end(one, next.is, [next.message]);
+      one.lacks.get(step)?.unwatch();
+      one.lacks.delete(step);
       if (next.is === 'waiting') for (const job of next.jobs) one.jobs.add(job);
       if (next.is === 'ready') {
         const isRun = await this.run(one, invocation, step, next.connected, signal);
@@ -222,7 +246,7 @@ export class Scheduler implements Part {
       }
       // One within it has only begun.
       const hasBegun = next.is === 'ready' && invocation.definition.steps[step]?.type === 'subworkflow';
-      if (next.is === 'waiting' || next.is === 'review' || hasBegun) left += 1;
+      if (next.is === 'waiting' || next.is === 'review' || hasBegun || one.lacks.has(step)) left += 1;
       else one.done.add(step);
     }
     const after = await this.read(one);
@@ -247,6 +271,10 @@ export class Scheduler implements Part {
       return true;
     } catch (error) {
       signal.throwIfAborted();
+      if (error instanceof StepLacks) {
+        await this.waitFor(one, invocation, step, error.need);
+        return true;
+      }
       if (error instanceof StepFailure) {
         await this.end(one, 'failed', [error.told]);
         return false;
@@ -262,6 +290,28 @@ export class Scheduler implements Part {
       await this.end(one, 'failed', [{ reason: 'unexpected_failure', workflow_step_id: step, details }]);
       return false;
     }
+  }
+
+  private completeNeeds(one: Open, invocation: Invocation): void {
+    if (one.isPinned) return;
+    one.isPinned = true;
+    this.background.run('recording what a workflow needs', async (signal) => {
+      await this.deps.needs?.complete(invocation, signal).catch((error: unknown) => {
+        one.isPinned = false;
+        if (!isDomainError(error)) throw error;
+      });
+    });
+  }
+
+  /** The steps that do not depend on this one go on meanwhile. */
+  private async waitFor(one: Open, invocation: Invocation, step: number, need: Need): Promise<void> {
+    const { capabilities, log, clock } = this.deps;
+    const lack = capabilities?.firstLack([need]);
+    const look = () => this.look(one.account, one.id);
+    // Without a lack, the need was met while the step was being planned.
+    const unwatch = (lack && capabilities?.watch(lack, look)) ?? clock.after(RETRY_MS, look);
+    one.lacks.set(step, { reason: `waits for ${lack?.text ?? describeNeed(need)}`, unwatch });
+    await log.append(one.account, (view) => waitNotice({ ...invocation, view }, need, clock.now()));
   }
 
   /** What follows from its end. False while that waits for jobs. */

@@ -1,5 +1,6 @@
 /** Plans the jobs of a tool step: one for each slice of its mapping, with its own values and its own condition. */
 
+import type { JsonObject } from '../../../protocol/account/entry.js';
 import { nextTurn } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { jsonBytes } from '../../data/datasets/outcome-size.js';
@@ -28,6 +29,8 @@ export interface StepPlanDeps {
   isolate: Isolate;
   context: ToolContext;
   values: StepValues;
+  /** Called before an error is reported or corrected. Throws if the cause is something that this node lacks. */
+  onInvalid?(state: JsonObject, errors: Record<string, string>): void;
 }
 
 export interface SliceJob {
@@ -125,6 +128,7 @@ export class StepPlanner {
     }
     const stored = Object.keys(errors).filter((path) => !Object.hasOwn(requested, path) && !inputs.has(path));
     const corrected = this.invocation.record.corrected ? stored : [];
+    if (corrected.length > 0 && !slice.isSkipped) this.deps.onInvalid?.(state, errors);
     const defaults = Object.keys(errors).flatMap((path) => this.defaultForNull(path));
     if (corrected.length + defaults.length > 0) {
       state = stepState(step.state, requested, new Map([...inputs, ...defaults]), tool.inputs);
@@ -148,7 +152,10 @@ export class StepPlanner {
       isSkipped = !(await isWanted(isolate, step.when, given, this.index));
     }
     const isValid = Object.keys(errors).length === 0;
-    if (!isValid && !isSkipped) throw this.refusal(errors, slice);
+    if (!isValid && !isSkipped) {
+      this.deps.onInvalid?.(state, errors);
+      throw this.refusal(errors, slice);
+    }
     return { job, isSkipped, isValid };
   }
 

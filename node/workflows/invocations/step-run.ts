@@ -5,13 +5,17 @@ import type { AccountView } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { storeNull } from '../../data/datasets/value-content.js';
 import type { JobService, Submission } from '../../jobs/job.js';
 import type { JobNotices } from '../../jobs/notices.js';
 import { doneBefore } from '../../jobs/submit/job-cache.js';
+import { withReferences } from '../../jobs/submit/references.js';
 import { notMadeYet } from '../../jobs/submit/submission.js';
 import { toolContext } from '../../jobs/submit/tool-context.js';
+import type { Capabilities } from '../../toolbox/capabilities.js';
 import type { DataTables } from '../../toolbox/data-tables/data-tables.js';
+import { chosenLines, lineId, onlyLines } from '../../toolbox/data-tables/used-lines.js';
 import { isObject } from '../../toolbox/parameters/data-reference.js';
 import { installHint } from '../../toolbox/shed/names.js';
 import type { Tool, Toolbox, ToolContext } from '../../toolbox/tool.js';
@@ -31,7 +35,8 @@ import { mappingOf } from './mapping.js';
 import { type Connected, outputNotFound, within } from './next.js';
 import { beyond } from './parts.js';
 import { type Invocation, innerId, jobId, type Message, replacementsOf, UNSET } from './progress.js';
-import { StepPlanner } from './step-plan.js';
+import { type PinnedNeeds, type PinnedStep, refusedLines, requireLines, StepLacks } from './step-needs.js';
+import { type StepPlan, StepPlanner } from './step-plan.js';
 import { isData, stateBeforeData } from './step-state.js';
 import { StepValues } from './step-values.js';
 import { isWanted } from './when.js';
@@ -41,6 +46,9 @@ export interface StepRunDeps {
   jobs: Pick<JobService, 'submit'>;
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand' | 'outputPlan'>;
   blobs: Pick<BlobStore, 'path' | 'has' | 'read' | 'put'>;
+  /** Without these two, a step takes the installed version of its tool, and fails if there is none. */
+  needs?: PinnedNeeds;
+  capabilities?: Capabilities;
   /** For `when`. */
   isolate: Isolate;
   bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
@@ -62,13 +70,20 @@ export class StepRun {
   async tool(invocation: Invocation, step: number, connected: Connected, signal: AbortSignal): Promise<void> {
     const { view, record, definition } = invocation;
     const found = definition.steps[step];
-    const tool = found?.tool && toolOf(this.deps.toolbox, view, found.tool);
+    const pinned = this.deps.needs?.ofStep(invocation, step);
+    const tool = this.toolAt(invocation, step);
+    if (pinned && tool === undefined) throw new StepLacks(pinned.need);
     if (found === undefined || tool === undefined) {
       const tools = found?.tool?.id ?? String(step);
       throw invocationErrors('tools-missing', { tools, install: installHint([tools]) });
     }
-    const { context, values } = this.reader(invocation, signal);
-    const plan = await new StepPlanner({ ...this.deps, context, values }, invocation, step, tool).plan(connected);
+    const plan = await this.plan(
+      invocation,
+      step,
+      { references: [], hasMoved: false, ...pinned, tool },
+      connected,
+      signal,
+    );
     const { runLevels } = plan;
     const actions = actionsOf(found, record.parameters?.[step]);
     const named = withActions(plan, actions, {
@@ -85,7 +100,7 @@ export class StepRun {
       return;
     }
     const nothing = plan.jobs.some(({ isSkipped }) => isSkipped) ? await storeNull(this.deps.blobs) : '';
-    const wanted = named.submissions.map((one, number): Submission => {
+    const planned = named.submissions.map((one, number): Submission => {
       const job = plan.jobs[number];
       if (!job?.isSkipped) return one;
       const skipped = leftOut(one, nothing);
@@ -93,6 +108,7 @@ export class StepRun {
       const { known: _, outputChanges: __, ...pending } = skipped;
       return tool.action === 'operation' && one.collections && job.isValid ? { ...pending, skipped: true } : skipped;
     });
+    const wanted = await withReferences(this.deps, view, planned, pinned?.references);
     const submissions = record.useCached && tool.action !== 'operation' ? await doneBefore(view, wanted, tool) : wanted;
     const jobs = submissions.map((_, number) => jobId(record.id, step, number));
     const isPlain = submissions.length === 1 && implicit.length === 0;
@@ -108,6 +124,40 @@ export class StepRun {
       drafts.push(...(await this.deps.notices.drafts(view.account, jobs)));
     }
     await this.deps.jobs.submit(view.account, submissions, implicit, { jobs, drafts });
+  }
+
+  private toolAt(invocation: Invocation, step: number): Tool | undefined {
+    const { needs, toolbox } = this.deps;
+    const named = invocation.definition.steps[step]?.tool;
+    return named && (needs ? needs.ofStep(invocation, step).tool : toolOf(toolbox, invocation.view, named));
+  }
+
+  private async plan(
+    invocation: Invocation,
+    step: number,
+    { tool, references, hasMoved }: Omit<PinnedStep, 'need'> & { tool: Tool },
+    connected: Connected,
+    signal: AbortSignal,
+  ): Promise<StepPlan> {
+    const { context, values } = this.reader(invocation, signal);
+    const tables = context.tables ?? this.deps.tables;
+    requireLines(tables, references);
+    const onInvalid = (state: JsonObject, errors: Record<string, string>) => {
+      if (hasMoved) requireLines(tables, refusedLines(tool, state, errors, tables));
+    };
+    const planIn = (context: ToolContext) =>
+      new StepPlanner({ ...this.deps, context, values, onInvalid }, invocation, step, tool).plan(connected);
+    const plan = await planIn(context);
+    if (references.length === 0) return plan;
+    const pinned = new Set(references.map(lineId));
+    if (plan.jobs.every(({ job }) => chosenLines(tool, job.state, tables).every((line) => pinned.has(lineId(line)))))
+      return plan;
+    // A parameter without a value takes the first line of its table, which may now be another one than at the request.
+    return planIn({ ...context, tables: onlyLines(tables, references, 'kept') }).catch((error: unknown) => {
+      // The other line is no default: an earlier step has computed it.
+      if (isDomainError(error, 'invocations/cannot-run')) return plan;
+      throw error;
+    });
   }
 
   private reader({ view, record }: Invocation, signal: AbortSignal): { context: ToolContext; values: StepValues } {
@@ -180,8 +230,9 @@ export class StepRun {
   }
 
   /** Whether the connection at a path feeds a plain value, so that its dataset must be finished and is read. */
-  takesValue({ view, record, definition }: Invocation, step: number): (path: string) => boolean {
-    const { tool: named, subworkflow, connections, state } = definition.steps[step] as WorkflowStep;
+  takesValue(invocation: Invocation, step: number): (path: string) => boolean {
+    const { record, definition } = invocation;
+    const { subworkflow, connections, state } = definition.steps[step] as WorkflowStep;
     let finder: ParameterFinder | undefined;
     return (path) => {
       if (subworkflow) {
@@ -189,7 +240,7 @@ export class StepRun {
         return input === undefined || input.type === 'parameter_input';
       }
       if (finder === undefined) {
-        const tool = named && toolOf(this.deps.toolbox, view, named);
+        const tool = this.toolAt(invocation, step);
         if (tool === undefined) return false;
         const open = new Map(connections.map(({ input }) => [input, []]));
         finder = parameterFinder(

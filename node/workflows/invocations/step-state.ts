@@ -104,6 +104,14 @@ export function put(state: JsonObject, path: string, value: JsonValue): void {
   at[last] = value;
 }
 
+export function valueAt(state: JsonObject, path: string): JsonValue | undefined {
+  const names = path.split('|');
+  const last = names.pop() as string;
+  let at: JsonObject | undefined = state;
+  for (const name of names) at = at && groupIn(at, name);
+  return state[path] ?? at?.[last];
+}
+
 /** The tool's default takes its place. */
 export function drop(state: JsonObject, path: string): void {
   const names = path.split('|');

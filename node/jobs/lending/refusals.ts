@@ -1,0 +1,42 @@
+/** Remembers what lenders have refused, so that they are not asked the same again at once. */
+import type { Refusal, SlotQuestion } from '../../../protocol/calls/lending.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+
+type JobKind = Pick<SlotQuestion, 'tool' | 'toolVersion' | 'references'>;
+
+/** How long a refusal is believed. That of a node grows to this, because a node that has just started may not answer yet. */
+const REFUSAL_MS = { busy: 2000, job: 0, tool: 300_000, node: 60_000 };
+const REFUSALS_MAX = 10_000;
+
+/** Jobs of one kind need the same from a lender. */
+export function kindOf({ tool, toolVersion, references = [] }: JobKind): string {
+  return JSON.stringify([tool, toolVersion, references.map(({ table, key, digest }) => [table, key, digest])]);
+}
+
+export class Refusals {
+  /** By peer, or by peer and kind of job. `until` is monotonic. */
+  private readonly known = new Map<string, { reason: string; until: number; times: number }>();
+
+  constructor(private readonly deps: { clock: Pick<Clock, 'monotonic'> }) {}
+
+  remember(peer: string, job: JobKind, { of, reason }: Refusal): void {
+    const key = of === 'tool' ? `${peer} ${kindOf(job)}` : peer;
+    const times = of === 'node' ? (this.known.get(key)?.times ?? 0) + 1 : 0;
+    const ms =
+      times > 0 ? pauseAfter(times - 1, { firstMs: REFUSAL_MS.busy, mostMs: REFUSAL_MS.node }) : REFUSAL_MS[of];
+    this.known.delete(key);
+    this.known.set(key, { reason, times, until: this.deps.clock.monotonic() + ms });
+    if (this.known.size > REFUSALS_MAX) this.known.delete(this.known.keys().next().value as string);
+  }
+
+  forget(peer: string): void {
+    this.known.delete(peer);
+  }
+
+  whyNot(peer: string, job: JobKind): string | undefined {
+    const now = this.deps.clock.monotonic();
+    return [this.known.get(peer), this.known.get(`${peer} ${kindOf(job)}`)].find((one) => one && one.until > now)
+      ?.reason;
+  }
+}

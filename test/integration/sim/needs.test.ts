@@ -1,0 +1,230 @@
+/** Accepted work runs with the tools and reference data that it was accepted with, at nodes that differ. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { expect, it } from 'vitest';
+import { historyOf, playScript, type Scene, type Script } from '../../sim/mends/scene.js';
+import { parseOutput } from '../../sim/tools.js';
+
+const MAPPER = { id: 'mapper', readsGenome: true };
+const COMPLETE = { tools: [MAPPER, { id: 'caller' }, { id: 'special' }], genomes: { hg38: 'ACGT', mm10: 'CCCC' } };
+const DIFFERENT = { tools: [MAPPER, { id: 'caller', version: '2.0' }], genomes: { dm6: 'GGGG', hg38: 'TTTT' } };
+const OFFLOADS = { 'jobs.offload': true };
+const LENDS = { 'jobs.lend': true };
+
+interface Answer {
+  id: string;
+  state: string;
+  outputs: { id: string }[];
+  steps: { id: string; order_index: number }[];
+}
+
+async function annaAtUppsala(scene: Scene) {
+  const { world, web } = scene;
+  const [uppsala, freiburg] = [scene.node('Uppsala'), scene.node('Freiburg')];
+  const anna = await scene.user('anna', uppsala);
+  const account = anna.account ?? '';
+  const input = await scene.dataset(anna, 'reads\n');
+  const key = await world.until(anna.ask('makes an API key', ({ accounts }) => accounts.keys.create(account)));
+  const api = async (method: string, path: string, body?: object) => {
+    const answer = web && (await world.until(web.call(method, path, { key, ...(body && { body }) })));
+    expect(answer?.status, JSON.stringify(answer?.body)).toBe(200);
+    return answer?.body as Answer;
+  };
+  const view = () => world.until(anna.ask('reads her log', ({ log }) => log.view(account)));
+  return {
+    scene,
+    anna,
+    uppsala,
+    freiburg,
+    input,
+    api,
+    view,
+    hold: (isHeld = true) => uppsala.services.domain.jobs.lock(isHeld),
+    run: (tool: string, ref?: string) => scene.run(anna, tool, input, ref ? { ref } : {}),
+    output: async ({ output }: { output: string }) => parseOutput((await scene.result(anna, output)).text),
+    /** Her own node is then off, so that she cannot return to it. */
+    async move() {
+      await world.pass(3000);
+      await scene.rehome(anna, freiburg);
+      uppsala.kill();
+      await world.pass(10_000);
+    },
+  };
+}
+
+function play(
+  setups: NonNullable<Script['setups']>,
+  story: (at: Awaited<ReturnType<typeof annaAtUppsala>>) => Promise<void>,
+) {
+  return playScript({ nodes: 3, hasWeb: true, setups, play: async (scene) => story(await annaAtUppsala(scene)) });
+}
+
+it('jobs wait for a tool, a version, a line and its content, say so, and run when these are installed', () =>
+  play({ Uppsala: COMPLETE, Freiburg: DIFFERENT }, async ({ scene, freiburg, api, hold, run, move, output }) => {
+    hold();
+    const cases = [
+      [await run('special'), 'version 1.0 of the tool "special"', { tool: 'special' }],
+      [await run('caller'), 'version 1.0 of the tool "caller"', { version: '1.0' }],
+      [await run('mapper', 'mm10'), '"mm10" (all_fasta), which this node does not have', { genome: 'CCCC' }],
+      [await run('mapper', 'hg38'), '"hg38" (all_fasta), whose content at this node differs', { genome: 'ACGT' }],
+    ] as const;
+    await move();
+    for (const [{ job, output }, text] of cases) {
+      const reason = expect.stringContaining(text);
+      expect(await api('GET', `/api/datasets/${output}`)).toMatchObject({ misc_info: reason });
+      expect(await api('GET', `/api/jobs/${job}?full=true`)).toMatchObject({ waiting: { reason } });
+      expect(await scene.world.until(freiburg.command('job-explain', { job }))).toMatchObject({ reason });
+      await api('GET', `/api/jobs/${job}/parameters_display`);
+    }
+    for (const tool of COMPLETE.tools) freiburg.addTool(tool);
+    for (const genome of Object.entries(COMPLETE.genomes)) freiburg.addGenome(...genome);
+    await scene.world.until(freiburg.command('reload-tools'));
+    for (const [job, , expected] of cases) expect(await output(job)).toMatchObject(expected);
+  }));
+
+it('a job that its home cannot run goes to a lender with the same tool and content', () =>
+  play(
+    {
+      Uppsala: COMPLETE,
+      Freiburg: { ...DIFFERENT, options: OFFLOADS },
+      Lyon: { ...COMPLETE, genomes: { hg38: 'ACGT', mm10: 'AAAA' }, options: LENDS },
+    },
+    async ({ api, hold, run, move, output, view }) => {
+      hold();
+      const [other, caller, mapper] = [await run('mapper', 'mm10'), await run('caller'), await run('mapper', 'hg38')];
+      await move();
+      expect(await output(caller)).toMatchObject({ version: '1.0' });
+      expect(await output(mapper)).toMatchObject({ genome: 'ACGT' });
+      const log = await view();
+      expect(log.get('job', mapper.job)?.attempts[1]).toMatchObject({ lender: 'Lyon' });
+      expect(log.get('job', other.job)?.attempts).toEqual({});
+      await api('DELETE', `/api/jobs/${other.job}`);
+    },
+  ));
+
+it('a genome that changes while a job is queued holds the job, and the job cache does not reuse across the change', () =>
+  play({ Uppsala: { tools: [MAPPER] } }, async ({ scene, anna, uppsala, input, api, hold, run, output, view }) => {
+    const path = uppsala.addGenome('hg38', 'ACGT');
+    const cached = async () => {
+      const inputs = { input1: { src: 'hda', id: input }, ref: 'hg38' };
+      const { outputs } = await api('POST', '/api/tools', {
+        tool_id: 'mapper',
+        history_id: historyOf(anna),
+        inputs,
+        use_cached_job: true,
+      });
+      return output({ output: outputs[0]?.id ?? '' });
+    };
+    await cached();
+    await cached();
+    expect([...(await view()).list('job')].filter(({ copiedFrom }) => copiedFrom)).toHaveLength(1);
+    hold();
+    const queued = await run('mapper', 'hg38');
+    writeFileSync(path, 'TTTT');
+    hold(false);
+    await scene.world.pass(10_000);
+    expect(await cached()).toMatchObject({ genome: 'TTTT' });
+    writeFileSync(path, 'ACGT');
+    expect(await output(queued)).toMatchObject({ genome: 'ACGT' });
+  }));
+
+it('a line that the template looks up by a computed key is fixed too', () =>
+  play(
+    { Uppsala: COMPLETE, Freiburg: DIFFERENT },
+    async ({ scene, anna, uppsala, freiburg, hold, run, move, output, api }) => {
+      const lookup =
+        "#set $found = [r[3] for r in $__app__.tool_data_tables['all_fasta'].get_fields() if r[0] == 'mm' + str(10)]\n#set $path = ''.join($found)\n";
+      for (const node of [uppsala, freiburg]) {
+        const path = node.addTool({ id: 'finder', readsGenome: true });
+        writeFileSync(
+          path,
+          readFileSync(path, 'utf8')
+            .replace('echo', () => `${lookup}echo`)
+            .replace('ref.fields.path', 'path'),
+        );
+        node.addGenome('shared', 'AT');
+        await scene.world.until(node.command('reload-tools'));
+      }
+      hold();
+      const job = await run('finder', 'shared');
+      await move();
+      expect(await api('GET', `/api/datasets/${job.output}`)).toMatchObject({
+        misc_info: expect.stringContaining('"mm10"'),
+      });
+      await scene.restart(uppsala);
+      await scene.world.pass(5000);
+      if (scene.homeOf(anna) !== uppsala) await scene.rehome(anna, uppsala);
+      expect(await output(job)).toMatchObject({ genome: 'CCCC' });
+    },
+  ));
+
+it.each(['this release', 'an earlier release'])(
+  'a workflow that %s accepted keeps its tool versions and genomes after a move',
+  (release) =>
+    play(
+      { Uppsala: COMPLETE, Freiburg: { ...DIFFERENT, genomes: { dm6: 'GGGG' } } },
+      async ({ scene, anna, uppsala, freiburg, input, api, move, output, view }) => {
+        const isOld = release !== 'this release';
+        if (isOld)
+          Object.assign(uppsala.services.domain.workflowNeeds, {
+            pin: async () => undefined,
+            complete: async () => {},
+          });
+        const inputs = { reads: 'data' };
+        // Without a version and a genome in the workflow, only the invocation says which were meant.
+        const call = { tool_id: 'caller', ...(isOld && { tool_version: '1.0' }), in: { input1: 'reads' } };
+        const steps = {
+          pause: { type: 'pause', in: { input: 'reads' } },
+          inner: { run: { class: 'GalaxyWorkflow', inputs, steps: { call } }, in: { reads: 'pause' } },
+          map: { tool_id: 'mapper', state: isOld ? { ref: 'hg38' } : {}, in: { input1: 'pause' } },
+        };
+        const workflow = await api('POST', '/api/workflows', {
+          workflow: { class: 'GalaxyWorkflow', name: 'calls', inputs, steps },
+        });
+        const { id } = await api('POST', `/api/workflows/${workflow.id}/invocations`, {
+          history_id: historyOf(anna),
+          inputs: { 0: { src: 'hda', id: input } },
+        });
+        await move();
+        const read = () => api('GET', `/api/invocations/${id}`);
+        const pause = (await read()).steps.find((step) => step.order_index === 1);
+        await api('PUT', `/api/invocations/${id}/steps/${pause?.id}`, { action: true });
+        await scene.world.pass(5000);
+        expect(await read()).toMatchObject({
+          state: 'ready',
+          waiting: [{ reason: expect.stringContaining('"hg38"') }, { reason: expect.stringContaining('version 1.0') }],
+        });
+        expect([...(await view()).list('notification')]).toHaveLength(2);
+
+        freiburg.addTool({ id: 'caller' });
+        freiburg.addGenome('hg38', isOld ? 'ACGT' : 'TTTT');
+        await scene.world.until(freiburg.command('reload-tools'));
+        await scene.world.pass(10_000);
+        expect(await read()).toMatchObject({
+          state: 'scheduled',
+          ...(!isOld && { waiting: [{ reason: expect.stringContaining('differs') }] }),
+        });
+        freiburg.addGenome('hg38', 'ACGT');
+        const jobs = [...(await view()).list('job')];
+        const of = (tool: string) => output({ output: jobs.find((job) => job.tool === tool)?.outputs.out_file1 ?? '' });
+        expect(await of('caller')).toMatchObject({ version: '1.0' });
+        expect(await of('mapper')).toMatchObject({ genome: 'ACGT' });
+      },
+    ),
+);
+
+it('a job that fails at a lender runs once more at home, and that lender gets no more jobs of the tool', () =>
+  play(
+    {
+      Uppsala: { ...COMPLETE, options: { ...OFFLOADS, 'jobs.slots': 1 } },
+      Freiburg: { ...COMPLETE, failingTools: ['caller'], options: { ...LENDS, 'jobs.lendSlots': 1 } },
+    },
+    async ({ run, output, view }) => {
+      const jobs = [];
+      for (let count = 0; count < 30; count += 1) jobs.push(await run('caller'));
+      for (const job of jobs) expect(await output(job)).toMatchObject({ tool: 'caller' });
+      const lent = [...(await view()).list('job')].filter(({ attempts }) => attempts[1]?.lender);
+      expect(lent.map(({ attempts }) => Object.values(attempts).map(({ lender }) => lender))).toEqual([
+        ['Freiburg', undefined],
+      ]);
+    },
+  ));
