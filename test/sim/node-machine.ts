@@ -1,4 +1,5 @@
 /** A machine with a node on it: the whole node of node/node.ts, but for its web server and its control socket. */
+
 import { appendFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { privateKeyToProtobuf } from '@libp2p/crypto/keys';
@@ -15,6 +16,7 @@ import { KEY_FILES } from '../../protocol/trust/init-folder.js';
 import type { Chance } from './chance.js';
 import { SimExecutor } from './executor.js';
 import { Gone, Machine, type Surroundings } from './machine.js';
+import { referenceDisk } from './reference-disk.js';
 import { EPOCH_MS } from './time.js';
 import { type SimTool, wrapperOf } from './tools.js';
 
@@ -174,6 +176,7 @@ export class NodeMachine extends Machine {
       ...this.surroundings(process),
       bundledTools: false,
       visualizations: false,
+      referenceDisk,
       createExecutor: () =>
         new SimExecutor(
           { clock: process.clock, chance: this.chance },
