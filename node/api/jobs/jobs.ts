@@ -245,6 +245,9 @@ export const jobRoutes: Routes<Uses> = (app, deps) => {
     await toolbox.loadChoices?.(tool);
     const form = toolbox.form(tool, toolContext(view, id, deps), await rerunState(owner, record, view, id));
     const remap = id === record.history && replacementOffered(view, record);
+    if (toolbox.tool(record.tool, record.toolVersion) === undefined) {
+      form.message = `This job used version ${record.toolVersion}, which this node does not have. The form is for version ${tool.version}.`;
+    }
     return { ...form, job_id: record.id, job_remap: remap, history_id: id };
   });
 

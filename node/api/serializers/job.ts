@@ -1,4 +1,5 @@
 /** Jobs as Galaxy's clients read them. */
+
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import {
@@ -9,7 +10,7 @@ import {
   lastChange,
 } from '../../../protocol/account/records.js';
 import { withoutNodePaths } from '../../data/datasets/command-line.js';
-import { type JobState, jobState, type LocalJobState } from '../../data/datasets/job-state.js';
+import { isUpload, type JobState, jobState, type LocalJobState } from '../../data/datasets/job-state.js';
 import type { Prospect } from '../../jobs/job.js';
 import type { Tool, Toolbox, ToolParameter } from '../../toolbox/tool.js';
 import { GALAXY_VERSION } from '../../version.js';
@@ -162,7 +163,7 @@ export function parametersDisplay(
   if (record === undefined) return { parameters: [], has_parameter_errors: false, outputs: {} };
   const tool = toolOf(toolbox, record);
   const parameters: ParametersDisplay['parameters'] = [];
-  describeState(view, record.params, tool?.inputs ?? [], 1, parameters);
+  describeState(view, record.params, tool?.inputs ?? (isUpload(record) ? [] : groupsOf(record.params)), 1, parameters);
   const outputs = Object.fromEntries(
     Object.entries(record.outputs).map(([name, id]) => [name, [{ label: null, value: { id, src: 'hda' as const } }]]),
   );
@@ -171,10 +172,27 @@ export function parametersDisplay(
 
 const DEPTH_MAX = 20;
 
+type ShownParameter = Pick<ToolParameter, 'name' | 'type'> &
+  Partial<Pick<ToolParameter, 'label' | 'test' | 'cases' | 'options'>> & {
+    inputs?: readonly ShownParameter[] | undefined;
+  };
+
+/** The sections and repeats that a state shows by its shape, for a node that lacks the tool. */
+function groupsOf(state: JsonObject): ShownParameter[] {
+  return Object.entries(state).flatMap(([name, value]) => {
+    const groups = [value]
+      .flat()
+      .filter(isObject)
+      .filter((one) => !('src' in one || 'values' in one));
+    const type = Array.isArray(value) ? 'repeat' : 'section';
+    return groups.length === 0 ? [] : [{ name, type, inputs: groups.flatMap(groupsOf) }];
+  });
+}
+
 function describeState(
   view: Pick<AccountView, 'get'>,
   state: JsonObject,
-  inputs: readonly ToolParameter[],
+  inputs: readonly ShownParameter[],
   depth: number,
   into: ParametersDisplay['parameters'],
 ): void {
@@ -207,7 +225,7 @@ function describeState(
   }
 }
 
-function shownValue(value: JsonValue, input: ToolParameter | undefined): string | null {
+function shownValue(value: JsonValue, input: ShownParameter | undefined): string | null {
   const label = (one: JsonValue) =>
     typeof one === 'object' && one !== null
       ? JSON.stringify(one)

@@ -33,8 +33,14 @@ export interface LineFile {
 export const LINE_ENTRIES_MAX = 20_000;
 /** Old wrappers read a `.loc` file without a table. Such a file is a table whose name has this prefix. */
 export const FILE_TABLE = 'file:';
-/** A line of these tables names one file. An index that is built beside it later must not change the line's digest. */
-const SINGLE_FILE_TABLES = new Set(['all_fasta', 'twobit', 'gene_sets', '__dbkeys__']);
+/** A line of these tables names one file, and these companions. Other indexes beside it must not change the line's digest. */
+const COMPANIONS = new Map([
+  ['all_fasta', []],
+  ['twobit', []],
+  ['gene_sets', []],
+  ['__dbkeys__', []],
+  ['fasta_indexes', ['.fai', '.gzi']],
+]);
 const CHUNK_BYTES = 4 * 1024 ** 2;
 const ABSENT = new Set(['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP', 'ENAMETOOLONG']);
 
@@ -115,7 +121,8 @@ export async function filesOfLine(table: DataTable, line: Line, disk = systemDis
 async function rootsOf(table: DataTable, column: number, path: string, disk: ReferenceDisk) {
   const itself = { path, suffix: '' };
   const stats = await disk.stat(path);
-  if (stats?.isFile() && SINGLE_FILE_TABLES.has(table.name)) return [itself];
+  const companions = stats?.isFile() && COMPANIONS.get(table.name);
+  if (companions) return [itself, ...companions.map((suffix) => ({ path: path + suffix, suffix }))];
   if (stats?.isDirectory()) return [itself];
   const [folder, base] = [dirname(path), basename(path)];
   const names = (await disk.list(folder)).sort();

@@ -22,7 +22,7 @@ const uses = new WeakMap<Tool, TableUse>();
 function tableUse(tool: Tool): TableUse {
   let use = uses.get(tool);
   if (use === undefined) {
-    const { inputs, templateText = '' } = loaded(tool);
+    const { inputs = [], templateText = '' } = loaded(tool);
     const within = (one: LoadedParameter): LoadedParameter[] => {
       const inner = [one.test ?? [], one.inputs ?? [], ...(one.cases ?? []).map((branch) => branch.inputs)].flat();
       return [one, ...inner.flatMap(within)];
