@@ -14,6 +14,10 @@ export const NODE_NAMESPACE = {
   /** How far the standalone log has been copied into the institution's. */
   institution: 'institution',
   audit: 'audit',
+  /** Published and installed bundles, the chunk hashes of their files, and subscriptions to bundles. */
+  bundles: 'bundles',
+  bundleHashes: 'bundle-hashes',
+  subscriptions: 'bundle-subscriptions',
   broadcasts: 'broadcasts',
   landings: 'landings',
   /** Tools that administrators added by the API. */

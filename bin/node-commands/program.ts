@@ -11,6 +11,7 @@ import { addUpgradeCommand } from '../shared-commands/upgrade-command.js';
 import { addUsageCommands } from '../shared-commands/usage-commands.js';
 import { addVersionCommand } from '../shared-commands/version-command.js';
 import { addAuditCommand } from './audit.js';
+import { addBundleCommands } from './bundle-commands.js';
 import { addConfigCommands } from './config.js';
 import { addDataCommands } from './data-commands.js';
 import { addJobCommands } from './job-commands.js';
@@ -63,6 +64,7 @@ Example:
   addConfigCommands(program);
   addToolCommands(program, optionsOf);
   addDataCommands(program, optionsOf);
+  addBundleCommands(program, optionsOf);
   addWorkflowCommands(program, optionsOf);
   addUsageCommands(program, 'node', optionsOf);
   addJobCommands(program, optionsOf);

@@ -3,6 +3,7 @@ import { backupStatus, backupText } from '../../protocol/ops/backup/record.js';
 import { backupCommands } from '../../protocol/ops/backup/service.js';
 import { optionCommands } from '../../protocol/runtime/config/live-options.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
+import { bundleCommands } from '../commands/bundles.js';
 import { jobCommands } from '../commands/jobs.js';
 import { userAdminCommands } from '../commands/user-admin.js';
 import { linkCommands, userCommands } from '../commands/users.js';
@@ -53,6 +54,7 @@ export function controlCommands(deps: ControlDeps): Record<string, ControlHandle
     ...workflowCommands(accounts, toolbox, deps.url),
     'missing-tools': () => missingToolsOfUsers(accounts, core.log, toolbox),
     ...jobCommands({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),
+    ...bundleCommands(() => neighbours.now.bundles),
     ...optionCommands(core.live),
     drain: drainCommand({ drain, leaving: () => neighbours.now.leaving, receiptPath: folder.file(RECEIPT_FILE) }),
     away: awayCommand({

@@ -70,6 +70,7 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
       createHost: runtime.createHost,
       accountLog: log,
       blobs,
+      published: deps.domain.heldBundles,
       leases,
       originOf: (account) => core.origins.of(account),
       gate: deps.gate,

@@ -32,6 +32,7 @@ import type { Network } from '../peers/network.js';
 import { Providing } from '../peers/providing.js';
 import type { Welcome } from '../peers/registration.js';
 import { Adoption } from './member-adoption.js';
+import { createBundles, type MemberBundles } from './member-bundles.js';
 import { createDetours, type JoinedDetours } from './member-failover.js';
 import { createFit, type Fit } from './member-fit.js';
 import { createInstitutionParts } from './member-institutions.js';
@@ -62,6 +63,7 @@ export class JoinedParts implements NetworkListener, Part {
   readonly logReplicator: LogReplicator;
   readonly blobReplicator: BlobReplicator;
   readonly holders: HolderWatch;
+  readonly bundles: MemberBundles;
   readonly leaving: Leaving;
   readonly absence: Absence;
   readonly jobCalls: JobCalls;
@@ -267,8 +269,10 @@ export class JoinedParts implements NetworkListener, Part {
       clock,
       logger,
     });
+    this.bundles = createBundles(deps, network, (signal) => this.fit.reporter.flushCatalog(signal));
     this.leaving = createLeaving(
       {
+        bundles: this.bundles.leaving,
         handover,
         gate: deps.gate,
         uploads,
@@ -346,6 +350,7 @@ export class JoinedParts implements NetworkListener, Part {
         bytesPerSecond: () => this.blobReplicator.bytesPerSecond(),
       });
       for (const [name, part] of lending) this.lifecycle.add(name, part);
+      for (const [name, part] of this.bundles.parts) this.lifecycle.add(name, part);
       this.lifecycle.add('watch over holders', this.holders);
       this.lifecycle.add('log replicator', this.logReplicator);
       this.lifecycle.add('blob replicator', this.blobReplicator);

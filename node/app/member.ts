@@ -11,6 +11,7 @@ import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { LIMITS } from '../../protocol/wire/limits.js';
 import type { Directory } from '../accounts/directory.js';
 import type { Absence } from '../network/away/absence.js';
+import type { Bundles } from '../network/bundles/bundles.js';
 import type { OtherJudge } from '../network/deletion/node-judges.js';
 import type { Leaving } from '../network/drain/leaving.js';
 import type { ErasureAuthority } from '../network/erasure/authority.js';
@@ -104,6 +105,10 @@ export class Joined implements NetworkNeighbours, Part {
 
   get waitingIds(): WaitingIds {
     return this.parts.waitingIds;
+  }
+
+  get bundles(): Bundles {
+    return this.parts.bundles.commands;
   }
 
   get served(): HomeGate {

@@ -71,6 +71,8 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     tables,
     capabilities: tools.capabilities,
     sheds,
+    heldBundles: tools.heldBundles,
+    localTools: tools.localTools,
     jobs,
     interactive,
     scheduler,

@@ -2,6 +2,8 @@
 
 import { createDatatypes } from '../formats/datatypes/datatype-registry.js';
 import { DataManagers } from '../jobs/data-managers/data-managers.js';
+import { HeldBundles } from '../network/bundles/held.js';
+import type { LocalTools } from '../network/bundles/local-tools.js';
 import { Capabilities } from '../toolbox/capabilities.js';
 import { createDataTables } from '../toolbox/data-tables/data-tables.js';
 import { ReferenceData } from '../toolbox/data-tables/reference-data.js';
@@ -9,6 +11,7 @@ import { CondaCreator, needsEnvironment } from '../toolbox/requirements/conda-cr
 import { jobPath } from '../toolbox/requirements/job-path.js';
 import { condaFolder, createPrograms } from '../toolbox/requirements/programs.js';
 import { ShedService } from '../toolbox/shed/shed-service.js';
+import type { Tool } from '../toolbox/tool.js';
 import { TOOL_FOLDERS } from '../toolbox/tool-folders.js';
 import { createToolbox } from '../toolbox/toolbox.js';
 import { DynamicTools } from '../toolbox/user-tool/dynamic-tools.js';
@@ -63,14 +66,18 @@ export async function createToolServices(core: NodeCore) {
     { clock, random: core.runtime.random },
     { ...machine, folder: condaFolder(options, folder.path), channels: options['tools.condaChannels'] },
   );
+  const createProgramsOf = async (tools: readonly Tool[], signal: AbortSignal) => {
+    const lacking = tools.filter((tool) => needsEnvironment(tool, programs));
+    const outcomes = await conda.provide(lacking, { signal, say: () => {} });
+    await stock.look();
+    return outcomes;
+  };
   const createEnvironments = async (toolIds: readonly string[], signal: AbortSignal) => {
     // Packages run scripts when they are installed, and `tools.sheds` is the operator's consent that the API installs code.
     const tools = toolIds
       .flatMap((id) => toolbox.tool(id) ?? [])
-      .filter((tool) => (tool.repository || options['tools.sheds'].length > 0) && needsEnvironment(tool, programs));
-    const outcomes = await conda.provide(tools, { signal, say: () => {} });
-    await stock.look();
-    return outcomes;
+      .filter((tool) => tool.repository || options['tools.sheds'].length > 0);
+    return createProgramsOf(tools, signal);
   };
   const sheds = lifecycle.add(
     'tool sheds',
@@ -92,7 +99,20 @@ export async function createToolServices(core: NodeCore) {
       folder: options['tools.dataManagerFolder'] ?? folder.file(TOOL_FOLDERS.managed),
     },
   );
+  const heldBundles = lifecycle.add('bundles', new HeldBundles({ store, log: logger }, { dataFolder: folder.path }));
+  const localTools: LocalTools = {
+    datatypes,
+    toolbox,
+    tables,
+    capabilities,
+    tablesPlace,
+    toolsFolder: folder.file(TOOL_FOLDERS.installed),
+    toolFolders: () => options['tools.folders'],
+    createPrograms: createProgramsOf,
+  };
   return {
+    heldBundles,
+    localTools,
     datatypes,
     toolbox,
     userTools,

@@ -26,7 +26,8 @@ export interface AuditReport {
 export type AuditCommands = { audit(args: Record<string, unknown>): Promise<AuditReport> };
 
 /** Status queries, which monitoring scripts repeat, and the steps within a backup. Any other command is recorded. */
-const NOT_RECORDED = /^(status|overview|diagnosis|options|can-stop|tools-there|usage-refresh|audit|backup-.*)$/;
+const NOT_RECORDED =
+  /^(status|overview|diagnosis|options|can-stop|tools-there|usage-refresh|audit|bundle-list|backup-.*)$/;
 const VIA = 'command';
 
 const auditArgs = z.object({

@@ -22,6 +22,7 @@ import type { LibrariesElsewhere } from '../data/sharing/copy-restrictions.js';
 import type { AtOtherHomes } from '../data/sharing/owners.js';
 import { type HomeLine, noOtherHome } from '../jobs/handover/outbox.js';
 import type { Absence } from './away/absence.js';
+import type { Bundles } from './bundles/bundles.js';
 import type { OtherJudge } from './deletion/node-judges.js';
 import type { Leaving } from './drain/leaving.js';
 import type { ErasureAuthority } from './erasure/authority.js';
@@ -65,6 +66,8 @@ export interface NetworkData {
   /** Whether another holder says now that it has the blob. */
   isHeldElsewhere(blob: string, signal: AbortSignal): Promise<boolean>;
   readonly mayDelete: OtherJudge;
+  /** The exchange of tools and reference data. Absent while the node stands alone. */
+  readonly bundles?: Bundles | undefined;
   /** Absent while the node stands alone. */
   readonly erasures?: ErasureAuthority | undefined;
   /** The replication state of entries that other nodes wrote for accounts at home here. */

@@ -5,6 +5,7 @@
 
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { FastLane } from '../../protocol/blobs/fast-lane.js';
+import type { PublishedBlobs } from '../../protocol/blobs/serve.js';
 import { bringMembers } from '../../protocol/calls/bring-members.js';
 import type { Reachability } from '../../protocol/calls/join.js';
 import type { ErasureNews } from '../../protocol/calls/register.js';
@@ -66,6 +67,7 @@ export interface NetworkDeps {
   createHost: CreateHost;
   accountLog: AccountLog;
   blobs: BlobStore;
+  published?: PublishedBlobs | undefined;
   leases: HeldLeases;
   /** Which node made an account, as far as its leases here say. */
   originOf: (account: string) => string | undefined;
@@ -122,7 +124,7 @@ export class Network implements Part {
   readonly heartbeats: Heartbeats;
   readonly detection: Detection;
   readonly host: Host;
-  private readonly fastLane: FastLane;
+  readonly fastLane: FastLane;
   private readonly origins: OriginCheck;
   private readonly lifecycle: Lifecycle;
   private readonly heads: WrittenHeads;
@@ -366,6 +368,7 @@ export class Network implements Part {
     const { coordinator } = this.record;
     const rights = new PeerRights({ members, peers, gate, clock, coordinator }, this.options);
     await servePeers({
+      published: this.deps.published,
       ...{ host, fastLane, coordinator, members, peers, rights, origins, detection, faults },
       ...{ accountLog, blobs, store, storeId: info.storeId, acceptTunnel, takesDetours, clock, log },
     });

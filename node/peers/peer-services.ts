@@ -1,7 +1,7 @@
 /** The protocols that a node serves to other members and to its coordinator. Who may use them is in peer-rights.ts. */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { FastLane } from '../../protocol/blobs/fast-lane.js';
-import { serveBlobs } from '../../protocol/blobs/serve.js';
+import { type PublishedBlobs, serveBlobs } from '../../protocol/blobs/serve.js';
 import { MEMBERS_PAGE_CHARS, membersCall, reachCall } from '../../protocol/calls/members.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { serveLog } from '../../protocol/log/exchange.js';
@@ -31,6 +31,8 @@ export interface PeerServicesDeps {
   faults: Pick<Faults, 'call'>;
   accountLog: AccountLog;
   blobs: BlobStore;
+  /** The files of bundles, which every member may fetch. */
+  published?: PublishedBlobs | undefined;
   store: Store;
   storeId: string;
   /** HTTP that came through the coordinator. */
@@ -71,7 +73,11 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
       mayStore: (peer, segment) => deps.origins.whyNot(peer, segment),
     },
   });
-  await serveBlobs({ host, fastLane, blobs, access: rights.toBlobs(), clock, log }, { storeId });
+  const published = deps.published && {
+    blobs: deps.published,
+    mayServe: (peer: string) => members.admits(peer, clock.now()),
+  };
+  await serveBlobs({ host, fastLane, blobs, published, access: rights.toBlobs(), clock, log }, { storeId });
   await host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
     // Only the coordinator speaks for users, unless it is away.
     if (stream.remotePeer !== deps.coordinator && !deps.takesDetours?.()) {

@@ -47,6 +47,12 @@ export function toolDigest(tool: DigestedTool): string {
   return digest;
 }
 
+/** The files that the digest covers, besides the wrapper. */
+export function digestedFiles(tool: DigestedTool): string[] {
+  toolDigest(tool);
+  return (digests.get(tool)?.stamps ?? []).map(([path]) => path).filter((path) => statOf(path)?.isFile());
+}
+
 /** The entries of `folder` that a text names, as files or as Python or Perl modules, and the files that it names with `../`. */
 function namedPaths(text: string, folder: string): string[] {
   const words = new Set(text.match(/[\w-]+/g));

@@ -33,10 +33,14 @@ import { Holding } from './hold.js';
 import { chunkLength, manifestToBytes } from './manifest.js';
 import { readAhead, type Work } from './read-ahead.js';
 
+/** Files outside the store that peers may fetch as blobs. They can be withdrawn at any time, so they never count as copies. */
+export type PublishedBlobs = Pick<BlobStore, 'has' | 'path' | 'manifest' | 'quarantine'>;
+
 export interface ServeDeps {
   host: Pick<Host, 'handle'>;
   fastLane?: Pick<FastLane, 'serve'> | undefined;
   blobs: Pick<BlobStore, 'has' | 'keep' | 'path' | 'manifest' | 'quarantine' | 'partial'>;
+  published?: { blobs: PublishedBlobs; mayServe(peer: string): boolean } | undefined;
   access: BlobAccess;
   clock: Clock;
   log: Logger;
@@ -65,6 +69,7 @@ type GetRequest = Extract<Request, { kind: 'get' }>;
 class Conversation {
   private readonly reader: FrameReader;
   private readonly chunks: ChunkReader;
+  private readonly publishedChunks: ChunkReader | undefined;
   private last: { id: BlobId; manifest: Manifest } | undefined;
 
   constructor(
@@ -74,6 +79,7 @@ class Conversation {
   ) {
     this.reader = new FrameReader(stream);
     this.chunks = new ChunkReader(deps.blobs);
+    this.publishedChunks = deps.published && new ChunkReader(deps.published.blobs);
   }
 
   async run(mayAsk: () => boolean): Promise<void> {
@@ -84,6 +90,7 @@ class Conversation {
       }
     } finally {
       await this.chunks.close();
+      await this.publishedChunks?.close();
     }
   }
 
@@ -105,11 +112,14 @@ class Conversation {
   }
 
   private async give({ id, manifest: isManifestWanted, start, count }: GetRequest): Promise<void> {
+    const { published } = this.deps;
+    const files = published?.blobs.has(id) && published.mayServe(this.stream.remotePeer) ? published.blobs : undefined;
+    const chunks = (files && this.publishedChunks) ?? this.chunks;
     let manifest: Manifest;
     try {
-      const verdict = await this.deps.access.mayServe(this.stream.remotePeer, id);
-      if (!verdict.allowed) throw blobErrors('not-allowed', { blob: id, reason: verdict.reason });
-      manifest = await this.manifestOf(id);
+      const verdict = files ? undefined : await this.deps.access.mayServe(this.stream.remotePeer, id);
+      if (verdict?.allowed === false) throw blobErrors('not-allowed', { blob: id, reason: verdict.reason });
+      manifest = await this.manifestOf(id, files);
     } catch (error) {
       return writeFrame(this.stream, encodeGetReply({ refusal: this.tell(id, error), size: 0, count: 0 }));
     }
@@ -117,30 +127,35 @@ class Conversation {
     await writeFrame(this.stream, encodeGetReply({ size: manifest.size, count: given }));
     if (isManifestWanted) await this.stream.write(manifestToBytes(manifest));
     await pipe(
-      this.reads(id, manifest, { start, count: given }),
+      this.reads(chunks, id, manifest, { start, count: given }),
       readAhead<Piece>({ bytesMax: BLOB_READ_AHEAD_BYTES_MAX, worksMax: BLOB_READ_AHEAD_MAX }),
       untilGivenUp,
-      this.chunks.reusing(this.stream),
+      chunks.reusing(this.stream),
       toPackets,
       send(this.stream, { end: false }),
     );
   }
 
   /** Requests for one blob come in a row, and a large blob's manifest takes long to read. */
-  private async manifestOf(id: BlobId): Promise<Manifest> {
-    if (this.last?.id === id && this.deps.blobs.has(id)) return this.last.manifest;
-    this.last = { id, manifest: await this.deps.blobs.manifest(id) };
+  private async manifestOf(id: BlobId, blobs: PublishedBlobs = this.deps.blobs): Promise<Manifest> {
+    if (this.last?.id === id && blobs.has(id)) return this.last.manifest;
+    this.last = { id, manifest: await blobs.manifest(id) };
     return this.last.manifest;
   }
 
   /** Reading and hashing; what is damaged here is not sent but said. */
-  private *reads(id: BlobId, manifest: Manifest, { start, count }: Run): Generator<Work<Piece>, void, undefined> {
+  private *reads(
+    chunks: ChunkReader,
+    id: BlobId,
+    manifest: Manifest,
+    { start, count }: Run,
+  ): Generator<Work<Piece>, void, undefined> {
     for (let chunk = start; chunk < start + count; chunk++) {
       yield {
         bytes: chunkLength(manifest.size, chunk),
         run: async () => {
           try {
-            return { item: 0, chunk, content: await this.chunks.read(id, manifest, chunk) };
+            return { item: 0, chunk, content: await chunks.read(id, manifest, chunk) };
           } catch (error) {
             return { item: 0, chunk, content: this.tell(id, error) };
           }

@@ -18,6 +18,7 @@ export const PROTOCOLS = {
   sharing: '/galaxy/sharing/1',
   deletion: '/galaxy/deletion/1',
   detour: '/galaxy/detour/1',
+  bundles: '/galaxy/bundles/1',
   lending: '/galaxy/lending/1',
 } as const;
 
@@ -136,6 +137,13 @@ export const LIMITS: Record<ProtocolName, ProtocolLimits> = {
     deadlineMs: 10_000,
     callsPerMinuteMax: 60_000,
   },
+  bundles: {
+    messageBytesMax: 1 * MiB,
+    inboundStreamsMax: 8,
+    outboundStreamsMax: 8,
+    deadlineMs: 10_000,
+    callsPerMinuteMax: 12_000,
+  },
   lending: {
     messageBytesMax: 1 * MiB,
     inboundStreamsMax: 8,
@@ -170,6 +178,11 @@ export const GOSSIP_BYTES_MAX = 16 * KiB;
 export const DIGEST_BYTES_MAX = 2 * KiB;
 /** Peers whose digests or quotas are remembered. */
 export const PEERS_MAX = 10_000;
+
+/** Bundles of tools and reference data that one node holds. */
+export const BUNDLES_MAX = 10_000;
+export const BUNDLES_PER_MESSAGE = 100;
+export const BUNDLE_MANIFEST_BYTES_MAX = 8 * MiB;
 
 /** Blobs in one offer. */
 export const BLOB_OFFER_ITEMS_MAX = 512;

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { ControlHandler } from '../../../protocol/runtime/control.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import { check, sentenceOf } from '../../../protocol/runtime/text/schema-words.js';
+import { bundlesText } from './bundles.js';
 import type { Drain, DrainOutcome } from './drain.js';
 import { drainErrors } from './errors.js';
 import type { Leaving } from './leaving.js';
@@ -58,6 +59,7 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
     if (dryRun) {
       const plan = await leaving.plan(acceptCopies, signal, now);
       plan.unserved = await leaving.unserved?.(signal);
+      plan.bundles = (await leaving.bundles?.preview(signal)) ?? [];
       return { text: planText(plan), safe: plan.possible, plan };
     }
     const outcome = drain.outcome(signal);
@@ -78,6 +80,7 @@ export function drainCommand({ drain, leaving: current, receiptPath }: DrainComm
 
 /** A refusal is thrown as it came: it says what is missing and what can be done. */
 async function answerTo(outcome: DrainOutcome, leaving: Leaving, receiptPath: string): Promise<DrainAnswer> {
+  const bundlesNotTaken = leaving.bundles?.notTaken ?? [];
   switch (outcome.is) {
     case 'drained':
       return {
@@ -87,11 +90,13 @@ async function answerTo(outcome: DrainOutcome, leaving: Leaving, receiptPath: st
           ...(await leaving
             .explain(outcome.receipt)
             .catch((error) => [`The summary is missing: ${describeError(error)}`])),
+          ...bundlesText(bundlesNotTaken, 'after'),
           `The receipt is in ${receiptPath}:`,
           outcome.receipt,
         ],
         safe: true,
         receipt: outcome.receipt,
+        bundlesNotTaken,
       };
     case 'unsafe':
       return {

@@ -15,6 +15,7 @@ import { type BlobLane, type Holders, withoutAway } from '../replication/holders
 import type { Ledger } from '../replication/ledger.js';
 import { AccountsStep } from './accounts.js';
 import { AnnounceStep } from './announce.js';
+import { BundlesStep, type LeavingBundles } from './bundles.js';
 import { DataStep, type LeavingCopies } from './data.js';
 import { FreezeStep } from './freeze.js';
 import type { DrainGate } from './gate.js';
@@ -29,6 +30,7 @@ import { type LeavingJobs, type LeavingUploads, UploadsStep } from './uploads.js
 
 export interface LeavingDeps {
   handover: Handover;
+  bundles?: LeavingBundles | undefined;
   gate: DrainGate;
   uploads: LeavingUploads;
   jobs: LeavingJobs & { counts(): { queued: number; running: number } };
@@ -68,6 +70,7 @@ export interface LeavingOptions {
 /** What drain.ts needs of a node in a network. */
 export interface Leaving {
   readonly steps: readonly Drainable[];
+  readonly bundles?: Pick<BundlesStep, 'preview' | 'notTaken'> | undefined;
   cancel(signal: AbortSignal): Promise<void>;
   plan(copies: number | undefined, signal?: AbortSignal, now?: boolean): Promise<DrainPlan>;
   readonly unserved?: ((signal?: AbortSignal) => Promise<DrainPlan['unserved']>) | undefined;
@@ -87,6 +90,9 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
   const accounts = new AccountsStep(deps);
   const inventory = new InventoryStep({ log, blobs, handover });
   const times = {
+    get bundlesMs() {
+      return options.deadlineMs / 4;
+    },
     get uploadsMs() {
       return Math.min(UPLOADS_MS, options.deadlineMs / 4);
     },
@@ -94,8 +100,10 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
       return Math.min(JOBS_MS, options.deadlineMs / 2);
     },
   };
+  const bundles = deps.bundles && new BundlesStep({ ...deps.bundles, clock, logger }, times);
   const steps: Drainable[] = [
     new AnnounceStep({ handover, gate, copying: data }),
+    ...(bundles ? [bundles] : []),
     new UploadsStep({ uploads, jobs, clock }, times),
     accounts,
     new JobsStep({ uploads, jobs, clock }, times),
@@ -113,6 +121,7 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
   return {
     steps,
     unserved: deps.unserved,
+    bundles,
     cancel: (signal) => handover.cancel(signal),
     plan: (accept, signal, now = false) =>
       planDrain(

@@ -6,6 +6,7 @@ import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.
 import { counted, inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
 import { type Holders, servingDomains, servingHolders } from '../replication/holders.js';
 import { domainsOf, type Ledger } from '../replication/ledger.js';
+import { bundlesText, type UniqueBundle } from './bundles.js';
 import { type Estimate, estimate, type LimitsNow, limitsText } from './estimate.js';
 import { type Staying, stayingText } from './staying.js';
 import { type Unserved, unservedText } from './unserved.js';
@@ -39,6 +40,8 @@ export interface DrainPlan {
   estimateMs: number | null;
   /** What the two figures above rest on. */
   estimate?: Estimate;
+  /** The bundles that no serving member has. */
+  bundles?: UniqueBundle[];
 }
 
 export interface PlanDeps {
@@ -151,6 +154,7 @@ export function planText(plan: DrainPlan): string[] {
   ];
   lines.push(...stayingText(plan.staying));
   if (plan.unserved !== undefined) lines.push(...unservedText(plan.unserved));
+  lines.push(...bundlesText(plan.bundles ?? [], 'before'));
   if (estimateMs === 0) lines.push('Nothing has to be copied: a drain takes as long as its running jobs.');
   else if (estimateMs !== null && bytesPerSecond !== null) {
     const basis =

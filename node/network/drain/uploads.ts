@@ -1,5 +1,5 @@
 /**
- * Second step: files on their way in arrive, and what a job has taken becomes datasets here, because its bytes are nowhere
+ * In this step, files on their way in arrive, and what a job has taken becomes datasets here, because its bytes are nowhere
  * else. Jobs that wait go with their accounts. Whoever begins an upload meanwhile is not refused for others who are slow:
  * it goes with her account like the rest, and the door closes when the accounts have gone (`jobs`). What is not finished at the deadline is not waited
  * for: an accepted upload goes on beside the next steps and is waited for in `jobs`; a transfer is broken off. What had come

@@ -108,6 +108,12 @@ export class Reporter implements Part {
     this.wakeup.wake();
   }
 
+  /** As `flush`, for a caller that has installed something which the capabilities may not have announced yet. */
+  flushCatalog(signal: AbortSignal): Promise<boolean> {
+    this.current = undefined;
+    return this.flush(signal);
+  }
+
   /** Sends what has changed. It resolves to false after a failure, because no hand-over may depend on a report. */
   flush(signal: AbortSignal): Promise<boolean> {
     return this.oneAtATime.run(async () => {

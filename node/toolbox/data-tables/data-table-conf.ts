@@ -43,7 +43,7 @@ const WELL_KNOWN: Readonly<Record<string, readonly string[]>> = {
 };
 
 const CONFIGURATIONS = /^(?:.+_)?tool_data_table_conf\.xml$/;
-const HERE = /\$\{__HERE__\}|\$__HERE__\b/g;
+export const HERE = /\$\{__HERE__\}|\$__HERE__\b/g;
 
 export function isConfigurationName(name: string): boolean {
   return CONFIGURATIONS.test(name);

@@ -17,12 +17,21 @@ export function defineSampleTables(
   repository: string,
   adopted?: readonly string[],
 ): string[] {
+  const tables = samples.flatMap((sample) => readConfiguration(sample));
+  return defineTables(tables, folder, repository, adopted);
+}
+
+/** As `defineSampleTables`, for definitions that are already read. */
+export function defineTables(
+  tables: readonly TableDefinition[],
+  folder: string,
+  repository: string,
+  adopted?: readonly string[],
+): string[] {
   const file = `${repository}_tool_data_table_conf.xml`;
   const known = new Set(createDataTables({ folder, adopted }).names());
   const added = new Map<string, TableDefinition>();
-  for (const sample of samples) {
-    for (const table of readConfiguration(sample)) if (!known.has(table.name)) added.set(table.name, table);
-  }
+  for (const table of tables) if (!known.has(table.name)) added.set(table.name, table);
   if (added.size === 0) return [];
   // What an earlier version of the repository defined stays: its tables may hold lines.
   const before = existing(join(folder, file));

@@ -8,7 +8,7 @@ import { readdir } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { writeDurably } from '../../../protocol/runtime/data-folder.js';
 import { toolErrors } from '../errors.js';
-import type { TableDefinition } from './data-table-conf.js';
+import { HERE, type TableDefinition } from './data-table-conf.js';
 import type { DataTable, DataTables } from './data-tables.js';
 
 export interface TableField {
@@ -73,9 +73,12 @@ export function removeDataTableRow(tables: DataTables, name: string, fields: rea
 function withoutLine(file: string, { separator, comment }: TableDefinition, fields: readonly string[]): void {
   if (statSync(file, { throwIfNoEntry: false }) === undefined) return;
   const lines = readFileSync(file, 'utf8').split('\n');
+  const expanded = (field: string) => field.replace(HERE, () => dirname(file));
   const isIt = (line: string) => {
     const found = line.replace(/\r$/, '').split(separator);
-    return !line.startsWith(comment) && fields.every((field, index) => (found[index] ?? '') === field);
+    return (
+      !line.startsWith(comment) && fields.every((field, index) => expanded(found[index] ?? '') === expanded(field))
+    );
   };
   const kept = lines.filter((line) => line === '' || !isIt(line));
   if (kept.length < lines.length) writeDurably(dirname(file), basename(file), kept.join('\n'), 0o644);

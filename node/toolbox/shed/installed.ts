@@ -21,7 +21,7 @@ const sectionWish = z.object({ id: z.string().max(255).optional(), label: z.stri
 export type SectionWish = z.output<typeof sectionWish>;
 
 const oneRevision = z.object({ shed: shedAddress, owner: namePart, name: namePart, revision });
-const record = oneRevision.extend({
+export const repositoryRecord = oneRevision.extend({
   /** Its place in the history of the repository: a later revision has a higher number. */
   number: z.number().int().nonnegative(),
   installedAt: z.number(),
@@ -30,7 +30,7 @@ const record = oneRevision.extend({
   /** The repositories that it needs itself, as the Tool Shed names them. */
   needs: z.array(oneRevision),
 });
-export type RepositoryRecord = z.output<typeof record>;
+export type RepositoryRecord = z.output<typeof repositoryRecord>;
 
 export interface InstalledRepository extends RepositoryRecord {
   /** Where its files are. */
@@ -102,7 +102,7 @@ export class ShedFolder {
   }
 
   async remove(one: Revision): Promise<void> {
-    const folder = join(this.folderOf(one), one.revision);
+    const folder = this.revisionFolder(one);
     const aside = await this.aside();
     try {
       await rename(folder, join(aside, 'removed'));
@@ -112,6 +112,10 @@ export class ShedFolder {
     } finally {
       await rm(aside, { recursive: true, force: true });
     }
+  }
+
+  revisionFolder(one: Revision): string {
+    return join(this.folderOf(one), one.revision);
   }
 
   /** A colon would end the path in the option that mounts it into a container. */
@@ -128,7 +132,7 @@ async function revisionsIn(
   for (const folder of await foldersIn(repository)) {
     const file = join(folder, RECORD_NAME);
     try {
-      const { data, problem } = check(record, JSON.parse(await readFile(file, 'utf8')));
+      const { data, problem } = check(repositoryRecord, JSON.parse(await readFile(file, 'utf8')));
       if (problem !== undefined) throw new Error(sentenceOf(problem));
       found.push({ ...data, files: filesIn(folder) });
     } catch (cause) {

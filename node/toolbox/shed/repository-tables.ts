@@ -20,7 +20,7 @@ export interface BroughtTables {
 
 /** `paths`: the files of the repository, below `files`. */
 export function bringTables(
-  { owner, name }: Repository,
+  { owner, name }: Pick<Repository, 'owner' | 'name'>,
   files: string,
   paths: readonly string[],
   place: Pick<DataTablesOptions, 'folder' | 'adopted'>,

@@ -132,7 +132,7 @@ async function planFolder(path: string): Promise<Plan> {
 }
 
 /** A wrapper alone: itself, what it imports, and what stands beside it and is no other tool. */
-async function planFile(path: string): Promise<Plan> {
+export async function planFile(path: string): Promise<Plan> {
   const library = new SourceLibrary();
   const wrapper = await library.read(path);
   const sources: WrapperSources = { wrapper, imports: new Map(), absent: [] };
@@ -161,7 +161,7 @@ async function hasWrapper(folder: string): Promise<boolean> {
   return false;
 }
 
-async function filesBelow(folder: string, level = 0): Promise<string[]> {
+export async function filesBelow(folder: string, level = 0): Promise<string[]> {
   if (level > LEVELS_MAX) throw refused(folder, `it is more than ${LEVELS_MAX} folders deep`);
   const files: string[] = [];
   for (const entry of await readdir(folder, { withFileTypes: true })) {
@@ -191,7 +191,7 @@ async function copyAll({ base, files }: Plan, target: string): Promise<void> {
   }
 }
 
-function commonFolder(files: readonly string[]): string {
+export function commonFolder(files: readonly string[]): string {
   let common = dirname(files[0] as string);
   while (files.some((file) => !file.startsWith(`${common}${sep}`) && common !== dirname(common))) {
     common = dirname(common);

@@ -55,7 +55,7 @@ export async function wrapperFiles(folder: string): Promise<string[]> {
   return files;
 }
 
-function isWrapperName(name: string): boolean {
+export function isWrapperName(name: string): boolean {
   return /\.(?:xml|ya?ml)$/.test(name) && name !== 'sections.yml';
 }
 

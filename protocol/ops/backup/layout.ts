@@ -15,11 +15,14 @@ export const RESTORED_FILE = 'restored.json';
  */
 export const UNDER_WAY = ['uploads/incoming', 'uploads/claimed', 'jobs/spool'] as const;
 
+/** Unfinished downloads of bundles. Each lies on the disk of its destination, so that one rename installs it. */
+export const BUNDLE_STAGING = { code: 'tools/.incoming', data: 'tool-data/.incoming' } as const;
+
 const LEFT_OUT: ReadonlySet<string> = new Set([
   // These are saved in ways of their own.
   ...['folder.json', 'store', 'blobs', ...UNDER_WAY],
   // These are made or fetched again. A job that ran begins again, so its folder is not needed.
-  ...['cache', 'conda', 'galaxy-client', 'visualizations', 'jobs'],
+  ...['cache', 'conda', 'galaxy-client', 'visualizations', 'jobs', ...Object.values(BUNDLE_STAGING)],
   // A restored store has a new id, and the usage tables are then filled again from its logs.
   'usage',
   // The copies that an upgrade keeps are the way back for this store alone.

@@ -214,6 +214,7 @@ describe('a peer that says anything', () => {
     },
     handover: byCalls('handover'),
     account: byCalls('account'),
+    bundles: byCalls('bundles'),
     catalog: byCalls('catalog'),
     sharing: byCalls('sharing'),
     deletion: byCalls('deletion'),

@@ -1,0 +1,165 @@
+/** `galaxy-node bundle …`: exchanges tools and reference data with other members. The running node does the work. */
+import { type Command, InvalidArgumentError } from 'commander';
+import type { BundleListing, BundleResult } from '../../node/network/bundles/bundles.js';
+import { shortId } from '../../node/network/bundles/names.js';
+import type { SubscriptionStatus } from '../../node/network/bundles/subscriptions.js';
+import type { NodeOptions } from '../../node/options.js';
+import { callControl } from '../../protocol/runtime/control.js';
+import { inBytes } from '../../protocol/runtime/text/amounts.js';
+import { columns } from '../cli/columns.js';
+import { type CommonFlags, dataFlags, type OptionsOf, printResult } from '../cli/options.js';
+import { progressBar } from '../cli/progress.js';
+import { runCommand } from '../cli/run.js';
+
+type Flags = CommonFlags &
+  Partial<Record<'all' | 'dryRun' | 'allowCode' | 'allowShadowing' | 'programs' | 'from' | 'budget', unknown>>;
+type Results = { bundles?: BundleResult[] };
+
+const ALLOW_CODE = 'consent to installing tools, which then run on this node';
+const PROGRAMS = 'also create the conda environments of the tools';
+const example = (...lines: string[]) =>
+  `\nExample:\n${lines.map((line) => `  $ galaxy-node bundle ${line}\n`).join('')}`;
+
+export function addBundleCommands(program: Command, optionsOf: OptionsOf<NodeOptions>): void {
+  const bundle = program
+    .command('bundle')
+    .description('Exchange tools and reference data with other members of the network.')
+    .addHelpText('after', example('list'));
+
+  const run = <T extends Results>(
+    verb: string,
+    flags: Flags,
+    args: Record<string, unknown>,
+    text: (result: T) => string[],
+  ) =>
+    runCommand(async () => {
+      const result = (await withProgress(optionsOf(flags).folder, `bundle-${verb}`, args)) as T;
+      printResult(flags, result, () => text(result));
+      return result.bundles?.some(({ state }) => state === 'failed') ? 1 : 0;
+    }, flags);
+
+  dataFlags(bundle.command('publish'))
+    .description('Sign tools or reference data, and let every member fetch them. The files stay where they are.')
+    .argument('[names...]', 'tool:ID[@VERSION], repository:OWNER/NAME[@REVISION] or data:TABLE/KEY')
+    .option('--all', 'every tool and table line that is not built in and did not come in a bundle')
+    .option('--dry-run', 'only list the files that would be published')
+    .addHelpText(
+      'after',
+      example('publish repository:devteam/bwa data:bwa_mem_indexes/hg38', 'publish --all --dry-run'),
+    )
+    .action((names: string[], flags: Flags) =>
+      run('publish', flags, { names, all: flags.all, dryRun: flags.dryRun }, resultsText),
+    );
+
+  dataFlags(bundle.command('list'))
+    .description('The bundles of this node and of the members that are up, and the subscriptions.')
+    .addHelpText('after', example('list --json'))
+    .action((flags: Flags) => run('list', flags, {}, listingText));
+
+  dataFlags(bundle.command('install'))
+    .description('Fetch bundles from the members that have them, and install them. An interrupted download resumes.')
+    .argument('[names...]', 'names or ids, as `bundle list` prints them')
+    .option('--from <institution>', 'only bundles that this institution has signed')
+    .option('--all', 'every bundle of the institution that --from names')
+    .option('--allow-code', ALLOW_CODE)
+    .option('--allow-shadowing', 'install a tool even if requests for a local tool could then get it')
+    .option('--programs', PROGRAMS)
+    .addHelpText('after', example('install data:bwa_mem_indexes/hg38', 'install repository:devteam/bwa --allow-code'))
+    .action((names: string[], flags: Flags) => {
+      const { all, from, allowCode, allowShadowing, programs } = flags;
+      return run('install', flags, { names, all, from, allowCode, allowShadowing, programs }, resultsText);
+    });
+
+  dataFlags(bundle.command('subscribe'))
+    .description(
+      "Install an institution's present and future bundles, within a disk budget. Repeat it to change the terms.",
+    )
+    .argument('<institution>', 'its name in the network')
+    .requiredOption('--budget <size>', 'the most disk space that its bundles may take, such as 200GB', bytesOf)
+    .option('--allow-code', ALLOW_CODE)
+    .option('--programs', PROGRAMS)
+    .addHelpText('after', example('subscribe "Uppsala University" --budget 200GB --allow-code'))
+    .action((institution: string, flags: Flags) => {
+      const { budget: budgetBytes, allowCode, programs } = flags;
+      const text = (status: SubscriptionStatus & { silent: string[] }) => [
+        ...resultsText(status),
+        subscriptionText(status),
+        ...silentText(status.silent),
+      ];
+      return run('subscribe', flags, { institution, budgetBytes, allowCode, programs }, text);
+    });
+
+  dataFlags(bundle.command('unsubscribe'))
+    .description('End a subscription. The bundles that it installed stay.')
+    .argument('<institution>', 'its name in the network')
+    .addHelpText('after', example('unsubscribe "Uppsala University"'))
+    .action((institution: string, flags: Flags) =>
+      run('unsubscribe', flags, { institution }, () => [
+        `The subscription to ${institution} has ended. Its bundles stay installed.`,
+      ]),
+    );
+
+  dataFlags(bundle.command('remove'))
+    .description('Uninstall bundles. A bundle that was published here is only withdrawn, and its files stay.')
+    .argument('<names...>', 'names or ids, as `bundle list` prints them')
+    .addHelpText('after', example('remove data:bwa_mem_indexes/hg38'))
+    .action((names: string[], flags: Flags) => run('remove', flags, { names }, resultsText));
+}
+
+/** Each bundle gets its own bar. */
+function withProgress(folder: string, command: string, args: Record<string, unknown>): Promise<unknown> {
+  let shown = { name: '', bar: progressBar('') };
+  return callControl(folder, command, args, ({ name, doneBytes, totalBytes }) => {
+    if (name !== shown.name) {
+      shown.bar.end();
+      shown = { name: String(name), bar: progressBar(String(name)) };
+    }
+    shown.bar.update(Number(doneBytes), Number(totalBytes));
+  }).finally(() => shown.bar.end());
+}
+
+/** GB is 1000³ bytes, as in the commands' output, and GiB is 1024³. */
+function bytesOf(text: string): number {
+  const [, number, prefix = ' ', binary] = /^(\d+(?:\.\d+)?) ?(?:([kmgt])(i)?)?b?$/.exec(text.toLowerCase()) ?? [];
+  const bytes = Math.round(Number(number) * (binary ? 1024 : 1000) ** ' kmgt'.indexOf(prefix));
+  if (!Number.isSafeInteger(bytes) || bytes < 1) throw new InvalidArgumentError('Give a size such as 500MB or 2TB.');
+  return bytes;
+}
+
+function resultsText({ bundles = [] }: Results): string[] {
+  if (bundles.length === 0) return ['There are no bundles.'];
+  return bundles.flatMap(({ id, name, bytes, state, notes, files = [] }) => [
+    [`${name}: ${state}`, bytes === undefined ? [] : inBytes(bytes), id === undefined ? [] : `id ${shortId(id)}`]
+      .flat()
+      .join(', '),
+    ...[...notes, ...files].map((line) => `  ${line}`),
+  ]);
+}
+
+function listingText({ bundles, subscriptions, silent }: BundleListing): string[] {
+  const rows = bundles.map((one) => [
+    shortId(one.id),
+    one.name,
+    inBytes(one.bytes),
+    one.publishers.join(', '),
+    String(one.holders),
+    one.state,
+  ]);
+  return [
+    ...(rows.length > 0
+      ? columns([['id', 'name', 'size', 'signed by', 'other nodes', 'here'], ...rows])
+      : ['There are no bundles.']),
+    ...bundles.flatMap(({ name, notes }) => notes.map((note) => (note.startsWith(name) ? note : `${name}: ${note}`))),
+    ...subscriptions.map(subscriptionText),
+    ...silentText(silent),
+  ];
+}
+
+function subscriptionText({ institution, allowCode, usedBytes, budgetBytes }: SubscriptionStatus): string {
+  const what = allowCode ? 'tools and reference data' : 'reference data';
+  return `Subscribed to the ${what} of ${institution}: ${inBytes(usedBytes)} of ${inBytes(budgetBytes)} used.`;
+}
+
+function silentText(silent: readonly string[]): string[] {
+  return silent.length > 0 ? [`No response from ${silent.join(', ')}, so bundles may be missing.`] : [];
+}

@@ -1,0 +1,69 @@
+/** The control commands behind `galaxy-node bundle`. */
+import { z } from 'zod';
+import type { ControlHandler } from '../../protocol/runtime/control.js';
+import { nameSchema } from '../../protocol/trust/credential.js';
+import type { Bundles } from '../network/bundles/bundles.js';
+import { bundleErrors } from '../network/bundles/errors.js';
+import { commandErrors, parseArguments } from './users.js';
+
+const flag = z.boolean().default(false);
+const names = z.array(z.string().min(1).max(1000)).max(1000).default([]);
+const publishArgs = z.object({ names, all: flag, dryRun: flag });
+const installArgs = z.object({
+  names,
+  all: flag,
+  from: nameSchema.optional(),
+  allowCode: flag,
+  allowShadowing: flag,
+  programs: flag,
+});
+const subscribeArgs = z.object({
+  institution: nameSchema,
+  budgetBytes: z.number().int().positive(),
+  allowCode: flag,
+  programs: flag,
+});
+
+function demand(isMet: boolean, reason: string): void {
+  if (!isMet) throw commandErrors('bad-arguments', { reason });
+}
+
+function selection(given: string[], all: boolean): string[] | 'all' {
+  demand(all === (given.length === 0), 'give either names or --all');
+  return all ? 'all' : given;
+}
+
+/** `current` gives nothing while the node stands alone. */
+export function bundleCommands(current: () => Bundles | undefined): Record<string, ControlHandler> {
+  const bundles = () => {
+    const found = current();
+    if (found === undefined) throw bundleErrors('alone');
+    return found;
+  };
+  return {
+    'bundle-list': async (_args, _progress, signal) => bundles().list(signal),
+    'bundle-publish': async (args, onProgress, signal) => {
+      const { names, all, dryRun } = parseArguments(publishArgs, args);
+      return { bundles: await bundles().publish(selection(names, all), dryRun, { onProgress, signal }) };
+    },
+    'bundle-install': async (args, onProgress, signal) => {
+      const { names, all, ...terms } = parseArguments(installArgs, args);
+      demand(!all || terms.from !== undefined, '--all needs --from');
+      demand(!terms.programs || terms.allowCode, '--programs needs --allow-code');
+      return { bundles: await bundles().install(selection(names, all), terms, { onProgress, signal }) };
+    },
+    'bundle-subscribe': async (args, onProgress, signal) => {
+      const terms = parseArguments(subscribeArgs, args);
+      demand(!terms.programs || terms.allowCode, '--programs needs --allow-code');
+      return bundles().subscribe(terms, { onProgress, signal });
+    },
+    'bundle-unsubscribe': async (args) => {
+      const { institution } = parseArguments(z.object({ institution: nameSchema }), args);
+      await bundles().unsubscribe(institution);
+      return { institution };
+    },
+    'bundle-remove': async (args, _progress, signal) => ({
+      bundles: await bundles().remove(parseArguments(z.object({ names }), args).names, signal),
+    }),
+  };
+}

@@ -1,0 +1,85 @@
+/** Puts a bundle of reference data into the data tables. Its files stay invisible until one write adds its lines. */
+import { dirname, join, relative } from 'node:path';
+import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
+import { addLines } from '../../toolbox/data-tables/data-table-row.js';
+import { linesByKey } from '../../toolbox/data-tables/line-files.js';
+import { defineTables } from '../../toolbox/data-tables/sample-tables.js';
+import { columnNames, removeDataTableRow } from '../../toolbox/data-tables/table-fields.js';
+import { bundleErrors } from './errors.js';
+import type { TableLines } from './held.js';
+import type { LocalTools } from './local-tools.js';
+import type { DataManifest } from './manifest.js';
+import { bundleNames } from './names.js';
+
+/** The folder of the `.loc` file, as Galaxy writes it. Lines that use it stay valid when the data folder moves. */
+const HERE = '$__HERE__';
+
+const conflict = ({ table, key }: DataManifest, reason: string) =>
+  bundleErrors('conflict', { name: bundleNames.data(table, key), reason });
+
+function hasKey({ tables }: LocalTools, { table, key }: DataManifest): boolean {
+  const found = tables.table(table);
+  return found !== undefined && linesByKey(found).has(key);
+}
+
+/** Whether the node already has this content under this key. Errors: `bundle/conflict`. */
+export async function hasData(local: LocalTools, manifest: DataManifest, signal: AbortSignal): Promise<boolean> {
+  const { table, key, digest, lines } = manifest;
+  const definition = local.tables.definition(table);
+  if (definition === undefined) return false;
+  const [ours, theirs] = [definition, { columns: new Map(manifest.columns) }].map((one) => columnNames(one).join(', '));
+  if (ours !== theirs) throw conflict(manifest, `its table has the columns ${theirs}, and here it has ${ours}`);
+  if (lines.flat().some((field) => (typeof field === 'string' ? field : field.path).includes(definition.separator))) {
+    throw conflict(
+      manifest,
+      `a field contains "${definition.separator}", which separates the fields of the table here`,
+    );
+  }
+  if (!hasKey(local, manifest)) return false;
+  if ((await orAborted(local.capabilities.references.digestOf({ table, key }), signal)) === digest) return true;
+  throw conflict(manifest, `this node has "${key}" in ${table} with other content`);
+}
+
+/** Defines the table if it is new, and returns the lines for files that will lie in `folder`. */
+export function prepareLines({ tables, tablesPlace }: LocalTools, manifest: DataManifest, folder: string): TableLines {
+  const { table } = manifest;
+  const plain = { comment: '#', separator: '\t', duplicates: true, empty: new Map<string, string>() };
+  // The suffix keeps a publisher from choosing the file of another table.
+  const definition = { ...plain, name: table, columns: new Map(manifest.columns), files: [`${table}.bundles.loc`] };
+  defineTables([definition], tablesPlace.folder, 'bundles', tablesPlace.adopted);
+  const isBeside = dirname(tables.definition(table)?.files[0] ?? '') === tablesPlace.folder;
+  const root = isBeside ? join(HERE, relative(tablesPlace.folder, folder)) : folder;
+  const lines = manifest.lines.map((line) =>
+    line.map((field) => (typeof field === 'string' ? field : join(root, field.path, field.endsWithSlash ? '/' : ''))),
+  );
+  return { table, lines };
+}
+
+/** Synchronous, so that no data manager can add the same key between the check and the write. Errors: `bundle/conflict`. */
+export function commitLines(local: LocalTools, manifest: DataManifest, written: TableLines): void {
+  if (hasKey(local, manifest)) throw conflict(manifest, `"${manifest.key}" was added to the table meanwhile`);
+  addLines(local.tables, written.table, written.lines);
+  if (hasLines(local, written)) return;
+  removeLines(local, written);
+  throw conflict(manifest, 'the table here does not accept its lines (see `galaxy-node data list`)');
+}
+
+export function hasLines({ tables, tablesPlace }: LocalTools, { table, lines }: TableLines): boolean {
+  const rows = tables.table(table)?.rows ?? [];
+  // The table's definition may fill in an empty field.
+  const isEqual = (field: string, found = '') =>
+    field === '' || field.replace(HERE, () => tablesPlace.folder) === found;
+  return lines.every((line) => rows.some((row) => line.every((field, index) => isEqual(field, row[index]))));
+}
+
+export function removeLines({ tables }: LocalTools, { table, lines }: TableLines): void {
+  const definition = tables.definition(table);
+  if (definition === undefined) return;
+  for (const line of lines) {
+    removeDataTableRow(
+      tables,
+      table,
+      columnNames(definition).map((_, index) => line[index] ?? ''),
+    );
+  }
+}

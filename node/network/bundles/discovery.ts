@@ -1,0 +1,144 @@
+/** Finds out which members have which bundles. Members are asked directly, so this works while the coordinator is down. */
+import type { OfferMode, OfferResponse } from '../../../protocol/calls/bundles.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Recent } from '../../../protocol/runtime/recent.js';
+import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { checkBundle, type Publication, type SignedBundle } from '../../../protocol/trust/bundle.js';
+import type { MemberList } from '../../../protocol/trust/members.js';
+import { BUNDLES_MAX, BUNDLES_PER_MESSAGE } from '../../../protocol/wire/limits.js';
+import type { HeldBundle, HeldBundles } from './held.js';
+
+const PEERS_AT_ONCE = 32;
+
+export interface BundlePeer {
+  peer: string;
+  institution: string;
+  addresses: readonly string[];
+  /** False while the member drains. */
+  isServing: boolean;
+  isConnected: boolean;
+}
+
+export interface ListRequest {
+  institution?: string | undefined;
+  after?: string | undefined;
+}
+
+export interface ListPage {
+  bundles: SignedBundle[];
+  next?: string | undefined;
+}
+
+export interface BundlePeers {
+  /** The other members that are up and whose version knows bundles. */
+  list(): BundlePeer[];
+  onChange(listener: () => void): () => void;
+  bundlesOf(peer: string, request: ListRequest, signal: AbortSignal): Promise<ListPage>;
+  offer(peer: string, bundles: SignedBundle[], mode: OfferMode, signal: AbortSignal): Promise<OfferResponse>;
+}
+
+export interface AvailableBundle extends Publication {
+  /** The PeerIds of the members that have it. */
+  holders: Set<string>;
+}
+
+export interface DiscoveryDeps {
+  peers: BundlePeers;
+  held: Pick<HeldBundles, 'servable'>;
+  members: Pick<MemberList, 'network' | 'coordinator' | 'revocationOf'>;
+  log: Logger;
+}
+
+export class Discovery {
+  /** Many members list the same bundles, and a drain repeats its offer, so each signature is verified once. */
+  private readonly verified = new Recent<string, Publication>(BUNDLES_MAX);
+
+  constructor(private readonly deps: DiscoveryDeps) {}
+
+  /** What this node tells a member that asks. */
+  page({ institution, after = '' }: ListRequest): ListPage {
+    const rest = this.deps.held
+      .servable()
+      .flatMap(({ id, signatures }) => signatures.map((one) => ({ ...one, cursor: `${id}/${one.publisher}` })))
+      .filter((one) => one.cursor > after && (institution === undefined || one.institution === institution))
+      .sort((a, b) => (a.cursor < b.cursor ? -1 : 1));
+    const page = rest.slice(0, BUNDLES_PER_MESSAGE);
+    return {
+      bundles: page.map(({ signed }) => signed),
+      next: rest.length > page.length ? page.at(-1)?.cursor : undefined,
+    };
+  }
+
+  /** A revoked key may have been stolen, so nothing that it signed is installed any more. */
+  isRevoked({ publisher }: { publisher: string }): boolean {
+    return this.deps.members.revocationOf(publisher) !== undefined;
+  }
+
+  /** Leaves out the bundles whose signature does not count. */
+  verify(bundles: readonly SignedBundle[], peer: string): Publication[] {
+    const { members, log } = this.deps;
+    return bundles.flatMap((signed) => {
+      try {
+        const found = this.verified.getOrMake(`${signed.statement} ${signed.credential}`, () =>
+          checkBundle(signed, members),
+        );
+        return this.isRevoked(found) ? [] : [found];
+      } catch (error) {
+        if (!isDomainError(error)) throw error;
+        log.warn({ peer, code: error.code }, 'a member listed a bundle with an invalid signature');
+        return [];
+      }
+    });
+  }
+
+  /** A bundle appears once for each institution that has signed it. */
+  async search(institution: string | undefined, signal: AbortSignal, peers = this.deps.peers.list()) {
+    const found = new Map<string, AvailableBundle>();
+    const silent = await this.askEach(peers, signal, async (peer) => {
+      let after: string | undefined;
+      // A held bundle has at most two signatures: the publisher's and the holder's.
+      for (let listed = 0; listed < 2 * BUNDLES_MAX; listed += BUNDLES_PER_MESSAGE) {
+        const page = await this.deps.peers.bundlesOf(peer, { institution, after }, signal);
+        for (const one of this.verify(page.bundles, peer)) {
+          if (institution !== undefined && one.institution !== institution) continue;
+          const key = `${one.id} ${one.institution}`;
+          found.set(key, { ...one, holders: (found.get(key)?.holders ?? new Set<string>()).add(peer) });
+        }
+        after = page.next;
+        if (after === undefined) return;
+      }
+    });
+    return { bundles: [...found.values()], silent };
+  }
+
+  /** Returns the responses by PeerId. A member that did not respond is absent. */
+  async offer(bundles: readonly HeldBundle[], mode: OfferMode, peers: readonly BundlePeer[], signal: AbortSignal) {
+    const signed = bundles.flatMap(({ signatures }) => signatures.map((one) => one.signed));
+    const responses = new Map<string, OfferResponse>();
+    await this.askEach(peers, signal, async (peer) => {
+      const whole: OfferResponse = { bundles: [], receivedBytes: 0 };
+      for (let start = 0; start < signed.length; start += BUNDLES_PER_MESSAGE) {
+        const part = await this.deps.peers.offer(peer, signed.slice(start, start + BUNDLES_PER_MESSAGE), mode, signal);
+        whole.bundles.push(...part.bundles);
+        whole.receivedBytes = part.receivedBytes;
+      }
+      responses.set(peer, whole);
+    });
+    return responses;
+  }
+
+  /** Returns the members for which `ask` failed. */
+  private async askEach(peers: readonly BundlePeer[], signal: AbortSignal, ask: (peer: string) => Promise<void>) {
+    const limit = new Limit(PEERS_AT_ONCE);
+    const silent: BundlePeer[] = [];
+    const askOne = (member: BundlePeer) =>
+      ask(member.peer).catch((error: unknown) => {
+        this.deps.log.debug({ peer: member.peer, err: error }, 'a member did not respond about bundles');
+        silent.push(member);
+      });
+    await Promise.all(peers.map((member) => limit.run(() => askOne(member))));
+    signal.throwIfAborted();
+    return silent;
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * Fetches the files of one bundle by the blob protocol into a staging folder on the disk where they will stay. Verified chunks
+ * survive a failure or a restart, and a later download of the same bundle fetches only the rest.
+ */
+import { existsSync } from 'node:fs';
+import { chmod, copyFile, link, mkdir, readFile, rename, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { BlobId, BlobRef, PartialBlob } from '../../../protocol/blobs/blob.js';
+import { systemDisk, writeSealed } from '../../../protocol/blobs/disk.js';
+import { BlobFetcher, type BlobSource, type FetchDeps } from '../../../protocol/blobs/fetch.js';
+import { manifestToBytes, verifyManifest } from '../../../protocol/blobs/manifest.js';
+import { PartialFile, presentBytes, readProgress } from '../../../protocol/blobs/partial.js';
+import { Space } from '../../../protocol/blobs/space.js';
+import { makeFolders, syncPath } from '../../../protocol/runtime/folders.js';
+import { inBytes } from '../../../protocol/runtime/text/amounts.js';
+import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import type { BundleSummary } from '../../../protocol/trust/bundle.js';
+import { bundleErrors } from './errors.js';
+import type { HashedFile, HeldBundles } from './held.js';
+import { type BundleManifest, foldersOf } from './manifest.js';
+
+/** This leaves most of a peer's blob streams to users' data. */
+const FILES_AT_ONCE = 8;
+
+export interface DownloadDeps extends Omit<FetchDeps, 'blobs'> {
+  held: Pick<HeldBundles, 'installedCopy' | 'manifest'>;
+}
+
+export interface DownloadOptions {
+  bundle: BundleSummary;
+  sources: readonly BlobSource[];
+  folder: string;
+  minFreeBytes: number;
+  signal: AbortSignal;
+}
+
+export class Download {
+  private readonly space: Space;
+  private readonly writes = new Limit(FILES_AT_ONCE);
+
+  constructor(
+    private readonly deps: DownloadDeps,
+    private readonly options: DownloadOptions,
+  ) {
+    this.space = new Space(
+      { freeBytes: () => systemDisk.freeBytes(options.folder), storedBytes: () => 0 },
+      { minFreeBytes: options.minFreeBytes, capacityBytes: null },
+    );
+  }
+
+  async manifest(): Promise<string> {
+    const { bundle, folder } = this.options;
+    await makeFolders(folder);
+    await this.fetch([{ blob: bundle.id, size: bundle.manifestBytes }], () => {});
+    return readFile(this.pathOf(bundle.id), 'utf8');
+  }
+
+  /** Builds the bundle's tree in the new folder `root`, fsynced. The returned paths are relative to it. */
+  async files({ kind, files }: BundleManifest, root: string, onBytes: (bytes: number) => void): Promise<HashedFile[]> {
+    const distinct = [...new Map(files.map((file) => [file.blob, file])).values()];
+    if (kind === 'data') for (const { blob } of distinct) await this.shareInstalled(blob);
+    await this.fetch(distinct, onBytes);
+    const folders = [root, ...[...foldersOf(files)].map((folder) => join(root, folder))];
+    for (const folder of folders) await mkdir(folder, { recursive: true });
+    const placed: HashedFile[] = [];
+    for (const { blob, size, path, isExecutable } of files) {
+      this.options.signal.throwIfAborted();
+      const target = join(root, path);
+      if ((await stat(this.pathOf(blob))).size !== size) {
+        throw bundleErrors('invalid', { name: this.options.bundle.name, reason: `it gives a wrong size for ${path}` });
+      }
+      // Code is copied, because an edit of one script must not change its twins.
+      await (kind === 'data' ? link : copyFile)(this.pathOf(blob), target);
+      if (isExecutable) await chmod(target, 0o555);
+      await syncPath(target);
+      const hashes = await readFile(this.pathOf(blob, '.hashes'));
+      placed.push({ blob, size, path, hashes, mtimeMs: (await stat(target)).mtimeMs });
+    }
+    for (const folder of folders) await syncPath(folder);
+    return placed;
+  }
+
+  /** The indexes of one genome usually contain the same FASTA file. */
+  private async shareInstalled(blob: BlobId): Promise<void> {
+    const { held } = this.deps;
+    const copy = await held.installedCopy(blob);
+    if (copy === undefined || existsSync(this.pathOf(blob))) return;
+    await this.saveHashes(blob, manifestToBytes(await held.manifest(blob)));
+    await link(copy, this.pathOf(blob));
+  }
+
+  private async fetch(blobs: readonly BlobRef[], onBytes: (bytes: number) => void): Promise<void> {
+    const { sources, signal } = this.options;
+    const missing: BlobRef[] = [];
+    for (const ref of blobs) {
+      if (existsSync(this.pathOf(ref.blob))) onBytes(ref.size);
+      else missing.push(ref);
+    }
+    await this.assertSpace(missing);
+    const partial = (id: BlobId, hashes: Uint8Array) => this.openPartial(id, hashes, onBytes);
+    const fetcher = new BlobFetcher({ ...this.deps, blobs: { size: () => undefined, partial } });
+    const queue = missing.values();
+    const work = async () => {
+      for (const { blob, size } of queue) await fetcher.fetch({ id: blob, size, sources }, signal);
+    };
+    await Promise.all(Array.from({ length: FILES_AT_ONCE }, work)).finally(() => fetcher.stop());
+  }
+
+  /** A bundle that cannot fit is refused before its first files fill the disk. */
+  private async assertSpace(missing: readonly BlobRef[]): Promise<void> {
+    let needed = 0;
+    for (const { blob, size } of missing) {
+      const begun = await stat(this.pathOf(blob, '.data')).catch(() => undefined);
+      needed += Math.max(0, size - (begun?.blocks ?? 0) * 512);
+    }
+    const free = this.space.room();
+    if (needed <= free) return;
+    throw bundleErrors('no-space', { name: this.options.bundle.name, needed: inBytes(needed), free: inBytes(free) });
+  }
+
+  private async openPartial(id: BlobId, hashes: Uint8Array, onBytes: (bytes: number) => void): Promise<PartialBlob> {
+    const manifest = verifyManifest(id, hashes);
+    const bitmap = manifest.chunks.length > 1 ? this.pathOf(id, '.chunks') : undefined;
+    const paths = { data: this.pathOf(id, '.data'), bitmap };
+    const progress = await readProgress(paths, manifest);
+    // A crash can leave a file that was made read-only and not yet renamed.
+    await (progress.count > 0 ? chmod(paths.data, 0o600) : rm(paths.data, { force: true }));
+    const present = presentBytes(progress, manifest.size);
+    const reservation = this.space.reserve(manifest.size - present, 'own');
+    onBytes(present);
+    const used = (bytes: number) => {
+      reservation.used(bytes);
+      onBytes(bytes);
+    };
+    const place = async () => {
+      await this.saveHashes(id, manifestToBytes(manifest));
+      await rename(paths.data, this.pathOf(id));
+      return true;
+    };
+    const deps = { disk: systemDisk, shelf: { place }, writes: this.writes, closed: () => {} };
+    return new PartialFile(deps, id, manifest, hashes, paths, progress, { ...reservation, used });
+  }
+
+  private async saveHashes(blob: BlobId, hashes: Uint8Array): Promise<void> {
+    await rm(this.pathOf(blob, '.hashes'), { force: true });
+    await writeSealed(systemDisk, this.pathOf(blob, '.hashes'), hashes);
+  }
+
+  private pathOf(blob: BlobId, suffix = ''): string {
+    return join(this.options.folder, blob + suffix);
+  }
+}

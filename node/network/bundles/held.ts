@@ -1,0 +1,235 @@
+/**
+ * The bundles that this node has published or installed. Peers fetch their files from where the tools read them, so a genome
+ * is on the disk once, and the deletion of blobs never sees it. Only the chunk hashes are stored in addition.
+ *
+ *   installing → ready → removing → (no record)      A published bundle is `ready` from the start.
+ */
+import { open, rm, stat } from 'node:fs/promises';
+import { join, relative, resolve } from 'node:path';
+import { z } from 'zod';
+import type { BlobFile, BlobId, Manifest } from '../../../protocol/blobs/blob.js';
+import { blobErrors } from '../../../protocol/blobs/errors.js';
+import { manifestId, parseManifest } from '../../../protocol/blobs/manifest.js';
+import { hashAll } from '../../../protocol/blobs/recover.js';
+import type { PublishedBlobs } from '../../../protocol/blobs/serve.js';
+import { makeFolder, writeDurably } from '../../../protocol/runtime/data-folder.js';
+import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { Turns } from '../../../protocol/runtime/waiting/turns.js';
+import { bundleSummary, signedBundle } from '../../../protocol/trust/bundle.js';
+import { BUNDLES_MAX } from '../../../protocol/wire/limits.js';
+import { NODE_NAMESPACE } from '../../namespaces.js';
+import { outside } from '../../toolbox/wrapper/sources.js';
+import { bundleErrors } from './errors.js';
+
+const MANIFESTS_FOLDER = 'bundles';
+
+/** A path inside the data folder is relative to it, so that the folder can be moved or restored elsewhere. */
+const heldFile = z.object({ blob: z.string(), size: z.number(), path: z.string(), mtimeMs: z.number() });
+type HeldFile = z.output<typeof heldFile>;
+
+/** The lines of one key, as they are written in their `.loc` file. */
+const tableLines = z.object({ table: z.string(), lines: z.array(z.array(z.string())) });
+export type TableLines = z.output<typeof tableLines>;
+
+const heldBundle = bundleSummary.extend({
+  state: z.enum(['installing', 'ready', 'removing']),
+  /** The publisher's signature comes first. */
+  signatures: z.array(z.object({ institution: z.string(), publisher: z.string(), signed: signedBundle })),
+  /** Absent for a bundle that was published here, whose files belong to the administrator. */
+  installed: z
+    .object({
+      folder: z.string(),
+      data: tableLines.optional(),
+      /** The institution whose subscription pays for it. */
+      subscription: z.string().optional(),
+    })
+    .optional(),
+  files: z.array(heldFile),
+});
+export type HeldBundle = z.output<typeof heldBundle>;
+
+export interface HashedFile extends HeldFile {
+  /** The blob's own manifest: its size and chunk hashes. */
+  hashes: Uint8Array;
+}
+
+export async function hashInPlace(
+  path: string,
+  signal: AbortSignal,
+  onBytes = (_bytes: number) => {},
+): Promise<HashedFile> {
+  const file = await open(path, 'r');
+  try {
+    const { mtimeMs, size: expected } = await file.stat();
+    const read = async (...range: Parameters<BlobFile['read']>) => {
+      const result = await file.read(...range);
+      onBytes(result.bytesRead);
+      return result;
+    };
+    const { size, manifest } = await hashAll({ read }, expected, signal);
+    return { blob: manifestId(manifest), size, path, mtimeMs, hashes: manifest };
+  } finally {
+    await file.close();
+  }
+}
+
+export class HeldBundles implements PublishedBlobs, Part {
+  private readonly bundles = new Map<string, HeldBundle>();
+  private readonly copies = new Map<BlobId, Map<HeldFile, string>>();
+  /** Files that no longer have their content, with the modification time at which that was found. */
+  private readonly changed = new WeakMap<HeldFile, number | undefined>();
+  private readonly checks = new Turns();
+  private readonly stopping = new AbortController();
+
+  constructor(
+    private readonly deps: { store: Pick<Store, 'get' | 'iterate' | 'commit'>; log: Logger },
+    private readonly options: { dataFolder: string },
+  ) {}
+
+  async start(): Promise<void> {
+    for await (const [, value] of this.deps.store.iterate(NODE_NAMESPACE.bundles)) {
+      this.index(heldBundle.parse(readJson(value)));
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.stopping.abort(new Error('the node is stopping'));
+  }
+
+  all(): HeldBundle[] {
+    return [...this.bundles.values()];
+  }
+
+  get(id: string): HeldBundle | undefined {
+    return this.bundles.get(id);
+  }
+
+  /** The bundles that peers may fetch, as far as the last check or transfer showed. */
+  servable(): HeldBundle[] {
+    return this.all().filter(({ state, files }) => state === 'ready' && !files.some((file) => this.changed.has(file)));
+  }
+
+  /** Records a bundle with its manifest. Errors: `bundle/too-many`. */
+  async add(bundle: Omit<HeldBundle, 'files'>, manifest: string, content: readonly HashedFile[]): Promise<HeldBundle> {
+    const { id } = bundle;
+    const { dataFolder } = this.options;
+    if (!this.bundles.has(id) && this.bundles.size >= BUNDLES_MAX) throw bundleErrors('too-many', { max: BUNDLES_MAX });
+    makeFolder(join(dataFolder, MANIFESTS_FOLDER));
+    writeDurably(join(dataFolder, MANIFESTS_FOLDER), `${id}.json`, manifest);
+    const hashed = [await hashInPlace(this.manifestPath(id), this.stopping.signal), ...content];
+    const files = hashed.map(({ hashes: _, ...file }) =>
+      outside(dataFolder, file.path) ? file : { ...file, path: relative(dataFolder, file.path) },
+    );
+    const record = { ...bundle, files };
+    await this.deps.store.commit([
+      ...hashed.map(({ blob, hashes }) => ({ ns: NODE_NAMESPACE.bundleHashes, key: `${id}/${blob}`, value: hashes })),
+      { ns: NODE_NAMESPACE.bundles, key: id, value: JSON.stringify(record) },
+    ]);
+    this.index(record);
+    return record;
+  }
+
+  async update(record: HeldBundle): Promise<void> {
+    await this.deps.store.commit([{ ns: NODE_NAMESPACE.bundles, key: record.id, value: JSON.stringify(record) }]);
+    this.index(record);
+  }
+
+  async delete({ id, files }: HeldBundle): Promise<void> {
+    await this.deps.store.commit([
+      ...files.map(({ blob }) => ({ ns: NODE_NAMESPACE.bundleHashes, key: `${id}/${blob}`, delete: true as const })),
+      { ns: NODE_NAMESPACE.bundles, key: id, delete: true },
+    ]);
+    this.unindex(id);
+    await rm(this.manifestPath(id), { force: true });
+  }
+
+  /** Names a file of the bundle that is gone or has other content. A file is hashed only if its time has changed. */
+  problemOf(bundle: HeldBundle): Promise<string | undefined> {
+    return this.checks.take(bundle.id, async () => {
+      let problem: string | undefined;
+      for (const file of bundle.files) {
+        if (!(await this.isIntact(file))) problem ??= `its file ${file.path} was changed or removed`;
+      }
+      return problem;
+    });
+  }
+
+  /** A file of an installed data bundle with this content, which another data bundle may share by a hard link. */
+  async installedCopy(blob: BlobId): Promise<string | undefined> {
+    for (const [file, id] of this.copies.get(blob) ?? []) {
+      if (this.bundles.get(id)?.installed?.data && (await this.isIntact(file))) return this.pathOf(file);
+    }
+    return undefined;
+  }
+
+  has(blob: BlobId): boolean {
+    return [...(this.copies.get(blob)?.keys() ?? [])].some((file) => !this.changed.has(file));
+  }
+
+  path(blob: BlobId): string {
+    return this.pathOf(this.copyOf(blob).file);
+  }
+
+  async manifest(blob: BlobId): Promise<Manifest> {
+    const hashes = await this.deps.store.get(NODE_NAMESPACE.bundleHashes, `${this.copyOf(blob).id}/${blob}`);
+    if (hashes === undefined) throw blobErrors('not-found', { blob });
+    return parseManifest(hashes, blob);
+  }
+
+  /** The file is no longer served. It is not moved, because it may be the administrator's own. */
+  async quarantine(blob: BlobId, reason: string): Promise<void> {
+    if (!this.has(blob)) return;
+    const { file, id } = this.copyOf(blob);
+    this.changed.set(file, undefined);
+    this.deps.log.error({ bundle: id, file: file.path, reason }, 'a file of a bundle has changed and is not served');
+  }
+
+  private async isIntact(file: HeldFile): Promise<boolean> {
+    const { signal } = this.stopping;
+    const path = this.pathOf(file);
+    const found = await stat(path).catch(() => undefined);
+    if (found?.isFile() && found.size === file.size && this.changed.get(file) !== found.mtimeMs) {
+      if (found.mtimeMs === file.mtimeMs && !this.changed.has(file)) return true;
+      const hashed = await hashInPlace(path, signal).catch(() => signal.throwIfAborted());
+      if (hashed?.blob === file.blob) {
+        file.mtimeMs = hashed.mtimeMs;
+        this.changed.delete(file);
+        return true;
+      }
+    }
+    this.changed.set(file, found?.mtimeMs);
+    return false;
+  }
+
+  private copyOf(blob: BlobId): { file: HeldFile; id: string } {
+    for (const [file, id] of this.copies.get(blob) ?? []) if (!this.changed.has(file)) return { file, id };
+    throw blobErrors('not-found', { blob });
+  }
+
+  private pathOf(file: HeldFile): string {
+    return resolve(this.options.dataFolder, file.path);
+  }
+
+  private manifestPath(id: string): string {
+    return join(this.options.dataFolder, MANIFESTS_FOLDER, `${id}.json`);
+  }
+
+  private index(bundle: HeldBundle): void {
+    this.unindex(bundle.id);
+    this.bundles.set(bundle.id, bundle);
+    if (bundle.state !== 'ready') return;
+    for (const file of bundle.files) {
+      this.copies.set(file.blob, (this.copies.get(file.blob) ?? new Map<HeldFile, string>()).set(file, bundle.id));
+    }
+  }
+
+  private unindex(id: string): void {
+    for (const file of this.bundles.get(id)?.files ?? []) {
+      const copies = this.copies.get(file.blob);
+      if (copies?.delete(file) && copies.size === 0) this.copies.delete(file.blob);
+    }
+    this.bundles.delete(id);
+  }
+}

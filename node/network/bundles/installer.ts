@@ -1,0 +1,317 @@
+/**
+ * Installs and removes bundles. An installed bundle is an ordinary tool folder, Tool Shed revision or table line, and it appears
+ * by one rename. Its record is written first, so the next start can complete or undo what a crash interrupted.
+ */
+import { existsSync } from 'node:fs';
+import { readdir, rename, rm, stat } from 'node:fs/promises';
+import { dirname, join, relative } from 'node:path';
+import type { BlobSource } from '../../../protocol/blobs/fetch.js';
+import { BUNDLE_STAGING } from '../../../protocol/ops/backup/layout.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { makeFolders, syncPath } from '../../../protocol/runtime/folders.js';
+import type { Part } from '../../../protocol/runtime/lifecycle.js';
+import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
+import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { Turns } from '../../../protocol/runtime/waiting/turns.js';
+import { type BundleSummary, bundleSummary, type Publication } from '../../../protocol/trust/bundle.js';
+import { filesIn, ShedFolder } from '../../toolbox/shed/installed.js';
+import { bringTables } from '../../toolbox/shed/repository-tables.js';
+import type { Tool } from '../../toolbox/tool.js';
+import { outside } from '../../toolbox/wrapper/sources.js';
+import { stageCode, toolLabel } from './code-target.js';
+import { commitLines, hasData, hasLines, prepareLines, removeLines } from './data-target.js';
+import { Download, type DownloadDeps } from './download.js';
+import { bundleErrors } from './errors.js';
+import type { HashedFile, HeldBundle, HeldBundles, TableLines } from './held.js';
+import type { LocalTools } from './local-tools.js';
+import { type CodeManifest, type DataManifest, readManifest } from './manifest.js';
+import { bundleNames, shortId } from './names.js';
+
+/** An unfinished download that nobody resumes is deleted after this time. */
+const STAGING_MS = 7 * 24 * 3_600_000;
+const REFUSALS = ['bundle/invalid', 'bundle/conflict', 'bundle/shadows', 'bundle/changed', 'bundle/too-many'];
+
+export type OnProgress = (progress: { name: string; doneBytes: number; totalBytes: number }) => void;
+
+export interface InstallRequest {
+  bundle: Publication;
+  sources: readonly BlobSource[];
+  allowCode: boolean;
+  allowShadowing: boolean;
+  /** Whether to create the conda environments of its tools. */
+  programs: boolean;
+  /** The institution whose subscription asks for it. */
+  subscription?: string;
+  onProgress: OnProgress;
+  signal: AbortSignal;
+}
+
+export interface Installation {
+  /** `present`: the node already had the same content. */
+  state: 'installed' | 'present';
+  notes: string[];
+}
+
+export interface InstallerDeps extends DownloadDeps {
+  held: HeldBundles;
+  local: LocalTools;
+  /** Resolves when the network knows what this node has now, or cannot be told. */
+  advertise(signal: AbortSignal): Promise<unknown>;
+}
+
+interface Fetched extends InstallRequest {
+  json: string;
+  staged: string;
+  fetchFiles(): Promise<HashedFile[]>;
+}
+
+const PRESENT: Installation = { state: 'present', notes: [] };
+
+/** Whether trying again would give the same error. */
+export const isRefusal = (error: unknown) => isDomainError(error) && REFUSALS.includes(error.code);
+
+export class BundleInstaller implements Part {
+  private readonly turns = new Turns();
+  /** Two bundles with the same tool must not both pass the comparison with the toolbox. */
+  private readonly toolboxTurn = new Limit(1);
+
+  constructor(
+    private readonly deps: InstallerDeps,
+    private readonly options: { dataFolder: string; minFreeBytes: number },
+  ) {}
+
+  async start(): Promise<void> {
+    const { held, log } = this.deps;
+    for (const bundle of held.all().filter(({ state }) => state !== 'ready')) {
+      const isComplete = bundle.state === 'installing' && this.isInPlace(bundle);
+      const settled = isComplete
+        ? held.update({ ...bundle, state: 'ready' }).then(() => this.discard(bundle))
+        : this.takeOut(bundle, bundle.state === 'removing');
+      await settled.catch((err: unknown) =>
+        log.error({ bundle: bundle.id, err }, 'an interrupted bundle was not settled'),
+      );
+    }
+    await this.discardAbandoned();
+  }
+
+  /** Errors: `bundle/…`, `blobs/unavailable`. */
+  install(request: InstallRequest): Promise<Installation> {
+    const { bundle, signal } = request;
+    const { name, institution } = bundle;
+    return this.turns.take(bundle.id, async () => {
+      signal.throwIfAborted();
+      const known = this.deps.held.get(bundle.id);
+      if (known) {
+        const reason = await this.problemOf(known);
+        if (reason !== undefined) throw bundleErrors('changed', { name, reason });
+        return PRESENT;
+      }
+      if (bundle.isCode && !request.allowCode) throw bundleErrors('consent', { name, institution });
+      try {
+        const done = await this.fetchAndInstall(request);
+        await this.discard(bundle);
+        await this.deps.advertise(signal);
+        this.deps.log.info({ bundle: bundle.id, name, institution, ...done }, 'a bundle is on this node');
+        return done;
+      } catch (error) {
+        if (isRefusal(error)) await this.discard(bundle);
+        throw error;
+      }
+    });
+  }
+
+  /** Uninstalls a bundle. One that was published here is only withdrawn, and its files stay. */
+  remove(id: string): Promise<void> {
+    return this.turns.take(id, async () => {
+      const bundle = this.deps.held.get(id);
+      if (bundle === undefined) return;
+      await this.deps.held.update({ ...bundle, state: 'removing' });
+      await this.takeOut(bundle, true);
+      await this.discard(bundle);
+    });
+  }
+
+  /** Deletes an unfinished download once nothing works on it. */
+  abandon(bundle: BundleSummary): Promise<void> {
+    return this.turns.take(bundle.id, () => this.discard(bundle));
+  }
+
+  /** Why a held bundle is not usable as it was published. */
+  async problemOf(bundle: HeldBundle): Promise<string | undefined> {
+    if (bundle.state !== 'ready') return `it is still ${bundle.state}`;
+    return this.isInPlace(bundle) ? this.deps.held.problemOf(bundle) : 'its folder or its table line was removed';
+  }
+
+  private async fetchAndInstall(request: InstallRequest): Promise<Installation> {
+    const { bundle, sources, signal, onProgress } = request;
+    const folder = this.stagingOf(bundle);
+    const download = new Download(this.deps, {
+      bundle,
+      sources,
+      folder,
+      minFreeBytes: this.options.minFreeBytes,
+      signal,
+    });
+    const json = await download.manifest();
+    const manifest = readManifest(json, bundle);
+    const staged = join(folder, 'staged');
+    await rm(staged, { recursive: true, force: true });
+    const progress = { name: bundle.name, doneBytes: 0, totalBytes: bundle.bytes };
+    const fetchFiles = () =>
+      download.files(manifest, filesIn(staged), (bytes) => {
+        progress.doneBytes += bytes;
+        onProgress(progress);
+      });
+    const fetched = { ...request, json, staged, fetchFiles };
+    return manifest.kind === 'data' ? this.installData(fetched, manifest) : this.installCode(fetched, manifest);
+  }
+
+  private async installData(fetched: Fetched, manifest: DataManifest): Promise<Installation> {
+    const { local } = this.deps;
+    const { bundle, signal } = fetched;
+    if (await hasData(local, manifest, signal)) return PRESENT;
+    const files = await fetched.fetchFiles();
+    // The table may have changed during a long download.
+    if (await hasData(local, manifest, signal)) return PRESENT;
+    const to = join(local.tablesPlace.folder, 'bundles', bundle.id);
+    const data = prepareLines(local, manifest, to);
+    await this.commit(fetched, files, { from: filesIn(fetched.staged), to, data }, () =>
+      commitLines(local, manifest, data),
+    );
+    // Deleting a hard link changes a file's times, which would make the node hash it twice.
+    await this.discard(bundle);
+    const { table, key } = manifest;
+    const digest = await orAborted(local.capabilities.references.digestOf({ table, key }), signal);
+    local.capabilities.refresh();
+    const note = "Its digest here is not the publisher's, so jobs that were accepted there will not use it.";
+    return { state: 'installed', notes: digest === manifest.digest ? [] : [note] };
+  }
+
+  private async installCode(fetched: Fetched, manifest: CodeManifest): Promise<Installation> {
+    const { local, clock } = this.deps;
+    const { bundle, staged, signal } = fetched;
+    const files = await fetched.fetchFiles();
+    const code = await this.toolboxTurn.run(async () => {
+      const code = await stageCode(local, bundle, manifest, { staged, now: clock.now() });
+      if (code.isPresent) return undefined;
+      for (const tool of code.shadowed) {
+        if (!fetched.allowShadowing && !this.isUpdateOf(tool, code.tools, bundle.institution)) {
+          throw bundleErrors('shadows', { name: bundle.name, tool: toolLabel(tool) });
+        }
+        code.notes.push(`Requests that got ${toolLabel(tool)} may now get the tool of this bundle.`);
+      }
+      const origin =
+        manifest.kind === 'repository' ? manifest.repository : { owner: 'bundle', name: shortId(bundle.id) };
+      const paths = files.map(({ path }) => path);
+      code.notes.push(...bringTables(origin, filesIn(staged), paths, local.tablesPlace).notes);
+      await this.commit(fetched, files, code);
+      await local.toolbox.reload();
+      return code;
+    });
+    if (code === undefined) return PRESENT;
+    const { tools, notes } = code;
+    if (manifest.kind === 'tool' && tools.length > 1) notes.push(`It contains ${tools.map(toolLabel).join(', ')}.`);
+    if (fetched.programs)
+      notes.push(...(await local.createPrograms(tools, signal)).flatMap(({ error }) => error ?? []));
+    for (const tool of tools) {
+      const lack = local.toolbox.lacks?.(tool);
+      if (lack) notes.push(`${tool.id} cannot run yet: ${lack}`);
+    }
+    for (const need of manifest.kind === 'repository' ? manifest.repository.needs : []) {
+      const revisions = await new ShedFolder(local.toolsFolder).revisionsOf(need);
+      if (revisions.length === 0)
+        notes.push(`It depends on ${bundleNames.repository(need)}, which is a bundle of its own.`);
+    }
+    return { state: 'installed', notes };
+  }
+
+  /** An institution may follow its own tool with a newer version. */
+  private isUpdateOf(old: Tool, tools: readonly Tool[], institution: string): boolean {
+    const hasBrought = ({ installed, signatures }: HeldBundle) =>
+      signatures[0]?.institution === institution && installed && !outside(this.folderOf(installed), old.file);
+    return (
+      tools.some(({ id, version }) => id === old.id && version !== old.version) && this.deps.held.all().some(hasBrought)
+    );
+  }
+
+  private async commit(
+    { bundle, json, staged, subscription, signal }: Fetched,
+    files: readonly HashedFile[],
+    { from, to, data }: { from: string; to: string; data?: TableLines },
+    reveal = () => {},
+  ): Promise<void> {
+    const { held } = this.deps;
+    const { name, institution, publisher, signed } = bundle;
+    signal.throwIfAborted();
+    if (existsSync(to)) throw bundleErrors('conflict', { name, reason: `the folder ${to} exists` });
+    const installed = { folder: relative(this.options.dataFolder, to), data, subscription };
+    const record = await held.add(
+      {
+        ...bundleSummary.parse(bundle),
+        state: 'installing',
+        signatures: [{ institution, publisher, signed }],
+        installed,
+      },
+      json,
+      files.map((file) => ({ ...file, path: join(to, relative(from, filesIn(staged)), file.path) })),
+    );
+    try {
+      await makeFolders(dirname(to));
+      await rename(from, to);
+      await syncPath(dirname(to));
+      reveal();
+    } catch (error) {
+      // If the rename failed, a folder at `to` is somebody else's.
+      await (existsSync(from) ? held.delete(record) : this.takeOut(record, false));
+      throw error;
+    }
+    await held.update({ ...record, state: 'ready' });
+  }
+
+  /** `hasOwnLines` is false for an installation that did not get as far as the table. */
+  private async takeOut(bundle: HeldBundle, hasOwnLines: boolean): Promise<void> {
+    const { local, held } = this.deps;
+    const { installed } = bundle;
+    if (installed) {
+      if (installed.data && hasOwnLines) removeLines(local, installed.data);
+      const [folder, aside] = [this.folderOf(installed), join(this.stagingOf(bundle), 'removed')];
+      // The rename keeps a crash from leaving a wrapper without its scripts.
+      if (existsSync(folder)) {
+        await makeFolders(dirname(aside));
+        await rename(folder, aside);
+        await syncPath(dirname(folder));
+      }
+      if (installed.data) local.capabilities.refresh();
+      else await local.toolbox.reload();
+      await rm(aside, { recursive: true, force: true });
+    }
+    await held.delete(bundle);
+  }
+
+  private isInPlace({ installed }: HeldBundle): boolean {
+    if (installed === undefined) return true;
+    return existsSync(this.folderOf(installed)) && (!installed.data || hasLines(this.deps.local, installed.data));
+  }
+
+  private async discardAbandoned(): Promise<void> {
+    const roots = Object.values(BUNDLE_STAGING).map((folder) => join(this.options.dataFolder, folder));
+    for (const root of roots.filter((one) => existsSync(one))) {
+      for (const folder of (await readdir(root)).map((name) => join(root, name))) {
+        const ageMs = this.deps.clock.now() - (await stat(folder)).mtimeMs;
+        if (ageMs > STAGING_MS) await rm(folder, { recursive: true, force: true });
+      }
+    }
+  }
+
+  private discard(bundle: BundleSummary): Promise<void> {
+    return rm(this.stagingOf(bundle), { recursive: true, force: true });
+  }
+
+  private folderOf({ folder }: { folder: string }): string {
+    return join(this.options.dataFolder, folder);
+  }
+
+  private stagingOf({ id, name }: BundleSummary): string {
+    return join(this.options.dataFolder, BUNDLE_STAGING[name.startsWith('data:') ? 'data' : 'code'], id);
+  }
+}

@@ -1,0 +1,28 @@
+/** What publishing and installing use of the node's toolbox and data tables. */
+import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
+import type { Capabilities } from '../../toolbox/capabilities.js';
+import type { DataTables, DataTablesOptions } from '../../toolbox/data-tables/data-tables.js';
+import type { EnvironmentOutcome } from '../../toolbox/requirements/conda-create.js';
+import type { Tool, Toolbox } from '../../toolbox/tool.js';
+import { createToolbox, type ToolboxDeps, type ToolboxOptions } from '../../toolbox/toolbox.js';
+
+export interface LocalTools {
+  datatypes: ToolboxDeps['datatypes'];
+  toolbox: Pick<Toolbox, 'tool' | 'tools' | 'lacks' | 'reload'>;
+  tables: DataTables;
+  capabilities: Pick<Capabilities, 'references' | 'refresh'>;
+  /** The folder of installed tools. */
+  toolsFolder: string;
+  /** The option `tools.folders`. */
+  toolFolders(): readonly string[];
+  tablesPlace: Pick<DataTablesOptions, 'folder' | 'adopted'>;
+  createPrograms(tools: readonly Tool[], signal: AbortSignal): Promise<EnvironmentOutcome[]>;
+}
+
+/** Loads wrappers without adding them to the node's toolbox. */
+export function loadTools(
+  { datatypes }: Pick<LocalTools, 'datatypes'>,
+  places: Pick<ToolboxOptions, 'folders' | 'repositories'>,
+): Promise<Toolbox> {
+  return createToolbox({ datatypes, log: silentLogger }, { ...places, bundled: false });
+}

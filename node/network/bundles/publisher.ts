@@ -1,0 +1,81 @@
+/** Turns a source into a signed bundle. Its files are hashed where they are, and nothing is copied. */
+import { stat } from 'node:fs/promises';
+import { manifestId } from '../../../protocol/blobs/manifest.js';
+import { hashAll } from '../../../protocol/blobs/recover.js';
+import type { BundleSummary } from '../../../protocol/trust/bundle.js';
+import { BUNDLE_MANIFEST_BYTES_MAX } from '../../../protocol/wire/limits.js';
+import { bundleErrors } from './errors.js';
+import { type HashedFile, type HeldBundle, type HeldBundles, hashInPlace } from './held.js';
+import type { OnProgress } from './installer.js';
+import { checkManifest, summarize } from './manifest.js';
+import type { Draft, Source } from './sources.js';
+
+export interface PublisherDeps {
+  held: HeldBundles;
+  sign(summary: BundleSummary): HeldBundle['signatures'][number];
+}
+
+export async function sizeOfDraft({ files }: Draft): Promise<number> {
+  let bytes = 0;
+  for (const file of files.values()) bytes += (await stat(file)).size;
+  return bytes;
+}
+
+/** Errors: `bundle/unpublishable`, `bundle/changed`. */
+export async function publish(
+  { held, sign }: PublisherDeps,
+  source: Source,
+  onProgress: OnProgress,
+  signal: AbortSignal,
+): Promise<HeldBundle> {
+  const { name } = source;
+  const earlier = held.all().filter((one) => one.name === name && one.state === 'ready');
+  const installed = earlier.find((one) => one.installed);
+  if (installed) {
+    const reason = await held.problemOf(installed);
+    if (reason !== undefined) throw bundleErrors('changed', { name, reason });
+    const own = sign(installed);
+    const others = installed.signatures.filter(({ publisher }) => publisher !== own.publisher);
+    const countersigned = { ...installed, signatures: [...others, own] };
+    await held.update(countersigned);
+    return countersigned;
+  }
+  const { summary, json, hashed } = await describe(source, onProgress, signal);
+  const bundle = await held.add({ ...summary, state: 'ready', signatures: [sign(summary)] }, json, hashed);
+  for (const replaced of earlier) if (replaced.id !== bundle.id) await held.delete(replaced);
+  return bundle;
+}
+
+async function describe({ name, draft: makeDraft }: Source, onProgress: OnProgress, signal: AbortSignal) {
+  const refuse = (reason: string) => bundleErrors('unpublishable', { name, reason });
+  const draft = await makeDraft();
+  const progress = { name, doneBytes: 0, totalBytes: await sizeOfDraft(draft) };
+  const onBytes = (bytes: number) => {
+    progress.doneBytes += bytes;
+    onProgress(progress);
+  };
+  const hashed = new Map<string, HashedFile>();
+  for (const [path, file] of [...draft.files].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    hashed.set(path, await hashInPlace(file, signal, onBytes));
+  }
+  const head = await draft.head(signal);
+  const files = [];
+  for (const [path, { blob, size, mtimeMs, path: file }] of hashed) {
+    const now = await stat(file);
+    if (now.mtimeMs !== mtimeMs || now.size !== size) throw refuse(`${file} changed while it was read`);
+    files.push({ path, blob, size, isExecutable: head.kind !== 'data' && (now.mode & 0o100) !== 0 });
+  }
+  const manifest = checkManifest({ ...head, files }, refuse);
+  const json = JSON.stringify(manifest);
+  const manifestBytes = Buffer.byteLength(json);
+  if (manifestBytes > BUNDLE_MANIFEST_BYTES_MAX) throw refuse('its list of files is too long');
+  const summary = { ...summarize(manifest), id: await blobIdOf(Buffer.from(json)), manifestBytes };
+  return { summary, json, hashed: [...hashed.values()] };
+}
+
+async function blobIdOf(bytes: Buffer): Promise<string> {
+  const read = async (target: Uint8Array, offset: number, length: number, position: number) => ({
+    bytesRead: bytes.copy(target, offset, position, position + length),
+  });
+  return manifestId((await hashAll({ read }, bytes.length)).manifest);
+}

@@ -1,0 +1,158 @@
+/** What this node could publish: its Tool Shed repositories, the tools in its tool folders, and its reference data. */
+import { existsSync } from 'node:fs';
+import { realpath } from 'node:fs/promises';
+import { basename, dirname, isAbsolute, join, parse, relative } from 'node:path';
+import { orAborted } from '../../../protocol/runtime/waiting/deadline.js';
+import type { DataTable } from '../../toolbox/data-tables/data-tables.js';
+import { filesOfLine, LINE_ENTRIES_MAX, type Line, linesByKey } from '../../toolbox/data-tables/line-files.js';
+import { SAMPLE_NAME } from '../../toolbox/data-tables/sample-tables.js';
+import { type InstalledRepository, ShedFolder } from '../../toolbox/shed/installed.js';
+import type { Tool } from '../../toolbox/tool.js';
+import { shortToolId } from '../../toolbox/tool-address.js';
+import { digestedFiles } from '../../toolbox/tool-digest.js';
+import { commonFolder, filesBelow, planFile } from '../../toolbox/wrapper/install.js';
+import { importBoundary, outside } from '../../toolbox/wrapper/sources.js';
+import { isWrapperName } from '../../toolbox/wrapper/tool-folder.js';
+import { bundleErrors } from './errors.js';
+import { type LocalTools, loadTools } from './local-tools.js';
+import type { BundleManifest, DataManifest } from './manifest.js';
+import { bundleNames } from './names.js';
+
+type WithoutFiles<M> = M extends unknown ? Omit<M, 'files'> : never;
+
+export interface Draft {
+  /** The path in the bundle, and the file on this machine. */
+  files: Map<string, string>;
+  /** For reference data this reads all files, which a dry run must not do. */
+  head(signal: AbortSignal): Promise<WithoutFiles<BundleManifest>>;
+}
+
+export interface Source {
+  name: string;
+  /** A repository can also be named by each of its tools. */
+  aliases: string[];
+  /** The names of the repositories that it depends on. */
+  dependencies: string[];
+  /** Errors: `bundle/unpublishable`. */
+  draft(): Promise<Draft>;
+}
+
+const TEST_DATA = /(?:^|\/)test[-_]data\//;
+
+export async function sourcesOf(local: LocalTools): Promise<Source[]> {
+  const tools = local.toolbox.tools();
+  const repositories = await new ShedFolder(local.toolsFolder).all();
+  const tables = local.tables.names().flatMap((name) => local.tables.table(name) ?? []);
+  return [
+    ...repositories.map((repository) => repositorySource(repository, tools)),
+    // Every node has the built-in tools, and a tool that was added by the API has no files.
+    ...tools
+      .filter((tool) => !tool.bundled && !tool.repository && isAbsolute(tool.file))
+      .map((tool) => toolSource(local, tool)),
+    ...tables.flatMap((table) => [...linesByKey(table)].map(([key, lines]) => dataSource(local, table, key, lines))),
+  ];
+}
+
+function repositorySource(installed: InstalledRepository, tools: readonly Tool[]): Source {
+  const { shed, owner, name, revision, number, needs, files: folder } = installed;
+  const own = tools.filter(({ file }) => file.startsWith(`${folder}/`));
+  return {
+    name: bundleNames.repository(installed),
+    aliases: own.flatMap((tool) =>
+      [tool.id, shortToolId(tool.id)].map((id) => bundleNames.tool({ id, version: tool.version })),
+    ),
+    dependencies: needs.map(bundleNames.repository),
+    draft: async () => ({
+      files: await codeFiles(bundleNames.repository(installed), await filesBelow(folder), folder, folder),
+      head: async () => ({ kind: 'repository', repository: { shed, owner, name, revision, number, needs } }),
+    }),
+  };
+}
+
+/** The bundle has what `tool install` would copy for this wrapper and what its scripts name, without unrelated tools. */
+function toolSource(local: LocalTools, tool: Tool): Source {
+  const name = bundleNames.tool(tool);
+  const draft = async (): Promise<Draft> => {
+    const folder = dirname(tool.file);
+    const plan = await planFile(tool.file);
+    const managerFiles = tool.dataManager ? [folder, dirname(folder)].flatMap(managerFilesIn) : [];
+    const required = new Set([tool.file, ...digestedFiles(tool), ...managerFiles]);
+    const paths = new Set([...required, ...plan.files.filter((file) => !TEST_DATA.test(relative(folder, file)))]);
+    const tools = [tool];
+    const wrappers = [...paths].filter((file) => file !== tool.file && isWrapperName(basename(file)));
+    for (const other of (await loadTools(local, { folders: wrappers })).tools()) {
+      // The plan has another XML wrapper only if this one imports its macros.
+      if (required.has(other.file) || other.file.endsWith('.xml')) tools.push(other);
+      else paths.delete(other.file);
+    }
+    const base = commonFolder([...paths]);
+    return {
+      files: await codeFiles(name, [...paths], base, boundaryOf(local, tool.file)),
+      head: async () => ({ kind: 'tool', tools: tools.map(({ id, version }) => ({ id, version })) }),
+    };
+  };
+  return { name, aliases: [], dependencies: [], draft };
+}
+
+/** The tree from which the toolbox lets this wrapper import files. */
+function boundaryOf({ toolsFolder, toolFolders }: LocalTools, wrapper: string): string {
+  if (!outside(toolsFolder, wrapper)) return toolsFolder;
+  const configured = toolFolders().find((one) => !outside(one, dirname(wrapper)));
+  return importBoundary(configured ?? dirname(wrapper), 'folder');
+}
+
+function managerFilesIn(folder: string): string[] {
+  return ['data_manager_conf.xml', SAMPLE_NAME].map((name) => join(folder, name)).filter((file) => existsSync(file));
+}
+
+/** A wrapper's author chose its links and paths, so they must not make this node publish other files of its machine. */
+async function codeFiles(
+  name: string,
+  files: readonly string[],
+  base: string,
+  boundary: string,
+): Promise<Draft['files']> {
+  const real = await realpath(boundary);
+  for (const file of files) {
+    if (outside(real, await realpath(file))) {
+      throw bundleErrors('unpublishable', { name, reason: `${file} leads out of its tool folder` });
+    }
+  }
+  return new Map(files.map((file) => [relative(base, file), file]));
+}
+
+function dataSource({ capabilities }: LocalTools, table: DataTable, key: string, given: readonly Line[]): Source {
+  const name = bundleNames.data(table.name, key);
+  const refuse = (reason: string) => bundleErrors('unpublishable', { name, reason });
+  const draft = async (): Promise<Draft> => {
+    const files: Draft['files'] = new Map();
+    const lines: DataManifest['lines'] = [];
+    for (const [index, line] of given.entries()) {
+      const found = await filesOfLine(table, line);
+      if (found === undefined) throw refuse(`it has more than ${LINE_ENTRIES_MAX} files`);
+      const fields = line.map((field, column) => {
+        if (!isAbsolute(field)) return field;
+        const own = found.filter((file) => file.column === column).map(({ path }) => path);
+        if (own.length === 0) throw refuse(`this node finds no file at ${field}`);
+        // Each field gets its own folder, so that the files of two fields cannot collide.
+        const inBundle = (path: string) => join(`${index}-${column}`, relative(dirname(field), path));
+        for (const path of [...own, ...companionsOf(field)]) files.set(inBundle(path), path);
+        return { path: inBundle(field), endsWithSlash: field.endsWith('/') };
+      });
+      lines.push(fields);
+    }
+    const head: Draft['head'] = async (signal) => {
+      const digest = await orAborted(capabilities.references.digestOf({ table: table.name, key }), signal);
+      if (digest === undefined) throw refuse('its files cannot be read');
+      return { kind: 'data', table: table.name, key, digest, columns: [...table.columns], lines };
+    };
+    return { files, head };
+  };
+  return { name, aliases: [], dependencies: [], draft };
+}
+
+/** Tools expect these small indexes beside a FASTA file, and cannot create them in a read-only folder. */
+function companionsOf(path: string): string[] {
+  const dictionary = join(dirname(path), `${parse(path.replace(/\.gz$/, '')).name}.dict`);
+  return [`${path}.fai`, `${path}.gzi`, dictionary].filter((file) => existsSync(file));
+}

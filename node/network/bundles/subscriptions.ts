@@ -1,0 +1,341 @@
+/**
+ * Installs the bundles of the institutions to which the administrator has subscribed, one at a time. Publishers offer new bundles
+ * at once. An offer can be missed, so members are also asked when they come up, and every ten minutes. Without a subscription
+ * nothing runs.
+ */
+import type { OfferMode, OfferResponse } from '../../../protocol/calls/bundles.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
+import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { Publication } from '../../../protocol/trust/bundle.js';
+import { BUNDLES_MAX } from '../../../protocol/wire/limits.js';
+import { NODE_NAMESPACE } from '../../namespaces.js';
+import type { AvailableBundle, BundlePeer, BundlePeers, Discovery } from './discovery.js';
+import type { HeldBundle, HeldBundles } from './held.js';
+import { type BundleInstaller, type Installation, isRefusal, type OnProgress } from './installer.js';
+import { refusalsOf, type Subscription, subscriptionSchema } from './selection.js';
+
+const SEARCH_MS = 10 * 60_000;
+/** A drain can be cancelled, and nothing announces that. */
+const DRAINING_MS = 30_000;
+const RETRY = { firstMs: 500, mostMs: SEARCH_MS };
+/** After so many failures in a row nobody waits for a bundle, although it is still tried again. */
+const FAILURES_MAX = 5;
+
+interface Candidate {
+  bundle: AvailableBundle;
+  done?: Installation;
+  error?: string;
+  isRefused?: boolean;
+  failures: number;
+  /** Monotonic. */
+  retryAt: number;
+}
+
+export interface SubscribedBundle {
+  id: string;
+  name: string;
+  bytes: number;
+  state: Installation['state'] | 'waiting' | 'skipped';
+  notes: string[];
+}
+
+export interface SubscriptionStatus extends Omit<Subscription, 'removed'> {
+  usedBytes: number;
+  bundles: SubscribedBundle[];
+}
+
+export interface SubscriptionsDeps {
+  store: Pick<Store, 'iterate' | 'commit'>;
+  held: Pick<HeldBundles, 'all' | 'get'>;
+  installer: Pick<BundleInstaller, 'install' | 'abandon' | 'problemOf'>;
+  discovery: Pick<Discovery, 'search' | 'isRevoked'>;
+  peers: Pick<BundlePeers, 'list' | 'onChange'>;
+  /** False while this node drains. */
+  isServing(): boolean;
+  clock: Clock;
+  log: Logger;
+}
+
+interface Followed {
+  subscription: Subscription;
+  candidates: Map<string, Candidate>;
+  /** Ends its download when the administrator changes or ends the subscription. */
+  cancel: AbortController;
+}
+
+export class Subscriptions implements Part {
+  readonly progress = new Listeners<Parameters<OnProgress>[0]>();
+  private readonly followed = new Map<string, Followed>();
+  private readonly changes = new Listeners();
+  private readonly background: Background;
+  private readonly installing: Wakeup;
+  private readonly searching: Wakeup;
+  private current: { id: string; doneBytes: number } | undefined;
+  private release = () => {};
+
+  constructor(private readonly deps: SubscriptionsDeps) {
+    this.background = new Background(deps);
+    this.installing = new Wakeup(deps.clock);
+    this.searching = new Wakeup(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    for await (const [, value] of this.deps.store.iterate(NODE_NAMESPACE.subscriptions)) {
+      this.follow(subscriptionSchema.parse(readJson(value)));
+    }
+    this.release = this.deps.peers.onChange(() => this.searching.wake());
+    this.background.run('looking for subscribed bundles', (signal) => this.keepSearching(signal));
+    this.background.run('installing subscribed bundles', (signal) => this.keepInstalling(signal));
+  }
+
+  async stop(): Promise<void> {
+    this.release();
+    for (const { cancel } of this.followed.values()) cancel.abort(new Error('the node is stopping'));
+    await this.background.stop();
+  }
+
+  /** Replaces an earlier subscription to the same institution. `found` are the bundles that members have now. */
+  async subscribe(terms: Omit<Subscription, 'removed'>, found: readonly AvailableBundle[]): Promise<void> {
+    const subscription = { ...terms, removed: this.followed.get(terms.institution)?.subscription.removed ?? [] };
+    await this.save(subscription);
+    this.follow(subscription);
+    this.consider(found);
+    this.searching.wake();
+  }
+
+  /** Installed bundles stay. Returns false if there was no such subscription. */
+  async unsubscribe(institution: string): Promise<boolean> {
+    const followed = this.followed.get(institution);
+    if (followed === undefined) return false;
+    await this.deps.store.commit([{ ns: NODE_NAMESPACE.subscriptions, key: institution, delete: true }]);
+    this.followed.delete(institution);
+    followed.cancel.abort(new Error('the subscription has ended'));
+    this.changes.tell();
+    for (const { bundle } of followed.candidates.values()) await this.deps.installer.abandon(bundle);
+    return true;
+  }
+
+  /** Keeps every subscription from installing again a bundle that the administrator removes. */
+  async exclude({ id }: HeldBundle): Promise<void> {
+    for (const followed of this.followed.values()) {
+      const removed = [...new Set([...followed.subscription.removed, id])].slice(-BUNDLES_MAX);
+      await this.save({ ...followed.subscription, removed });
+      followed.subscription.removed = removed;
+    }
+  }
+
+  /** A removal frees budget, and may end a conflict. */
+  reconsider(): void {
+    for (const { candidates } of this.followed.values()) {
+      this.consider(
+        [...candidates.values()].map(({ bundle }) => bundle),
+        true,
+      );
+    }
+  }
+
+  statuses(): SubscriptionStatus[] {
+    return [...this.followed.values()].map((followed) => this.statusOf(followed));
+  }
+
+  /** Resolves when no bundle of the institution waits any more. */
+  async settled(institution: string, signal: AbortSignal): Promise<void> {
+    const isWaiting = (followed?: Followed) =>
+      followed && this.statusOf(followed).bundles.some(({ state }) => state === 'waiting');
+    while (isWaiting(this.followed.get(institution))) await this.changes.next(signal);
+  }
+
+  /** Responds to a member that offers verified bundles. An offer installs only what a subscription already allows. */
+  async respond(offered: readonly Publication[], mode: OfferMode, peer: string): Promise<OfferResponse> {
+    const { held, installer, isServing } = this.deps;
+    if (!isServing()) return { bundles: [], receivedBytes: 0 };
+    const available = offered.map((one) => ({ ...one, holders: new Set([peer]) }));
+    if (mode !== 'preview') this.consider(available, mode === 'offer');
+    const known = [...this.followed.values()].flatMap((followed) => this.statusOf(followed, available).bundles);
+    const bundles: OfferResponse['bundles'] = [];
+    for (const id of new Set(offered.map((one) => one.id))) {
+      const own = known.filter((one) => one.id === id);
+      const record = held.get(id);
+      if (own.some(({ state }) => state === 'waiting')) bundles.push({ id, state: 'wanted' });
+      else if (record && (await installer.problemOf(record)))
+        bundles.push({ id, state: 'refused', reason: 'Its copy has changed.' });
+      else if (record || own.some(({ state }) => state === 'present')) bundles.push({ id, state: 'held' });
+      else if (own[0]) bundles.push({ id, state: 'refused', reason: own[0].notes.join(' ').slice(0, 500) });
+    }
+    return { bundles, receivedBytes: this.current?.doneBytes ?? 0 };
+  }
+
+  private follow(subscription: Subscription): void {
+    this.followed.get(subscription.institution)?.cancel.abort(new Error('the subscription has changed'));
+    this.followed.set(subscription.institution, { subscription, candidates: new Map(), cancel: new AbortController() });
+  }
+
+  private save(subscription: Subscription): Promise<void> {
+    const value = JSON.stringify(subscription);
+    return this.deps.store.commit([{ ns: NODE_NAMESPACE.subscriptions, key: subscription.institution, value }]);
+  }
+
+  /** Small bundles go first, so that tools do not wait behind a genome. `isAnew` forgets the outcome of earlier attempts. */
+  private consider(bundles: readonly AvailableBundle[], isAnew = false): void {
+    for (const bundle of smallestFirst(bundles)) {
+      const candidates = this.followed.get(bundle.institution)?.candidates;
+      const known = candidates?.get(bundle.id);
+      if (candidates === undefined || (known === undefined && candidates.size >= BUNDLES_MAX)) continue;
+      const merged = { ...bundle, holders: new Set([...bundle.holders, ...(known?.bundle.holders ?? [])]) };
+      const keepsOutcome = !isAnew || this.current?.id === bundle.id || this.deps.held.get(bundle.id);
+      if (known && keepsOutcome) known.bundle = merged;
+      else candidates.set(bundle.id, { bundle: merged, failures: 0, retryAt: 0 });
+    }
+    this.installing.wake();
+  }
+
+  /** The candidates that remain to be installed, and why the others are not. */
+  private select({ subscription, candidates }: Followed, more: readonly AvailableBundle[] = []) {
+    const { held, discovery } = this.deps;
+    const { institution } = subscription;
+    const added = smallestFirst(more).filter((one) => one.institution === institution && !candidates.has(one.id));
+    const all = [
+      ...candidates.values(),
+      ...added.map((bundle): Candidate => ({ bundle, failures: 0, retryAt: 0 })),
+    ].filter(({ bundle }) => !discovery.isRevoked(bundle));
+    const open = all.filter(({ bundle, done, isRefused }) => !done && !isRefused && !held.get(bundle.id));
+    // A bundle that cannot be fetched must not keep the budget from the others.
+    open.sort((a, b) => Number(a.failures >= FAILURES_MAX) - Number(b.failures >= FAILURES_MAX));
+    const paid = held.all().filter(({ installed }) => installed?.subscription === institution);
+    const usedBytes = paid.reduce((sum, { bytes }) => sum + bytes, 0);
+    const refusals = refusalsOf(
+      subscription,
+      usedBytes,
+      open.map(({ bundle }) => bundle),
+    );
+    return { all, usedBytes, refusals, wanted: open.filter(({ bundle }) => !refusals.has(bundle.id)) };
+  }
+
+  private statusOf(followed: Followed, more?: readonly AvailableBundle[]): SubscriptionStatus {
+    const { removed: _, ...terms } = followed.subscription;
+    const { all, usedBytes, refusals } = this.select(followed, more);
+    const draining = this.deps.isServing() ? undefined : 'This node is draining.';
+    const stateOf = ({
+      bundle: { id },
+      done,
+      error,
+      isRefused,
+      failures,
+    }: Candidate): Pick<SubscribedBundle, 'state' | 'notes'> => {
+      if (this.current?.id === id) return { state: 'waiting', notes: [] };
+      if (done || this.deps.held.get(id)) return done ?? { state: 'installed', notes: [] };
+      const reason = refusals.get(id) ?? (isRefused || failures >= FAILURES_MAX ? error : draining);
+      return reason ? { state: 'skipped', notes: [reason] } : { state: 'waiting', notes: error ? [error] : [] };
+    };
+    const bundles = all.map((one) => ({
+      id: one.bundle.id,
+      name: one.bundle.name,
+      bytes: one.bundle.bytes,
+      ...stateOf(one),
+    }));
+    return { ...terms, usedBytes, bundles };
+  }
+
+  private async keepSearching(signal: AbortSignal): Promise<void> {
+    const { peers, clock } = this.deps;
+    let asked = new Map<string, { nextAt: number; failures: number }>();
+    const nextAt = ({ peer }: BundlePeer) => asked.get(peer)?.nextAt ?? 0;
+    while (!signal.aborted) {
+      const members = this.followed.size > 0 ? peers.list() : [];
+      // A member that went down is forgotten, so it is asked as soon as it is back.
+      const up = new Set(members.map(({ peer }) => peer));
+      asked = new Map([...asked].filter(([peer]) => up.has(peer)));
+      // In a large network, only contacts and the publishers are asked again.
+      const watched = members.filter(
+        (one) => !asked.has(one.peer) || one.isConnected || this.followed.has(one.institution),
+      );
+      const due = watched.filter((one) => nextAt(one) <= clock.monotonic());
+      const silent: BundlePeer[] = [];
+      for (const followed of due.length > 0 ? [...this.followed.values()] : []) {
+        silent.push(...(await this.search(followed, due, signal)));
+      }
+      for (const member of due) {
+        const failures = silent.includes(member) ? (asked.get(member.peer)?.failures ?? 0) + 1 : 0;
+        const pauseMs = failures > 0 ? pauseAfter(failures, RETRY) : SEARCH_MS;
+        asked.set(member.peer, { nextAt: clock.monotonic() + pauseMs, failures });
+      }
+      const waitMs = Math.max(0, Math.min(...watched.map(nextAt)) - clock.monotonic());
+      await this.searching.wait(signal, watched.length > 0 ? waitMs : undefined);
+    }
+  }
+
+  /** Returns the members that did not respond. A withdrawn bundle is dropped, so that it no longer claims budget. */
+  private async search({ subscription, candidates }: Followed, members: BundlePeer[], signal: AbortSignal) {
+    const before = new Set([...candidates.values()].map(({ bundle }) => bundle));
+    const { bundles, silent } = await this.deps.discovery.search(subscription.institution, signal, members);
+    const responded = members.filter((member) => !silent.includes(member));
+    for (const { holders } of before) for (const { peer } of responded) holders.delete(peer);
+    this.consider(bundles);
+    for (const candidate of bundles.flatMap(({ id }) => candidates.get(id) ?? [])) candidate.retryAt = 0;
+    for (const [id, { bundle }] of candidates) {
+      if (bundle.holders.size > 0 || this.current?.id === id) continue;
+      candidates.delete(id);
+      await this.deps.installer.abandon(bundle);
+    }
+    return silent;
+  }
+
+  private async keepInstalling(signal: AbortSignal): Promise<void> {
+    const { clock, isServing } = this.deps;
+    while (!signal.aborted) {
+      this.changes.tell();
+      const [next] = [...this.followed.values()]
+        .flatMap((followed) => this.select(followed).wanted.map((candidate) => ({ followed, candidate })))
+        .sort((a, b) => a.candidate.retryAt - b.candidate.retryAt);
+      if (next === undefined) await this.installing.wait(signal);
+      else if (!isServing()) await this.installing.wait(signal, DRAINING_MS);
+      else if (next.candidate.retryAt <= clock.monotonic()) await this.install(next.followed, next.candidate);
+      else await this.installing.wait(signal, next.candidate.retryAt - clock.monotonic());
+    }
+  }
+
+  private async install(followed: Followed, candidate: Candidate): Promise<void> {
+    const { subscription, cancel } = followed;
+    const { installer, peers, clock, log } = this.deps;
+    const { bundle } = candidate;
+    const { all, refusals } = this.select(followed);
+    const current = { id: bundle.id, doneBytes: 0 };
+    this.current = current;
+    try {
+      // An unfinished download that has lost its share of the budget must free its space.
+      for (const one of all) if (refusals.has(one.bundle.id) && one.failures > 0) await installer.abandon(one.bundle);
+      candidate.done = await installer.install({
+        bundle,
+        sources: peers.list().filter(({ peer }) => bundle.holders.has(peer)),
+        allowCode: subscription.allowCode,
+        allowShadowing: false,
+        programs: subscription.programs,
+        subscription: subscription.institution,
+        onProgress: (progress) => {
+          current.doneBytes = progress.doneBytes;
+          this.progress.tell(progress);
+        },
+        signal: cancel.signal,
+      });
+    } catch (error) {
+      if (cancel.signal.aborted) return;
+      candidate.error = describeError(error);
+      candidate.isRefused = isRefusal(error);
+      candidate.failures += 1;
+      candidate.retryAt = clock.monotonic() + pauseAfter(candidate.failures, RETRY);
+      log.warn({ bundle: bundle.id, reason: candidate.error }, 'a subscribed bundle was not installed');
+    } finally {
+      this.current = undefined;
+    }
+  }
+}
+
+function smallestFirst(bundles: readonly AvailableBundle[]): AvailableBundle[] {
+  return [...bundles].sort((a, b) => a.bytes - b.bytes);
+}

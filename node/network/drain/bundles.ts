@@ -1,0 +1,141 @@
+/**
+ * The step that offers this node's bundles to the members that stay. It comes before the accounts leave, so that the choice of
+ * their new homes sees who took which tools and genomes, and before jobs stop, so that users work on while it waits.
+ * A bundle that nobody takes is reported and does not hold up the drain: it is not users' data.
+ */
+import type { OfferResponse } from '../../../protocol/calls/bundles.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { printable } from '../../../protocol/runtime/errors.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { counted, inBytes } from '../../../protocol/runtime/text/amounts.js';
+import type { BundlePeer, BundlePeers, Discovery } from '../bundles/discovery.js';
+import type { HeldBundle, HeldBundles } from '../bundles/held.js';
+import { type Drainable, endOfStep, type StepContext, type StepResult } from './part.js';
+
+const POLL_MS = 1000;
+/** A member that does not respond is asked for this long, which covers a restart. */
+const SILENCE_MS = 30_000;
+/** A subscriber reports no progress while it hashes a genome or creates an environment. */
+const STALL_MS = 20 * 60_000;
+const NAMED_MAX = 20;
+
+export interface LeavingBundles {
+  held: Pick<HeldBundles, 'all'>;
+  discovery: Pick<Discovery, 'offer'>;
+  peers: Pick<BundlePeers, 'list'>;
+}
+
+/** A bundle that no serving member has. */
+export interface UniqueBundle {
+  id: string;
+  name: string;
+  bytes: number;
+  /** The institutions that would take it, or were still fetching it. */
+  wantedBy: string[];
+  refusals: { institution: string; reason: string }[];
+}
+
+type Responses = ReadonlyMap<string, OfferResponse>;
+
+export class BundlesStep implements Drainable {
+  readonly name = 'bundles';
+  readonly say = 'offering tools and reference data to subscribers';
+  notTaken: UniqueBundle[] = [];
+  private endMs: number | undefined;
+
+  constructor(
+    private readonly deps: LeavingBundles & { clock: Clock; logger: Logger },
+    private readonly options: { bundlesMs: number },
+  ) {}
+
+  async preview(signal: AbortSignal = new AbortController().signal): Promise<UniqueBundle[]> {
+    const [bundles, members] = [this.bundles(), this.members()];
+    return uniqueOf(bundles, members, await this.deps.discovery.offer(bundles, 'preview', members, signal));
+  }
+
+  async run({ since, signal, report }: StepContext): Promise<StepResult> {
+    const { discovery, clock, logger } = this.deps;
+    this.endMs ??= endOfStep(clock, since, this.options.bundlesMs);
+    const [all, members] = [this.bundles(), this.members()];
+    const responses = await discovery.offer(all, 'offer', members, signal);
+    const unique = new Set(uniqueOf(all, members, responses).map(({ id }) => id));
+    const offered = all.filter(({ id }) => unique.has(id));
+    const times = new Map(
+      members.map(({ peer }) => [peer, { heardAt: clock.monotonic(), movedAt: clock.monotonic() }]),
+    );
+    // Every subscriber is awaited, not only the first, because a user's work needs its tool and its genome on one node.
+    const isAwaited = ({ peer }: BundlePeer) => {
+      const { heardAt = 0, movedAt = 0 } = times.get(peer) ?? {};
+      const wants = responses.get(peer)?.bundles.some(({ id, state }) => state === 'wanted' && unique.has(id)) ?? true;
+      return wants && clock.monotonic() < Math.min(heardAt + SILENCE_MS, movedAt + STALL_MS);
+    };
+    while (offered.length > 0 && members.some(isAwaited) && clock.monotonic() < this.endMs) {
+      const awaited = members.filter(isAwaited);
+      const names = [...new Set(awaited.map(({ institution }) => institution))].slice(0, NAMED_MAX).join(', ');
+      report({ objects: offered.length, say: `waiting for ${names} to take ${counted(offered.length, 'bundle')}` });
+      await sleep(clock, POLL_MS, signal);
+      for (const [peer, response] of await discovery.offer(offered, 'poll', awaited, signal)) {
+        const isSame = JSON.stringify(response) === JSON.stringify(responses.get(peer));
+        const now = clock.monotonic();
+        times.set(peer, { heardAt: now, movedAt: isSame ? (times.get(peer)?.movedAt ?? now) : now });
+        responses.set(peer, response);
+      }
+    }
+    this.notTaken = uniqueOf(offered, members, responses);
+    if (this.notTaken.length > 0)
+      logger.warn({ bundles: this.notTaken.slice(0, 100) }, 'no other node took these bundles');
+    return undefined;
+  }
+
+  async undo(): Promise<void> {
+    this.endMs = undefined;
+    this.notTaken = [];
+  }
+
+  private bundles(): HeldBundle[] {
+    return this.deps.held.all().filter(({ state }) => state === 'ready');
+  }
+
+  private members(): BundlePeer[] {
+    return this.deps.peers.list().filter(({ isServing }) => isServing);
+  }
+}
+
+function uniqueOf(
+  bundles: readonly HeldBundle[],
+  members: readonly BundlePeer[],
+  responses: Responses,
+): UniqueBundle[] {
+  const unique = new Map(
+    bundles.map(({ id, name, bytes }): [string, UniqueBundle] => [id, { id, name, bytes, wantedBy: [], refusals: [] }]),
+  );
+  for (const { peer, institution } of members) {
+    for (const { id, state, reason = '' } of responses.get(peer)?.bundles ?? []) {
+      if (state === 'held') unique.delete(id);
+      else if (state === 'wanted') unique.get(id)?.wantedBy.push(institution);
+      else unique.get(id)?.refusals.push({ institution, reason: printable(reason) });
+    }
+  }
+  return [...unique.values()];
+}
+
+export function bundlesText(bundles: readonly UniqueBundle[], when: 'before' | 'after'): string[] {
+  if (bundles.length === 0) return [];
+  const count = counted(bundles.length, 'bundle');
+  const lines = bundles.slice(0, NAMED_MAX).map(({ name, bytes, wantedBy, refusals }) => {
+    const responses = [
+      ...wantedBy.map(
+        (institution) => `${institution} ${when === 'before' ? 'would take it' : 'had not finished fetching it'}.`,
+      ),
+      ...refusals.map(({ institution, reason }) => `${institution}: ${reason}`),
+    ];
+    return `  ${name} (${inBytes(bytes)}). ${responses.join(' ') || 'No member that responded subscribes to its publisher.'}`;
+  });
+  return [
+    when === 'before'
+      ? `Only this node has ${count}:`
+      : `No other node took ${count}. Keep the files if they are still needed:`,
+    ...lines,
+    ...(bundles.length > NAMED_MAX ? [`  … and ${bundles.length - NAMED_MAX} more (--json lists all)`] : []),
+  ];
+}

@@ -1,0 +1,38 @@
+/** `/galaxy/bundles/1`, between nodes: which bundles a node has, and which it takes. See docs/protocol/bundles.md. */
+import { z } from 'zod';
+import { bundleId, signedBundle } from '../trust/bundle.js';
+import { nameSchema } from '../trust/credential.js';
+import { BUNDLES_PER_MESSAGE } from '../wire/limits.js';
+import { defineCall } from '../wire/rpc.js';
+import { words } from './shapes.js';
+
+const bundles = z.array(signedBundle).max(BUNDLES_PER_MESSAGE);
+const cursor = z.string().max(200);
+
+export const bundleListCall = defineCall({
+  protocol: 'bundles',
+  name: 'list',
+  request: z.object({ institution: nameSchema.optional(), after: cursor.optional() }),
+  response: z.object({ bundles, next: cursor.optional() }),
+});
+
+/** `preview` changes nothing. `offer` makes a subscriber consider each bundle anew. `poll` repeats an offer. */
+const offerMode = z.enum(['preview', 'offer', 'poll']);
+export type OfferMode = z.output<typeof offerMode>;
+
+const offerResponse = z.object({
+  /** A bundle that the node neither has nor subscribes to is left out. */
+  bundles: z
+    .array(z.object({ id: bundleId, state: z.enum(['held', 'wanted', 'refused']), reason: words.optional() }))
+    .max(BUNDLES_PER_MESSAGE),
+  /** The bytes that the node has of the bundle that it is fetching now. A drain waits only while this changes. */
+  receivedBytes: z.number().int().nonnegative(),
+});
+export type OfferResponse = z.output<typeof offerResponse>;
+
+export const bundleOfferCall = defineCall({
+  protocol: 'bundles',
+  name: 'offer',
+  request: z.object({ bundles, mode: offerMode }),
+  response: offerResponse,
+});

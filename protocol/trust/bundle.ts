@@ -1,0 +1,52 @@
+/**
+ * A node's signature on a bundle of tools or reference data. The node's credential travels with the signature, so a member
+ * can verify it with the coordinator's key alone, even after the publisher has left and its credential has expired.
+ */
+import { z } from 'zod';
+import { hasControlCharacters } from '../runtime/text/text.js';
+import { BUNDLE_MANIFEST_BYTES_MAX } from '../wire/limits.js';
+import { checkCredential } from './credential.js';
+import { trustErrors } from './errors.js';
+import type { Signer } from './identity.js';
+import { openToken, signToken } from './signed.js';
+
+const KIND = 'bundle';
+
+/** The blob id of the bundle's manifest. */
+export const bundleId = z.string().regex(/^bafkr4i[a-z2-7]{52}$/);
+
+export const bundleSummary = z.object({
+  id: bundleId,
+  name: z
+    .string()
+    .max(700)
+    .regex(/^(?:tool|repository|data):/)
+    .refine((name) => !hasControlCharacters(name), 'must have no control characters'),
+  manifestBytes: z.number().int().positive().max(BUNDLE_MANIFEST_BYTES_MAX),
+  /** The disk space that its files take once they are installed. */
+  bytes: z.number().int().nonnegative(),
+  isCode: z.boolean(),
+});
+export type BundleSummary = z.output<typeof bundleSummary>;
+
+export const signedBundle = z.object({ statement: z.string().max(4096), credential: z.string().max(4096) });
+export type SignedBundle = z.output<typeof signedBundle>;
+
+export interface Publication extends BundleSummary {
+  institution: string;
+  /** The PeerId of the node that signed. */
+  publisher: string;
+  signed: SignedBundle;
+}
+
+export function signBundle(signer: Signer, credential: string, summary: BundleSummary): SignedBundle {
+  return { statement: signToken(signer, KIND, bundleSummary.parse(summary)), credential };
+}
+
+/** The caller checks whether the publisher was revoked. Errors: those of `checkCredential`. */
+export function checkBundle(signed: SignedBundle, expected: { network: string; coordinator: string }): Publication {
+  const { name: institution, peerId } = checkCredential(signed.credential, expected);
+  const { payload, signer } = openToken(signed.statement, KIND, bundleSummary);
+  if (signer !== peerId) throw trustErrors('wrong-signer', { kind: KIND, signer });
+  return { ...payload, institution, publisher: signer, signed };
+}

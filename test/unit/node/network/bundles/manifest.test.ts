@@ -1,0 +1,105 @@
+import { describe, expect, it } from 'vitest';
+import { type BundleManifest, readManifest, summarize } from '../../../../../node/network/bundles/manifest.js';
+import { describeSmall } from '../../../../../protocol/blobs/manifest.js';
+import { checkBundle, signBundle } from '../../../../../protocol/trust/bundle.js';
+import { issueCredential } from '../../../../../protocol/trust/credential.js';
+import { NodeKey } from '../../../../../protocol/trust/identity.js';
+
+const { blob } = describeSmall(Buffer.from('ACGT'));
+const file = (path: string, more = {}) => ({ path, blob, size: 4, isExecutable: false, ...more });
+const data = (more = {}) => ({
+  kind: 'data',
+  table: 'twobit',
+  key: 'g1',
+  digest: 'digest',
+  columns: Object.entries({ value: 0, path: 1 }),
+  lines: [['g1', { path: 'g1.2bit', endsWithSlash: false }]],
+  files: [file('g1.2bit')],
+  ...more,
+});
+const tool = (...files: object[]) => ({ kind: 'tool', tools: [{ id: 'mapper', version: '1' }], files });
+const repository = (more = {}) => ({
+  kind: 'repository',
+  repository: {
+    shed: 'https://shed.example',
+    owner: 'iuc',
+    name: 'bwa',
+    revision: '0123456789ab',
+    number: 0,
+    needs: [],
+    ...more,
+  },
+  files: [],
+});
+const summaryOf = (manifest: object) => ({ ...summarize(manifest as BundleManifest), id: blob, manifestBytes: 1 });
+const read = (manifest: object, signed = {}) =>
+  readManifest(JSON.stringify(manifest), { ...summaryOf(manifest), ...signed });
+const invalid = expect.objectContaining({ code: 'bundle/invalid' });
+
+describe("a peer's manifest", () => {
+  it.each([data(), tool(file('a/b.xml')), repository()])('of the kind $kind is read', (manifest) => {
+    expect(read(manifest)).toEqual(manifest);
+  });
+
+  it.each(['/a', '../a', 'a/../../b', 'a//b', './a', '', 'a\nb', 'a\0', `${'a/'.repeat(24)}a`])(
+    'cannot have the path %j',
+    (path) => {
+      expect(() => read(tool(file(path)))).toThrow(invalid);
+      expect(() => read(data({ lines: [['g1', { path, endsWithSlash: false }]] }))).toThrow(invalid);
+    },
+  );
+
+  it.each(['/srv/other', '$__HERE__/other', '../other', 'a,/srv/other', 'a\tb', 'a\nhg38'])(
+    'cannot have the field %j',
+    (field) => {
+      expect(() => read(data({ lines: [['g1', field]] }))).toThrow(invalid);
+    },
+  );
+
+  it.each(
+    Object.entries({
+      'a link': tool(file('a', { link: 'b' })),
+      'one path twice': tool(file('a'), file('a')),
+      'a file that is also a folder': tool(file('a'), file('a/b')),
+      'two sizes for one blob': data({ files: [file('a', { size: 2 ** 40 }), file('b')] }),
+      'a negative size': tool(file('a', { size: -1 })),
+      'more than 2 GiB of code': tool(file('a', { size: 2 ** 31 + 1 })),
+      'too many files': tool(...Array.from({ length: 20_001 }, (_, index) => file(`f${index}`))),
+      'a line of another key': data({ lines: [['hg38', 'x']] }),
+      'a short line': data({ lines: [['g1']] }),
+      'a path as its table': data({ table: '../x' }),
+      'a path as its owner': repository({ owner: '..' }),
+    }),
+  )('is refused with %s', (_what, manifest) => expect(() => read(manifest)).toThrow(invalid));
+
+  it.each([{ isCode: false }, { bytes: 1 }, { name: 'data:twobit/g1' }])(
+    'is refused if %j was signed for it',
+    (signed) => {
+      expect(() => read(tool(file('a')), signed)).toThrow(invalid);
+    },
+  );
+
+  it('counts as code if a shell could run part of its line', () => {
+    const isCode = (field: string) => summaryOf(data({ lines: [['g1', field]] })).isCode;
+    expect(['Human (GRCh38/hg38)', "x'; true", '$(true)'].map(isCode)).toEqual([false, true, true]);
+  });
+});
+
+it("a signature counts only with the signer's own credential of this network, however old that is", async () => {
+  const [coordinator, node, other] = await Promise.all([NodeKey.generate(), NodeKey.generate(), NodeKey.generate()]);
+  const check = (signer: NodeKey, issuer: NodeKey, network = 'net') => {
+    const { token } = issueCredential(
+      issuer,
+      { network, peerId: node.peerId, name: 'Uppsala', nodeNumber: 1, location: null },
+      0,
+    );
+    return checkBundle(signBundle(signer, token, summaryOf(data())), {
+      network: 'net',
+      coordinator: coordinator.peerId,
+    });
+  };
+  expect(check(node, coordinator)).toMatchObject({ institution: 'Uppsala', name: 'data:twobit/g1' });
+  expect(() => check(other, coordinator)).toThrow(expect.objectContaining({ code: 'trust/wrong-signer' }));
+  expect(() => check(node, node)).toThrow(expect.objectContaining({ code: 'trust/wrong-signer' }));
+  expect(() => check(node, coordinator, 'other')).toThrow(expect.objectContaining({ code: 'trust/wrong-network' }));
+});
