@@ -14,6 +14,8 @@ import { NAMESPACES } from '../namespaces.js';
 
 export interface Demand {
   open: Fingerprint[];
+  /** See `DemandReport`. */
+  next: Fingerprint[];
   /** What she used or asked for lately, apart from `open`. */
   recent: Fingerprint[];
   isPinned: boolean;
@@ -24,6 +26,7 @@ const RECENT_DAYS = 30;
 
 const storedDemand = z.object({
   open: z.array(z.string()),
+  next: z.array(z.string()),
   /** Each need with the day of its last use, the oldest first. */
   used: z.array(z.tuple([z.string(), z.number()])),
   isPinned: z.boolean(),
@@ -42,8 +45,8 @@ export class Demands {
   ) {}
 
   async of(account: string): Promise<Demand> {
-    const { open, used, isPinned } = await this.row(account);
-    return { open, recent: used.map(([need]) => need).filter((need) => !open.includes(need)), isPinned };
+    const { open, next, used, isPinned } = await this.row(account);
+    return { open, next, recent: used.map(([need]) => need).filter((need) => !open.includes(need)), isPinned };
   }
 
   /** Adds `used` to the recent needs, and replaces the other fields that are given. */
@@ -71,7 +74,7 @@ export class Demands {
 
   private async row(account: string): Promise<Row> {
     const bytes = await this.deps.store.get(NAMESPACES.demands, account);
-    if (bytes === undefined) return { open: [], used: [], isPinned: false };
+    if (bytes === undefined) return { open: [], next: [], used: [], isPinned: false };
     const row = storedDemand.parse(readJson(bytes));
     return { ...row, used: row.used.filter(([, day]) => this.today() - day <= RECENT_DAYS) };
   }

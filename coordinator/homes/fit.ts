@@ -7,7 +7,7 @@ import type { Demand } from './demands.js';
 export type KnownCatalogs = Pick<Catalogs, 'of' | 'isOld'>;
 
 /** Returns a function that counts what a node lacks. A node without a catalog lacks everything. */
-export function gapsFor(demand: Demand, catalogs: KnownCatalogs): (peer: string) => Gap {
+export function gapsFor(demand: Pick<Demand, 'open' | 'recent'>, catalogs: KnownCatalogs): (peer: string) => Gap {
   const open = Catalog.lacking(demand.open);
   const recent = Catalog.lacking(demand.recent);
   return (peer) => {
@@ -20,7 +20,7 @@ export type ReturnTime = 'at once' | 'when idle' | 'after open work';
 
 /** When an account should return from `home` to the node that its user prefers. */
 export function whenToReturn(
-  { open, recent, isPinned }: Demand,
+  { open, next, recent, isPinned }: Demand,
   { home, preferred }: { home: string; preferred: string },
   catalogs: KnownCatalogs,
 ): ReturnTime {
@@ -30,7 +30,8 @@ export function whenToReturn(
   if (there === undefined && isPinned) return 'after open work';
   // An older node advertises nothing, but it is where her work most likely comes from.
   const isGained = (need: string) => !here.has(need) && (there?.has(need) ?? catalogs.isOld(preferred));
-  if (open.some(isGained)) return 'at once';
-  if (open.some((need) => here.has(need) && !there?.has(need))) return 'after open work';
-  return recent.some(isGained) ? 'at once' : 'when idle';
+  const wouldStrandWork = open.some((need) => here.has(need) && !there?.has(need));
+  // If each node lacks a part, she stays until the work that is next needs the preferred node.
+  if (wouldStrandWork) return next.some(isGained) ? 'at once' : 'after open work';
+  return [...open, ...recent].some(isGained) ? 'at once' : 'when idle';
 }

@@ -1,20 +1,21 @@
 /**
  * Decides whether an account leaves a healthy home that is not its user's preferred node.
  *
- * An account cannot go back and forth: it never leaves the preferred node for a tool, and it goes to a third node only if
- * that node lacks strictly less of what its open work needs.
+ * An account cannot go back and forth: it never leaves the preferred node for a tool. It goes to a third node only if
+ * that node can run its next job and the home cannot, or if they are equal in that and the node lacks strictly less.
  */
 import { Catalog, type Fingerprint } from '../../protocol/account/catalog.js';
 import { handoverErrors } from '../../protocol/calls/handover-errors.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { Recent } from '../../protocol/runtime/recent.js';
 import { type Account, preferredHome } from '../directory/directory.js';
+import type { Catalogs } from '../members/catalogs.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
 import { nearest } from '../members/routing.js';
-import type { Demands } from './demands.js';
+import type { Demand, Demands } from './demands.js';
 import type { Homecoming } from './failback.js';
-import { gapsFor, type KnownCatalogs, whenToReturn } from './fit.js';
+import { gapsFor, whenToReturn } from './fit.js';
 import type { Homes } from './homes.js';
 
 /** `isUrgent`: the home lacks something, so the move does not wait until the user is idle. */
@@ -24,7 +25,7 @@ export interface MovesDeps {
   homes: Pick<Homes, 'homecoming' | 'candidates' | 'move'>;
   registry: Pick<Registry, 'get'>;
   demands: Pick<Demands, 'of' | 'record'>;
-  catalogs: KnownCatalogs;
+  catalogs: Pick<Catalogs, 'of' | 'isOld' | 'uniqueTo'>;
   clock: Clock;
 }
 
@@ -33,6 +34,7 @@ const URGENT_WELL_MS = 3000;
 /** A second move within this time waits the full `wellMs`, so that nobody follows a node that keeps crashing. */
 const REPEAT_MS = 10 * 60_000;
 const REMEMBERED_MAX = 100_000;
+const NO_BETTER_NODE: Move = { go: false, reason: 'no node has more of what its open work needs', isUrgent: true };
 
 export class Moves {
   private readonly movedAt = new Recent<string, number>(REMEMBERED_MAX);
@@ -50,7 +52,7 @@ export class Moves {
     const demand = await demands.of(account.account);
     const gap = gapsFor(demand, catalogs)(home);
     const own = registry.get(preferred);
-    if (gap.open > 0 && catalogs.of(home) !== undefined && this.isGone(own)) return this.toThirdNode(account, gap.open);
+    if (gap.open > 0 && catalogs.of(home) !== undefined && this.isGone(own)) return this.toThirdNode(account, demand);
     const time = whenToReturn(demand, { home, preferred }, catalogs);
     if (time === 'at once') return { ...homes.homecoming(account, this.urgentWellMs(account)), isUrgent: true };
     if (time === 'when idle') return { ...homes.homecoming(account), isUrgent: false };
@@ -93,17 +95,24 @@ export class Moves {
     return lost.length > 0 ? lost : undefined;
   }
 
-  private async toThirdNode(account: Account, lackedAtHome: number): Promise<Move> {
-    const { homes, registry, clock } = this.deps;
+  private async toThirdNode(account: Account, { open, next }: Demand): Promise<Move> {
+    const { homes, registry, catalogs, clock } = this.deps;
+    const lacked = Catalog.lacking(open)(catalogs.of(account.home));
+    // Work can wait for weeks while its home keeps asking, so this case ranks no nodes.
+    if (catalogs.uniqueTo(account.home, lacked).needs.length === lacked.length) return NO_BETTER_NODE;
+    const lacking = Catalog.lacking(next);
+    const runsNext = (peer: string) => lacking(catalogs.of(peer)).length === 0;
+    const runsAtHome = runsNext(account.home);
     const wellBefore = clock.monotonic() - this.urgentWellMs(account);
     const better = (await homes.candidates(account)).filter(({ peerId, gap, isFull }) => {
-      if (gap === undefined || gap.open >= lackedAtHome || isFull) return false;
+      if (gap === undefined || isFull) return false;
+      const isBetter = runsNext(peerId) === runsAtHome ? gap.open < lacked.length : !runsAtHome;
+      if (!isBetter) return false;
       return (registry.get(peerId)?.wellSinceMs ?? Number.POSITIVE_INFINITY) <= wellBefore;
     });
     const home = registry.get(account.home);
     const [best] = nearest({ client: home?.location, institution: home?.record.name }, better).ranked;
-    if (best === undefined)
-      return { go: false, reason: 'no node has more of what its open work needs', isUrgent: true };
+    if (best === undefined) return NO_BETTER_NODE;
     return { go: true, to: best.peerId, reason: `${best.name} has what its open work waits for`, isUrgent: true };
   }
 

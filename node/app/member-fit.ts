@@ -34,7 +34,8 @@ export function createFit({ core, domain, record }: JoinedDeps, deps: FitDeps) {
   });
   const mayMove = (account: string) =>
     !isLeaving() && homes.status(account).at === 'here' && !interactive?.runsFor(account);
-  const moves = new UrgentMoves({ coordinator: calls, homecoming, isAsking, mayMove, clock, logger });
+  const reportAgain = (account: string) => reporter.repeat(account);
+  const moves = new UrgentMoves({ coordinator: calls, homecoming, isAsking, mayMove, reportAgain, clock, logger });
   const reporter: Reporter = new Reporter({
     log,
     leases,
@@ -43,6 +44,7 @@ export function createFit({ core, domain, record }: JoinedDeps, deps: FitDeps) {
     clock,
     logger,
     coordinator: calls,
+    awaitedBy: (invocation) => domain.scheduler.awaitedBy(invocation),
     onReported: (accounts) => moves.consider(accounts),
   });
   const unserved = async (signal = new AbortController().signal): Promise<Unserved | null> => {

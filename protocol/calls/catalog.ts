@@ -21,6 +21,8 @@ const demandReport = z.object({
   account: entityId,
   /** What its unfinished jobs and invocations need. */
   open: fingerprints(ACCOUNT_NEEDS_MAX),
+  /** What one job or step needs whose inputs are ready. Empty unless the caller lacks something of `open`. */
+  next: fingerprints(ACCOUNT_NEEDS_MAX),
   /** What the work that it submitted since the last report needed. */
   used: fingerprints(ACCOUNT_NEEDS_MAX),
   /** Whether open work has fixed versions or digests that a 0.2.0 node would ignore. */

@@ -2,6 +2,7 @@
  * `npm run bench -- dispatch | thousand | transfer | tools | workflows | detect | failover | interfere | open | ledger |
  * grow | confirm`: measures and prints, a table for people or one JSON object. What it prints is what docs/BENCHMARKS.md holds.
  */
+import { benchCatalog } from './bench-catalog.js';
 import '../../protocol/runtime/polyfill.js';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { systemClock } from '../../protocol/runtime/clock.js';
@@ -303,6 +304,19 @@ program
       { bench: 'members', machine, rows: await benchMembers({ runs, members, signal: interrupted.signal }) },
       options,
     );
+  });
+
+program
+  .command('catalog')
+  .description('What advertising tools costs a node and the coordinator, and how long the choice of a home takes.')
+  .option('--json', 'print one JSON object')
+  .option('--runs <count>', 'each figure is the median of so many runs', whole, 21)
+  .option('--nodes <counts...>', 'how many nodes, for each case', wholes)
+  .option('--tools <count>', 'tools of each node', whole, 3000)
+  .addHelpText('after', '\nExample:\n  npm run bench -- catalog --nodes 10 1000')
+  .action((options: CommonOptions & { nodes?: number[]; tools: number }) => {
+    const machine = thisMachine();
+    show({ bench: 'catalog', machine, rows: benchCatalog({ nodes: [10, 100, 1000], ...options }) }, options);
   });
 
 program

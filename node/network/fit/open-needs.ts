@@ -39,7 +39,7 @@ export class OpenNeeds {
   }
 
   /** The needs are sorted, so that every home reports the same ones when there are too many. */
-  report(account: string): DemandReport {
+  report(account: string): Omit<DemandReport, 'next'> {
     const open = [...this.counts.keys()].sort().slice(0, ACCOUNT_NEEDS_MAX);
     return { account, open, used: [...this.used], isPinned: this.pinned.size > 0 };
   }

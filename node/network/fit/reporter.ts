@@ -2,8 +2,14 @@
  * Tells the coordinator what this node has, and what the accounts at home here need. Both are sent when they change and
  * after each registration, so the coordinator knows them before this node crashes.
  */
-import { Catalog } from '../../../protocol/account/catalog.js';
-import { ACCOUNTS_PER_CALL_MAX, CATALOG_ENTRIES_MAX, type DemandReport } from '../../../protocol/calls/catalog.js';
+
+import { Catalog, fingerprintOf } from '../../../protocol/account/catalog.js';
+import {
+  ACCOUNT_NEEDS_MAX,
+  ACCOUNTS_PER_CALL_MAX,
+  CATALOG_ENTRIES_MAX,
+  type DemandReport,
+} from '../../../protocol/calls/catalog.js';
 import type { AccountLog, Applied, LeaseSource } from '../../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
@@ -13,12 +19,14 @@ import { Slices } from '../../../protocol/runtime/slices.js';
 import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { Capabilities } from '../../toolbox/capabilities.js';
+import { type Here, nextNeeds } from './next-needs.js';
 import { OpenNeeds } from './open-needs.js';
 
 export interface ReporterDeps {
   log: Pick<AccountLog, 'view' | 'census' | 'onApplied'>;
   leases: LeaseSource;
   capabilities: Pick<Capabilities, 'list' | 'onChange'>;
+  awaitedBy: Here['awaitedBy'];
   coordinator: {
     isAvailable(): boolean;
     advertise(catalog: Catalog, signal: AbortSignal): Promise<void>;
@@ -102,7 +110,7 @@ export class Reporter implements Part {
     this.needs.delete(account);
   }
 
-  /** Reports an account although nothing has changed, since an earlier start may have ended before its last report. */
+  /** Reports an account again, because its last report may be outdated although its log has not changed. */
   repeat(account: string): void {
     this.unreported.add(account);
     this.wakeup.wake();
@@ -187,7 +195,7 @@ export class Reporter implements Part {
     const waiting = [...this.unreported].filter((account) => this.unread.get(account) !== 'all');
     while (waiting.length > 0) {
       const accounts = waiting.splice(0, ACCOUNTS_PER_CALL_MAX);
-      const reports = accounts.map((account) => (this.needs.get(account) ?? new OpenNeeds()).report(account));
+      const reports = await Promise.all(accounts.map((account) => this.reportOf(account)));
       await this.deps.coordinator.report(reports, signal);
       for (const account of accounts) {
         this.unreported.delete(account);
@@ -196,6 +204,17 @@ export class Reporter implements Part {
       }
       this.deps.onReported(accounts);
     }
+  }
+
+  private async reportOf(account: string): Promise<DemandReport> {
+    const { log, awaitedBy } = this.deps;
+    const needs = this.needs.get(account) ?? new OpenNeeds();
+    const report = needs.report(account);
+    if (report.open.every((need) => this.catalog.has(need))) return { ...report, next: [] };
+    const here: Here = { has: (need) => this.catalog.has(fingerprintOf(need)), awaitedBy };
+    const view = await log.view(account, { inPassing: true });
+    const next = await new Slices('finding the next job').run(nextNeeds(view, needs.ids(), here));
+    return { ...report, next: next.slice(0, ACCOUNT_NEEDS_MAX).map(fingerprintOf) };
   }
 
   private isHome(account: string): boolean {

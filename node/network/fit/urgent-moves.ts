@@ -23,6 +23,8 @@ export interface UrgentMovesDeps {
   isAsking(account: string): boolean;
   /** False while the account arrives, an interactive tool runs for it, or this node leaves. */
   mayMove(account: string): boolean;
+  /** A workflow step can begin to wait without a log entry, so an account that stays is reported again. */
+  reportAgain(account: string): void;
   clock: Clock;
   logger: Logger;
 }
@@ -83,6 +85,7 @@ export class UrgentMoves implements Part {
     for (const account of accounts) this.queue.delete(account);
     const answer = await coordinator.moves(accounts, signal).catch((error: unknown) => this.failed(error));
     this.consider(answer?.later ?? accounts);
+    for (const account of answer?.later ?? []) this.deps.reportAgain(account);
     for (const account of answer?.now ?? []) {
       const deferrals = asked.get(account) ?? 0;
       if (mayMove(account) && (deferrals >= DEFERRALS_MAX || !isAsking(account)))

@@ -44,7 +44,7 @@ export class OwnerSearch implements OwnerDirectory {
     const knowing = maker === undefined ? [] : [maker, ...(followersOf(maker) ?? [])];
     const answers = await this.askMembers({ of: 'item', id }, listed !== undefined, knowing);
     const [owner] = [...answers.values()].flat();
-    if (owner !== undefined || listed !== undefined || maker === self) return owner;
+    if (owner !== undefined || listed !== undefined || maker === self || !this.hasOtherNodes()) return owner;
     const isDenied = maker === undefined || knowing.some((peer) => peer === self || answers.has(peer));
     if (answers.size === 0 || !isDenied) throw directoryErrors('away');
     return undefined;
@@ -61,9 +61,12 @@ export class OwnerSearch implements OwnerDirectory {
   private async list(question: OwnerQuestion, atDirectory: () => Promise<string[]>): Promise<string[]> {
     const listed = await this.askDirectory(atDirectory);
     const answers = await this.askMembers(question, listed !== undefined);
-    const hasOthers = this.deps.holders.list().some(({ kind }) => kind === 'node');
-    if (listed === undefined && answers.size === 0 && hasOthers) throw directoryErrors('away');
+    if (listed === undefined && answers.size === 0 && this.hasOtherNodes()) throw directoryErrors('away');
     return [...new Set([listed ?? [], ...answers.values()].flat())];
+  }
+
+  private hasOtherNodes(): boolean {
+    return this.deps.holders.list().some(({ kind }) => kind === 'node');
   }
 
   private async askDirectory<T>(question: () => Promise<T>): Promise<T | undefined> {

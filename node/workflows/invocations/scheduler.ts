@@ -53,7 +53,7 @@ interface Open {
   /** Jobs whose ends it waits for. */
   jobs: Set<string>;
   /** The steps that wait for something that this node lacks. */
-  lacks: Map<number, { reason: string; unwatch(): void }>;
+  lacks: Map<number, { need: Need; reason: string; unwatch(): void }>;
   isPinned?: boolean;
   /** For room in the queue. */
   isCrowded: boolean;
@@ -119,6 +119,11 @@ export class Scheduler implements Part {
   /** Why a step has no jobs although its inputs are known. */
   whyWaiting(invocation: string, step: number): string | undefined {
     return this.table.get(invocation)?.lacks.get(step)?.reason;
+  }
+
+  /** What the first such step waits for. */
+  awaitedBy(invocation: string): Need | undefined {
+    return this.table.get(invocation)?.lacks.values().next().value?.need;
   }
 
   private forget(one: Open): void {
@@ -310,7 +315,7 @@ export class Scheduler implements Part {
     const look = () => this.look(one.account, one.id);
     // Without a lack, the need was met while the step was being planned.
     const unwatch = (lack && capabilities?.watch(lack, look)) ?? clock.after(RETRY_MS, look);
-    one.lacks.set(step, { reason: `waits for ${lack?.text ?? describeNeed(need)}`, unwatch });
+    one.lacks.set(step, { need, reason: `waits for ${lack?.text ?? describeNeed(need)}`, unwatch });
     await log.append(one.account, (view) => waitNotice({ ...invocation, view }, need, clock.now()));
   }
 

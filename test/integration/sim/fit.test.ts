@@ -137,3 +137,22 @@ it('a dry run names what only the leaving node has, and others find that node wi
       await scene.restart(world.coordinator);
     },
   }));
+
+it('after a drain a user follows her waiting work to the node that installs its tool, and back to the next tool', () =>
+  playScript({
+    nodes: 4,
+    setups: { Uppsala: { tools: [SPECIAL, OTHER] }, Delft: { tools: [OTHER] } },
+    async play(scene) {
+      const { uppsala, anna, output } = await withWaitingJob(scene);
+      const last = await scene.run(anna, 'other', output);
+      await scene.drain(uppsala);
+      await scene.world.pass(60_000);
+      expect(scene.homeOf(anna)?.name).toBe('Delft');
+      const lyon = scene.node('Lyon');
+      lyon.addTool(SPECIAL);
+      await scene.world.until(lyon.command('reload-tools'));
+      await scene.untilAt(anna, lyon);
+      expect((await scene.result(anna, last.output)).state).toBe('ok');
+      expect(scene.homeOf(anna)?.name).toBe('Delft');
+    },
+  }));

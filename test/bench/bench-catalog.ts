@@ -1,0 +1,50 @@
+/** What advertising tools costs a node and the coordinator. No two nodes have the same catalog. */
+import { gapsFor } from '../../coordinator/homes/fit.js';
+import { nearest, type RoutingNode } from '../../coordinator/members/routing.js';
+import { Catalog, fingerprintOf } from '../../protocol/account/catalog.js';
+import type { Need } from '../../protocol/account/needs.js';
+import { encode } from '../../protocol/wire/rpc.js';
+import { Figures, type Row } from './rows.js';
+
+const OPEN_NEEDS = 10;
+const RECENT_NEEDS = 30;
+
+const tool = (number: number): Need => ({ kind: 'tool', id: `toolshed.example/repos/iuc/${number}`, version: '1.0' });
+const toolsFrom = (first: number, length: number) => Array.from({ length }, (_, index) => tool(first + index));
+
+export function benchCatalog({ runs, nodes, tools }: { runs: number; nodes: number[]; tools: number }): Row[] {
+  const figures = new Figures();
+  for (const count of nodes) {
+    const add = (metric: string, value: number, unit: string) =>
+      figures.add({ case: `${count} nodes`, metric, value, unit });
+    const timed = <T>(metric: string, work: () => T): T => {
+      const start = performance.now();
+      const result = work();
+      add(metric, performance.now() - start, 'ms');
+      return result;
+    };
+    const catalogs = Array.from({ length: count }, (_, node) => {
+      const catalog = timed('build', () => Catalog.of(toolsFrom(node, tools)));
+      add('sent by a node', encode({ catalog: catalog.bytes.toString('base64') }).length / 1e3, 'kB');
+      return catalog;
+    });
+    add('at the coordinator', catalogs.reduce((sum, { bytes }) => sum + bytes.length, 0) / 1e6, 'MB');
+    const known = { of: (peer: string) => catalogs[Number(peer)], isOld: () => false };
+    for (let run = 0; run < runs; run++) {
+      const open = toolsFrom(Math.floor(count / 2) + run, OPEN_NEEDS).map(fingerprintOf);
+      const recent = toolsFrom(tools + run, RECENT_NEEDS).map(fingerprintOf);
+      timed('choice of a home', () => {
+        const gapOf = gapsFor({ open, recent }, known);
+        return nearest(
+          {},
+          catalogs.map((_, node) => ({ ...idleNode(String(node)), gap: gapOf(String(node)) })),
+        );
+      });
+    }
+  }
+  return figures.medians();
+}
+
+function idleNode(peerId: string): RoutingNode {
+  return { peerId, name: peerId, state: 'serving', routable: true, slots: 4, queued: 0, running: 0, assigned: 0 };
+}

@@ -1,0 +1,62 @@
+import { expect, it } from 'vitest';
+import { Demands } from '../../../coordinator/homes/demands.js';
+import { whenToReturn } from '../../../coordinator/homes/fit.js';
+import { nearest, type RoutingNode } from '../../../coordinator/members/routing.js';
+import { Catalog, fingerprintOf } from '../../../protocol/account/catalog.js';
+import type { Need } from '../../../protocol/account/needs.js';
+import { ManualClock } from '../../support/manual-clock.js';
+import { MemoryStore } from '../../support/memory-store.js';
+
+const tool = (id: string, version = '1.0'): Need => ({ kind: 'tool', id, version });
+const needs = (ids: Iterable<string>) => [...ids].map((id) => fingerprintOf(tool(id)));
+
+it('a catalog takes 8 bytes for a tool, and tells its versions apart', () => {
+  const ids = Array.from({ length: 3000 }, (_, index) => `tool ${index}`);
+  const catalog = Catalog.of(ids.map((id) => tool(id)));
+  expect(catalog.bytes).toHaveLength(24_000);
+  const found = (version: string) => ids.filter((id) => catalog.has(fingerprintOf(tool(id, version)))).length;
+  expect([found('1.0'), found(''), found('2.0')]).toEqual([3000, 3000, 0]);
+  expect(catalog.has(fingerprintOf(tool('other', '')))).toBe(false);
+});
+
+it('a home is chosen by version, then open work, then recent work, then distance', () => {
+  const load = { state: 'serving', routable: true, slots: 1, queued: 0, running: 0, assigned: 0 } as const;
+  const bestFirst = [
+    { isOld: false, open: 0, recent: 0 },
+    { isOld: false, open: 0, recent: 9 },
+    { isOld: false, open: 1, recent: 0 },
+    { isOld: true, open: 0, recent: 0 },
+  ].map(
+    (gap, rank): RoutingNode => ({ ...load, peerId: `${rank}`, name: `${rank}`, gap, measuredRttMs: 400 - 100 * rank }),
+  );
+  expect(bestFirst.map((_, rank) => nearest({}, bestFirst.slice(rank)).node)).toEqual(['0', '1', '2', '3']);
+});
+
+// Each letter is a tool. The home has h and b, the preferred node p and b, and nobody has n.
+it.each([
+  { open: 'p', time: 'at once' },
+  { open: 'b', recent: 'p', time: 'at once' },
+  { open: 'bn', recent: 'h', time: 'when idle' },
+  { open: 'h', recent: 'p', time: 'after open work' },
+  { open: 'hp', next: 'h', time: 'after open work' },
+  { open: 'hp', next: 'p', time: 'at once' },
+  { open: 'p', isOld: true, time: 'at once' },
+  { open: 'p', isOld: true, isPinned: true, time: 'after open work' },
+])('a hosted account returns: %j', ({ open, recent = '', next = '', isOld = false, isPinned = false, time }) => {
+  const of = (peer: string) => (isOld && peer === 'p' ? undefined : Catalog.of([tool(peer), tool('b')]));
+  const demand = { open: needs(open), recent: needs(recent), next: needs(next), isPinned };
+  expect(whenToReturn(demand, { home: 'h', preferred: 'p' }, { of, isOld: () => isOld })).toBe(time);
+});
+
+it('recent needs are bounded, expire, and are erased with the account', async () => {
+  const clock = new ManualClock();
+  const demands = new Demands({ store: new MemoryStore(), isErased: () => false, clock });
+  const many = needs(Array.from({ length: 200 }, (_, index) => `tool ${index}`));
+  await demands.record({ account: 'anna', open: needs('a'), used: [] });
+  await demands.record({ account: 'anna', used: many });
+  expect((await demands.of('anna')).recent).toEqual(many.slice(-128));
+  clock.advance(31 * 24 * 3600 * 1000);
+  expect(await demands.of('anna')).toMatchObject({ open: needs('a'), recent: [] });
+  await demands.erase('anna');
+  expect((await demands.of('anna')).open).toEqual([]);
+});
