@@ -5,22 +5,20 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { commandJson, DemoNetwork, PLACES } from '../../bin/demo/network.js';
-import type { PeerListing } from '../../coordinator/dashboard/pages.js';
-import type { NodeReport } from '../../node/status/node-status.js';
-import { callControl } from '../../protocol/runtime/control.js';
+import { commandJson, PLACES } from '../../bin/demo/network.js';
 import type { FolderInfo } from '../../protocol/runtime/data-folder.js';
 import { packageVersion } from '../../protocol/runtime/package.js';
 import { folderHash } from '../support/folder-hash.js';
 import { endAllPrograms, runProgram, runToEnd, scratchFolder } from '../support/processes.js';
 import { itWith } from '../support/programs.js';
-import { CHEAP_PASSWORDS, eventually, startArguments } from '../support/stand-alone.js';
-import { firstRelease, hasFirstRelease } from '../support/upgrade/first-release.js';
+import { eventually, startArguments } from '../support/stand-alone.js';
+import { builtRelease, hasRelease } from '../support/upgrade/built-release.js';
+import { mixedNetwork } from '../support/upgrade/mixed-network.js';
 import { storeFolder, unpackFolder } from '../support/upgrade/stored-folder.js';
 import { User } from '../support/upgrade/user.js';
 
 const scratch = scratchFolder('galaxy-upgrade-');
-const describeWithHistory = describe.skipIf(!hasFirstRelease() && process.env.CI !== 'true');
+const describeWithHistory = describe.skipIf(!hasRelease('0.1.0') && process.env.CI !== 'true');
 const NOW = packageVersion();
 const ADDRESS = '127.0.1.41';
 const WORKFLOW = {
@@ -39,9 +37,11 @@ const infoOf = (folder: string) => JSON.parse(readFileSync(join(folder, 'folder.
 
 async function expectOldRefuses(program: 'galaxy-node' | 'galaxy-coordinator', folder: string): Promise<void> {
   const before = folderHash(folder);
-  const { code, stderr } = await runToEnd(program, ['start', '--data', folder], { packageFolder: firstRelease() });
+  const { code, stderr } = await runToEnd(program, ['start', '--data', folder], {
+    packageFolder: builtRelease('0.1.0'),
+  });
   expect(code).toBe(1);
-  expect(stderr).toContain(`${folder} was written by a newer version (format 2; this program reads up to 1)`);
+  expect(stderr).toContain(`${folder} was written by a newer version (format 3; this program reads up to 1)`);
   expect(folderHash(folder)).toEqual(before);
 }
 
@@ -52,51 +52,12 @@ async function startAlone(folder: string, user: User | undefined, packageFolder?
 }
 
 describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)', () => {
-  const NODES = ['uppsala', 'freiburg'] as const;
-  type Id = (typeof NODES)[number] | 'coordinator';
-  const old = new Set<string>(['coordinator', ...NODES]);
-  const network = new DemoNetwork({
-    folder: join(scratch.path, 'network'),
-    logLevel: 'info',
-    port: 0,
-    nodeArguments: ['--set', CHEAP_PASSWORDS],
-    packageOf: (id) => (old.has(id) ? firstRelease() : undefined),
-  });
+  const { network, old, found, listing, statusOf, command, text, stop, move, start, allSafe } = mixedNetwork(
+    '0.1.0',
+    join(scratch.path, 'network'),
+  );
   let ada: User;
   let bea: User;
-
-  const programOf = (id: Id) => (id === 'coordinator' ? 'galaxy-coordinator' : 'galaxy-node');
-  const ask = (id: Id, command: string, args = {}) => callControl(network.folderOf(id), command, args);
-  const listing = async () => (await ask('coordinator', 'peers')) as PeerListing;
-  const statusOf = async (id: Id) => (await ask(id, 'status')) as NodeReport & { text: string[] };
-  const command = (id: Id, ...args: string[]) => commandJson(programOf(id), [...args, '--data', network.folderOf(id)]);
-  const text = async (id: Id, name: string) =>
-    (await runToEnd(programOf(id), [name, '--data', network.folderOf(id)])).stdout;
-  const stop = (id: Id) => (id === 'coordinator' ? network.coordinator : network.node(id).program)?.stop();
-  const move = (user: User, to: (typeof NODES)[number]) =>
-    ask('coordinator', 'rehome', { login: user.name, from: null, to: PLACES[to].name });
-
-  async function start(id: Id, version: 'old' | 'new'): Promise<void> {
-    if (version === 'old') old.add(id);
-    else old.delete(id);
-    await (id === 'coordinator' ? network.startCoordinator() : network.startNode(id, PLACES[id]));
-    await eventually('both nodes serve', async () => {
-      const { peers } = await listing();
-      const statuses = await Promise.all(NODES.map(statusOf));
-      const isServing = peers.every(({ state, presence }) => state === 'serving' && presence === 'alive');
-      return isServing && statuses.every((status) => status.network?.registered);
-    });
-  }
-
-  /** Safe needs the repository and the other node, whichever versions they run. */
-  async function allSafe(): Promise<void> {
-    for (const id of NODES) {
-      await eventually(`all of ${id} is safe`, async () => {
-        const { accepted, atRisk, logEntriesAtRisk } = (await statusOf(id)).copies;
-        return accepted.objects > 0 && atRisk.objects === 0 && logEntriesAtRisk === 0;
-      });
-    }
-  }
 
   async function bothWork(name: string): Promise<void> {
     await Promise.all([ada.work(name), bea.work(name)]);
@@ -104,8 +65,7 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
   }
 
   beforeAll(async () => {
-    await Promise.all([network.startCoordinator(), ...NODES.map((id) => network.startNode(id, PLACES[id]))]);
-    await Promise.all(NODES.map((id) => network.join(id)));
+    await found();
     ada = await User.signUp('ada', network.node('uppsala').ready.url, network.networkUrl);
     bea = await User.signUp('bea', network.node('freiburg').ready.url, network.networkUrl);
     await bothWork('before');
@@ -172,7 +132,7 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
 
   it('the last node is upgraded, and shows what it had kept without knowing it', async () => {
     await stop('freiburg');
-    expect(await command('freiburg', 'upgrade')).toMatchObject({ from: 1, to: 2 });
+    expect(await command('freiburg', 'upgrade')).toMatchObject({ from: 1, to: 3 });
     await expectOldRefuses('galaxy-node', network.folderOf('freiburg'));
     await start('freiburg', 'new');
     await bothWork('all are new');
@@ -183,7 +143,9 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
   it('a node that goes back to its copy is known as restored, and gets later work from the others', async () => {
     const { storeId } = infoOf(network.folderOf('freiburg'));
     await stop('freiburg');
-    expect(await command('freiburg', 'upgrade', '--undo', '--from-copy')).toMatchObject({ to: 1, isRestored: true });
+    for (const to of [2, 1]) {
+      expect(await command('freiburg', 'upgrade', '--undo', '--from-copy')).toMatchObject({ to, isRestored: true });
+    }
     expect(infoOf(network.folderOf('freiburg')).storeId).not.toBe(storeId);
     await start('freiburg', 'old');
     await ada.work('one node is back');
@@ -197,6 +159,7 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
       code: 'upgrade/would-forget',
     });
     for (const id of ['uppsala', 'coordinator'] as const) {
+      expect(await command(id, 'upgrade', '--undo')).toMatchObject({ from: 3, to: 2, isRestored: false });
       expect(await command(id, 'upgrade', '--undo')).toMatchObject({ from: 2, to: 1, isRestored: false });
       old.add(id);
     }
@@ -209,7 +172,7 @@ describeWithHistory('a network of version 0.1.0 (needs its commit in the clone)'
 describeWithHistory('a stand-alone node of version 0.1.0 (needs its commit in the clone)', () => {
   it('is upgraded after a crash, goes back and forth again, and loses nothing on the way', async () => {
     const folder = join(scratch.path, 'alone');
-    let node = await startAlone(folder, undefined, firstRelease());
+    let node = await startAlone(folder, undefined, builtRelease('0.1.0'));
     const user = await User.signUp('cleo', node.url);
     await user.work('before');
     await node.program.killGroup();
@@ -222,8 +185,10 @@ describeWithHistory('a stand-alone node of version 0.1.0 (needs its commit in th
     await user.script.importWorkflow(WORKFLOW);
     await node.program.stop();
 
-    await commandJson('galaxy-node', ['upgrade', '--undo', '--data', folder]);
-    node = await startAlone(folder, user, firstRelease());
+    for (const to of [2, 1]) {
+      expect(await commandJson('galaxy-node', ['upgrade', '--undo', '--data', folder])).toMatchObject({ to });
+    }
+    node = await startAlone(folder, user, builtRelease('0.1.0'));
     await user.work('back');
     await node.program.stop();
 
@@ -254,7 +219,7 @@ describe('a stored folder of version 0.1.0', () => {
     user.noted = stored.belongings;
     await user.work('upgraded');
     await user.expectSignIn();
-    expect(await clean()).toMatchObject({ removed: [{ format: 1 }] });
+    expect(await clean()).toMatchObject({ removed: [{ format: 1 }, { format: 2 }] });
     expect(existsSync(join(folder, 'upgrade'))).toBe(false);
   });
 

@@ -29,13 +29,15 @@ const NEW = join(scratch.path, 'new');
 const NEW_STORE_ID = 'f'.repeat(32);
 const LATER = { ns: 'admin', key: 'later', value: '' };
 const [TO_2] = NODE_MIGRATIONS as [Migration];
+const ALL = { migrations: NODE_MIGRATIONS };
 let made = 0;
 
 const clock = { now: () => Date.UTC(2100, 0, 1), monotonic: () => 0 };
 
+/** By default with the first migration only: the tests of the mechanism take one step. */
 function depsOf(path: string, more: Partial<UpgradeDeps> = {}): UpgradeDeps {
   const folder = DataFolder.open(path, 'node');
-  return { folder, migrations: NODE_MIGRATIONS, stores: levelStores, clock, log: silentLogger, ...more };
+  return { folder, migrations: [TO_2], stores: levelStores, clock, log: silentLogger, ...more };
 }
 
 function copyOf(path: string): string {
@@ -186,8 +188,8 @@ describe('an upgrade', () => {
   it('is not needed by a new folder, whose store says its format from the first start on', async () => {
     const { kind, peerId, storeId, createdAt } = DataFolder.open(OLD, 'node').info;
     const { path } = DataFolder.create(join(scratch.path, 'fresh'), { kind, peerId, storeId, createdAt });
-    expect(await upgradeFolder(depsOf(path))).toEqual({ from: 2, to: 2 });
-    expect(readFileSync(join(path, 'store/FORMAT'), 'utf8')).toBe('2\n');
+    expect(await upgradeFolder(depsOf(path, ALL))).toEqual({ from: 3, to: 3 });
+    expect(readFileSync(join(path, 'store/FORMAT'), 'utf8')).toBe('3\n');
   });
 
   it('takes no room for the tables of its copy', async () => {
@@ -202,7 +204,7 @@ describe('an upgrade', () => {
     const path = copyOf(OLD);
     const key = (Object.keys(before).find((name) => name.startsWith('log.entry\0')) as string).split('\0')[1] as string;
     await write(path, { ns: 'log.entry', key, delete: true });
-    expect(await upgradeFolder(depsOf(path))).toEqual({ from: 1, to: 2 });
+    expect(await upgradeFolder(depsOf(path, ALL))).toEqual({ from: 1, to: 3 });
   });
 
   it('that fails says where, and the copy brings back exactly what was there', async () => {
@@ -216,7 +218,7 @@ describe('an upgrade', () => {
   });
 
   it.each([
-    ['3\n', /store was written by a newer version \(format 3; this program reads up to 2\)/],
+    ['4\n', /store was written by a newer version \(format 4; this program reads up to 3\)/],
     ['two', /FORMAT is damaged: it holds no number/],
   ])('refuses a store that says %j of itself, and changes nothing', async (said, refusal) => {
     const path = copyOf(NEW);
@@ -225,6 +227,17 @@ describe('an upgrade', () => {
     await expect(upgradeFolder(depsOf(path))).rejects.toThrow(refusal);
     expect(folderHash(path)).toEqual(untouched);
   });
+});
+
+it('the step to format 3 and back, killed anywhere, can be repeated and keeps every entry', async () => {
+  const thereAndBack = async (deps: UpgradeDeps) => {
+    expect(await upgradeFolder({ ...deps, ...ALL })).toMatchObject({ to: 3 });
+    expect(await undoUpgrade({ ...deps, ...ALL })).toEqual({ from: 3, to: 2 });
+  };
+  for (const path of await crashesOf(NEW, thereAndBack)) {
+    await thereAndBack(depsOf(path));
+    expect(await contentsOf(path, ENTRIES)).toEqual(matching(before, ENTRIES));
+  }
 });
 
 describe('going back', () => {

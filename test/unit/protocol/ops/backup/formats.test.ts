@@ -28,7 +28,7 @@ describe('a backup', () => {
     const { snapshot, lacking } = await site.backup();
     expect([snapshot.blobs.files > 0, lacking]).toEqual([true, []]);
     await site.restore();
-    expect(await upgrade(site.restored)).toEqual({ from: 1, to: 2 });
+    expect(await upgrade(site.restored)).toEqual({ from: 1, to: 3 });
     expect(await rowsOf(`${site.restored}/upgrade/format-1`)).toMatchObject(stored.rows);
   });
 

@@ -1,5 +1,5 @@
 /**
- * A built copy of version 0.1.0, taken from this clone's history and kept in .cache. It runs on today's node_modules, which
+ * A built copy of a release, taken from this clone's history and kept in .cache. It runs on today's node_modules, which
  * is faithful as long as every package that it names is pinned as it was; building refuses otherwise.
  * `@fastify/formbody` is a development dependency only for this reason.
  */
@@ -9,29 +9,35 @@ import { join } from 'node:path';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { PROCESS_HANG_MS } from '../deadlines.js';
 
-export const FIRST_RELEASE = '624fac05ef3ff76952fb182c3bcb2c1de784b0b8';
+const COMMITS = {
+  '0.1.0': '624fac05ef3ff76952fb182c3bcb2c1de784b0b8',
+  '0.2.0': '9eded0fb449c90cc2231ff4406e0052beccf261a',
+};
+export type Release = keyof typeof COMMITS;
+
 const PARTS = ['bin', 'coordinator', 'node', 'protocol', 'package.json', 'tsconfig.json', 'tsconfig.build.json'];
 const BUILD = { timeout: PROCESS_HANG_MS, maxBuffer: 256 * 2 ** 20 };
 
 const root = packageRoot();
-const folder = join(root, '.cache', `release-${FIRST_RELEASE.slice(0, 7)}`);
+const folderOf = (release: Release) => join(root, '.cache', `release-${COMMITS[release].slice(0, 7)}`);
 
 /** False in a shallow clone, in an unpacked archive, and without git. */
-export function hasFirstRelease(): boolean {
-  if (existsSync(folder)) return true;
-  return spawnSync('git', ['cat-file', '-e', `${FIRST_RELEASE}^{commit}`], { cwd: root, ...BUILD }).status === 0;
+export function hasRelease(release: Release): boolean {
+  if (existsSync(folderOf(release))) return true;
+  return spawnSync('git', ['cat-file', '-e', `${COMMITS[release]}^{commit}`], { cwd: root, ...BUILD }).status === 0;
 }
 
-/** The folder of its package. */
-export function firstRelease(): string {
-  if (!hasFirstRelease()) throw new Error(`this clone lacks commit ${FIRST_RELEASE}: run git fetch --unshallow`);
-  if (!existsSync(folder)) build();
+/** The folder of the release's package. */
+export function builtRelease(release: Release): string {
+  if (!hasRelease(release)) throw new Error(`this clone lacks commit ${COMMITS[release]}: run git fetch --unshallow`);
+  const folder = folderOf(release);
+  if (!existsSync(folder)) build(COMMITS[release], folder);
   const [then, now] = [
     packageOf(folder).dependencies,
     { ...packageOf(root).dependencies, ...packageOf(root).devDependencies },
   ];
   const moved = Object.keys(then).filter((name) => then[name] !== now[name]);
-  if (moved.length > 0) throw new Error(`version 0.1.0 needs its own copy of ${moved.join(', ')}`);
+  if (moved.length > 0) throw new Error(`version ${release} needs its own copy of ${moved.join(', ')}`);
   return folder;
 }
 
@@ -40,11 +46,11 @@ function packageOf(path: string): Record<'dependencies' | 'devDependencies', Rec
   return JSON.parse(readFileSync(join(path, 'package.json'), 'utf8'));
 }
 
-function build(): void {
+function build(commit: string, folder: string): void {
   mkdirSync(join(root, '.cache'), { recursive: true });
   const aside = mkdtempSync(`${folder}-`);
   try {
-    const input = execFileSync('git', ['archive', FIRST_RELEASE, ...PARTS], { cwd: root, ...BUILD });
+    const input = execFileSync('git', ['archive', commit, ...PARTS], { cwd: root, ...BUILD });
     execFileSync('tar', ['-x'], { cwd: aside, input, ...BUILD });
     symlinkSync('../../node_modules', join(aside, 'node_modules'));
     // It pins the same web client, and would fetch it again.

@@ -1,0 +1,63 @@
+/** A coordinator and two nodes, as real processes, each of which runs either an earlier release or this version. */
+import { commandJson, DemoNetwork, PLACES } from '../../../bin/demo/network.js';
+import type { PeerListing } from '../../../coordinator/dashboard/pages.js';
+import type { NodeReport } from '../../../node/status/node-status.js';
+import { callControl } from '../../../protocol/runtime/control.js';
+import { runToEnd } from '../processes.js';
+import { CHEAP_PASSWORDS, eventually } from '../stand-alone.js';
+import { builtRelease, type Release } from './built-release.js';
+import type { User } from './user.js';
+
+const NODES = ['uppsala', 'freiburg'] as const;
+type Id = (typeof NODES)[number] | 'coordinator';
+
+export function mixedNetwork(release: Release, folder: string) {
+  const old = new Set<string>(['coordinator', ...NODES]);
+  const network = new DemoNetwork({
+    folder,
+    logLevel: 'info',
+    port: 0,
+    nodeArguments: ['--set', CHEAP_PASSWORDS],
+    packageOf: (id) => (old.has(id) ? builtRelease(release) : undefined),
+  });
+
+  const programOf = (id: Id) => (id === 'coordinator' ? 'galaxy-coordinator' : 'galaxy-node');
+  const ask = (id: Id, command: string, args = {}) => callControl(network.folderOf(id), command, args);
+  const listing = async () => (await ask('coordinator', 'peers')) as PeerListing;
+  const statusOf = async (id: Id) => (await ask(id, 'status')) as NodeReport & { text: string[] };
+  const command = (id: Id, ...args: string[]) => commandJson(programOf(id), [...args, '--data', network.folderOf(id)]);
+  const text = async (id: Id, name: string) =>
+    (await runToEnd(programOf(id), [name, '--data', network.folderOf(id)])).stdout;
+  const stop = (id: Id) => (id === 'coordinator' ? network.coordinator : network.node(id).program)?.stop();
+  const move = (user: User, to: (typeof NODES)[number]) =>
+    ask('coordinator', 'rehome', { login: user.name, from: null, to: PLACES[to].name });
+
+  async function start(id: Id, version: 'old' | 'new'): Promise<void> {
+    if (version === 'old') old.add(id);
+    else old.delete(id);
+    await (id === 'coordinator' ? network.startCoordinator() : network.startNode(id, PLACES[id]));
+    await eventually('both nodes serve', async () => {
+      const { peers } = await listing();
+      const statuses = await Promise.all(NODES.map(statusOf));
+      const isServing = peers.every(({ state, presence }) => state === 'serving' && presence === 'alive');
+      return isServing && statuses.every((status) => status.network?.registered);
+    });
+  }
+
+  /** Safe needs the repository and the other node, whichever versions they run. */
+  async function allSafe(): Promise<void> {
+    for (const id of NODES) {
+      await eventually(`all of ${id} is safe`, async () => {
+        const { accepted, atRisk, logEntriesAtRisk } = (await statusOf(id)).copies;
+        return accepted.objects > 0 && atRisk.objects === 0 && logEntriesAtRisk === 0;
+      });
+    }
+  }
+
+  async function found(): Promise<void> {
+    await Promise.all([network.startCoordinator(), ...NODES.map((id) => network.startNode(id, PLACES[id]))]);
+    await Promise.all(NODES.map((id) => network.join(id)));
+  }
+
+  return { network, old, found, listing, statusOf, command, text, stop, move, start, allSafe };
+}
