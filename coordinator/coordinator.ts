@@ -19,6 +19,7 @@ import type { Logger } from '../protocol/runtime/logging/logger.js';
 import { type CreateHost, hostOnLibp2p } from '../protocol/runtime/p2p/create-host.js';
 import { type Random, systemRandom } from '../protocol/runtime/random.js';
 import { upgradeFolder } from '../protocol/runtime/store/migrations/upgrade.js';
+import type { Store } from '../protocol/runtime/store/store.js';
 import { levelStores, type Stores } from '../protocol/runtime/store/store.js';
 import type { NodeKey } from '../protocol/trust/identity.js';
 import { type CreateDoor, createDoors } from './app/adapters.js';
@@ -66,6 +67,7 @@ export interface CoordinatorParts {
   homes: Homes;
   registry: Registry;
   repository: Repository;
+  store: Store;
   monitor: Monitor;
   usage: Usage;
 }
@@ -163,7 +165,7 @@ export async function createCoordinator(options: CoordinatorOptions, deps: Coord
       rehome: (who, to) => rehome(core, who, to),
       status: () => statusOf(core, doors, 'operator'),
       backupCommands: backupCommands({ folder, store: opened, blobs: () => repository.blobs, clock, log }),
-      parts: { directory, homes, registry, repository, monitor, usage: core.usage },
+      parts: { directory, homes, registry, repository, monitor, usage: core.usage, store: core.store },
     };
   }
 }

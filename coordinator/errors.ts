@@ -101,6 +101,11 @@ export const gatewayErrors = defineErrors('gateway', {
     say: 'This API key has been revoked.',
     mend: 'Make a new one on the page of your API key.',
   },
+  'no-allowed-home': {
+    kind: 'unavailable',
+    say: 'No node that may hold your data is available at the moment: {reason}.',
+    mend: 'You can go on when such a node is back. Your administrator can tell you when that will be.',
+  },
   'home-away': {
     kind: 'unavailable',
     say: 'Your Galaxy node does not answer at the moment: {reason}.',

@@ -446,12 +446,22 @@ export const NODE_OPTIONS = {
   'replication.mayHoldFrom': liveOption(
     z.array(z.string()).nullable(),
     null,
-    'Names of institutions whose data this node may hold. null: all.',
+    "Names of other institutions whose users' data this node may hold, as a copy, as their home or to show what they share. null: all.",
   ),
   'replication.maySendTo': liveOption(
     z.array(z.string()).nullable(),
     null,
-    'Names of institutions that may hold data of this node. null: all. The repository is always one.',
+    "Names of other institutions that may hold the data of this institution's users, wherever their homes are, and the copies that this node places. null: all. The repository is always one.",
+  ),
+  'hosting.institutions': liveOption(
+    z.array(z.string().max(200)).max(1000).nullable(),
+    null,
+    'Names of other institutions whose users may have their home at this node. null: all.',
+  ),
+  'hosting.quotaBytes': liveOption(
+    z.number().int().nonnegative().nullable(),
+    null,
+    'The most that a user of another institution may keep while her home is here. A lower quota of her own institution still applies. null: only that quota.',
   ),
   'network.onTerminate': liveOption(
     z.enum(['away', 'drain']).nullable(),

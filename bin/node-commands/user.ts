@@ -10,6 +10,7 @@ import { runCommand } from '../cli/run.js';
 import { loadNode } from './load-node.js';
 import { addUserAdminCommands } from './user-admin.js';
 import { addUserEraseCommand } from './user-erase.js';
+import { addLocalOnlyCommand } from './user-local-only.js';
 
 interface CreatedUser {
   id: string;
@@ -73,6 +74,7 @@ export function addUserCommands(program: Command, optionsOf: OptionsOf<NodeOptio
     );
 
   addUserAdminCommands(user, (flags, command, args) => beside(optionsOf(flags), command, args));
+  addLocalOnlyCommand(user, (flags, args) => callControl(optionsOf(flags).folder, 'user-local-only', args));
   addUserEraseCommand(user, (flags, args) => callControl(optionsOf(flags).folder, 'user-erase', args));
 }
 

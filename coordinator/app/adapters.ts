@@ -18,6 +18,7 @@ import { relayChanges, relayHeartbeats } from '../peers/gossip.js';
 import { serveHandover } from '../peers/handover.js';
 import { serveLobby } from '../peers/lobby.js';
 import { serveMembers } from '../peers/members.js';
+import { createRuleExchange } from '../peers/placement.js';
 import { Registrations } from '../peers/registration.js';
 import { serveSharing } from '../peers/sharing.js';
 import { waitingFor } from '../repository/log-gaps.js';
@@ -100,6 +101,7 @@ export function createDoors(deps: DoorsDeps): CoordinatorDoors {
   );
 
   lifecycle.add('calls', { start: () => serveCalls(core, networkUrl) });
+  lifecycle.add('placement rules', createRuleExchange(core));
   lifecycle.add('registrations', registrations);
   // The address of users first: what nodes are told in their welcome names its port.
   lifecycle.add('http', door);
@@ -138,7 +140,7 @@ async function serveCalls(core: CoordinatorCore, networkUrl: () => string): Prom
     sessions,
     signIn,
     reminders,
-    waiting: (account, except) => waitingFor(core, account, except),
+    waiting: async (account, except) => (core.placement.isLocalOnly(account) ? [] : waitingFor(core, account, except)),
     logs,
     clock,
     log,

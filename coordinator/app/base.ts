@@ -2,6 +2,10 @@
 
 import type { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { Tombstones } from '../../protocol/erasure/tombstones.js';
+import { BlobRules } from '../../protocol/placement/blob-rules.js';
+import { EvictedLogs } from '../../protocol/placement/eviction.js';
+import { PlacementPolicy } from '../../protocol/placement/policy.js';
+import { PlacementRules } from '../../protocol/placement/rules.js';
 import { parseCidr } from '../../protocol/runtime/addresses.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { DataFolder } from '../../protocol/runtime/data-folder.js';
@@ -62,13 +66,19 @@ export async function openBase(options: CoordinatorOptions, deps: CoreDeps) {
   // The adapters keep a reference to this array, so it is updated in place.
   live.onChange(['trustedProxies'], () => trustedProxies.splice(0, Infinity, ...options.trustedProxies.map(parseCidr)));
 
+  const tombstones = await Tombstones.open(store);
+  const rules = await PlacementRules.open(store);
+  const placement = new PlacementPolicy({ self: key.peerId, rules, store, isErased: tombstones.has });
   return {
     ...deps,
     options,
     network,
     lineage,
     store,
-    tombstones: await Tombstones.open(store),
+    tombstones,
+    placement,
+    blobRules: new BlobRules({ policy: placement, store }),
+    evicted: await EvictedLogs.open(store, placement),
     isFromKey,
     networkKey,
     bucket,

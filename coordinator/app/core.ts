@@ -7,6 +7,9 @@ import type { Scrub } from '../../protocol/blobs/scrub.js';
 import type { Deletion } from '../../protocol/deletion/deletion.js';
 import type { Tombstones } from '../../protocol/erasure/tombstones.js';
 import type { Usage } from '../../protocol/ops/usage/usage.js';
+import type { BlobRules } from '../../protocol/placement/blob-rules.js';
+import type { Eviction } from '../../protocol/placement/eviction.js';
+import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Cidr } from '../../protocol/runtime/addresses.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
 import type { Lineage } from '../../protocol/runtime/store/lineage.js';
@@ -48,6 +51,7 @@ import {
 } from './member-services.js';
 import {
   createErasures,
+  createEviction,
   createMaintenance,
   createRecovery,
   createStorage,
@@ -95,6 +99,9 @@ export interface CoordinatorCore extends Pick<CoreDeps, 'folder' | 'key' | 'log'
   scrub: Scrub;
   tombstones: Tombstones;
   erasures: Erasures;
+  placement: PlacementPolicy;
+  blobRules: BlobRules;
+  eviction: Eviction;
   reachability: ReachabilityCheck;
   drains: Drains;
 }
@@ -147,6 +154,9 @@ export async function createCore(options: CoordinatorOptions, deps: CoreDeps): P
     ...maintenance,
     ...supervision,
     tombstones: base.tombstones,
+    placement: base.placement,
+    blobRules: base.blobRules,
+    eviction: createEviction(base, storage, usage),
     erasures,
   };
 }

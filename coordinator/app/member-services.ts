@@ -21,6 +21,7 @@ import { Demands } from '../homes/demands.js';
 import { gapsFor } from '../homes/fit.js';
 import { Homes } from '../homes/homes.js';
 import { LostHomes } from '../homes/lost-homes.js';
+import { Misplaced } from '../homes/misplaced.js';
 import { Moves } from '../homes/moves.js';
 import { Catalogs } from '../members/catalogs.js';
 import { Registry } from '../members/registry.js';
@@ -73,6 +74,7 @@ export function createRegisters(base: CoreBase, later: { forwarding(): Forwardin
       })),
     ),
   );
+  base.placement.use({ members, statusOf: (peer) => registry.get(peer)?.record });
   return { counters, members, directory, registry };
 }
 
@@ -101,8 +103,13 @@ export function createHomeServices(
       directory,
       registry,
       witnesses,
-      missing: (account) => missingOf({ heads, registry, repository: later.repository() }, account),
       gaps: async (account) => gapsFor(await demands.of(account), catalogs),
+      placement: base.placement,
+      // The repository cannot tell what a local-only account would miss.
+      missing: async (account) =>
+        base.placement.isLocalOnly(account)
+          ? undefined
+          : missingOf({ heads, registry, repository: later.repository() }, account),
       logEntries: (account) => logEntries({ repository: later.repository() }, account),
       clock,
       log,
@@ -183,6 +190,10 @@ export function createSupervision(base: CoreBase, services: Registers & HomeServ
     ),
   );
 
+  lifecycle.add(
+    'misplaced accounts',
+    new Misplaced({ placement: base.placement, directory, registry, homes, clock, log }),
+  );
   const reachability = new ReachabilityCheck({ clock, random, fetch: fetcher }, options);
   const drains = lifecycle.add(
     'drains',

@@ -6,10 +6,11 @@ import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
 import { dropDemands } from '../homes/demands.js';
+import { placementObstacles } from '../homes/placement-undo.js';
 import type { CoordinatorOptions } from '../options.js';
 
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
-const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [];
+const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [placementObstacles];
 
 const checkInstitutionLogs: Step = {
   doing: "checking the institutions' logs",

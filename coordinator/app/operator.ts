@@ -47,11 +47,17 @@ export async function rehome(
   if (target.awayUntil !== undefined)
     throw coordinatorErrors('takes-nobody', { name, reason: 'it goes away for a while' });
   const accounts = 'from' in who ? directory.homedAt(registry.find(who.from).record.peerId) : [who.login];
-  let moved = 0;
+  // All accounts are checked first, so that a refusal changes nothing.
+  const allowed: string[] = [];
   for await (const login of accounts) {
     const account = 'from' in who ? await directory.byId(login) : await directory.find(login);
     if (account === undefined) throw coordinatorErrors('no-such-user', { login });
-    const preferring = await directory.prefer(account.account, peerId);
+    homes.requireAllowed(account, peerId);
+    allowed.push(account.account);
+  }
+  let moved = 0;
+  for (const account of allowed) {
+    const preferring = await directory.prefer(account, peerId);
     if (preferring.home === peerId) continue;
     await homes.move(preferring, peerId, 'an operator said so');
     moved += 1;

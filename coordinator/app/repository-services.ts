@@ -7,6 +7,7 @@ import { ErasedFiles } from '../../protocol/erasure/erased-files.js';
 import { Eraser, type ErasureHolder, untouchedCopiesOf } from '../../protocol/erasure/eraser.js';
 import { usageKey } from '../../protocol/ops/usage/rows.js';
 import { Usage } from '../../protocol/ops/usage/usage.js';
+import { Eviction } from '../../protocol/placement/eviction.js';
 import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
 import { NAMESPACES } from '../namespaces.js';
 import { MemberSources } from '../peers/sources.js';
@@ -33,7 +34,10 @@ export function createStorage(base: CoreBase, services: MemberServices, later: {
     homeOf: async (account) => (await directory.byId(account))?.home,
     isReachable: (peer) => registry.get(peer)?.presence === 'alive',
     onPeerChange: (listener) => registry.onChange(({ record }) => listener(record.peerId)),
-    offer: (...what) => later.sources().offer(...what),
+    offer: async (peer, account, signal) => {
+      await base.placement.require(account, peer);
+      return later.sources().offer(peer, account, signal);
+    },
     clock,
     log,
   });
@@ -53,7 +57,8 @@ export function createStorage(base: CoreBase, services: MemberServices, later: {
         registry,
         forwarding,
         heads,
-        isErased: base.tombstones.has,
+        isErased: (account) => base.tombstones.has(account) || base.evicted.has(account),
+        blobRules: base.blobRules,
         openBlobs,
         bucket,
       },
@@ -86,7 +91,7 @@ export function createUsage(base: CoreBase, { members, terms }: MemberServices, 
         log: () => repository.accounts,
         key: () => usageKey(networkKey.hex),
         storeId: () => terms.storeId,
-        erasures: () => base.tombstones.size,
+        erasures: () => base.tombstones.size + base.evicted.count,
         nameOf: (peer) => members.get(peer)?.credential.name,
       },
       { keepDays: options['usage.keepDays'], isEager: base.followsUsage ?? false },
@@ -217,4 +222,14 @@ export function createErasures(
     new Eraser({ tombstones, files, store, log, blobs: () => repository.blobs, usage, holder, clock, logger }),
   );
   return erasures;
+}
+
+/** Erases the repository's copies of accounts that have become local-only. */
+export function createEviction(
+  { lifecycle, blobRules, evicted, store }: CoreBase,
+  { repository }: Storage,
+  usage: Usage,
+): Eviction {
+  const deps = { blobRules, evicted, store, usage, log: () => repository.accounts, blobs: () => repository.blobs };
+  return lifecycle.add('eviction', new Eviction(deps));
 }

@@ -22,6 +22,8 @@ export interface ComparisonDeps {
   questions: Pick<HolderQuestions, 'ask' | 'isRight'>;
   /** Who may be asked now, the repository first. */
   holders: () => Holder[];
+  /** The serving nodes of one institution, which alone count for its local-only items. */
+  localHolders?: (institution: string) => Holder[];
   /** Whether a holder's word still counts: it serves, maybe out of reach for a moment, and has the same store. */
   counts: (holder: { peerId: string; storeId: string }) => boolean;
   /** Whether the drain is still the one that this is about. */
@@ -153,7 +155,14 @@ export class Comparison {
     const { round, copies } = record;
     const items = await inventories.page(peer, page);
     const needed = items.filter(({ kind, id }) => kind !== 'account' || !this.deps.isErased?.(id));
-    const asked = await questions.ask(needed, copies, await this.trusted(signal), signal);
+    const inside = (institution: string | undefined) => needed.filter(({ localTo }) => localTo === institution);
+    const asked = await questions.ask(inside(undefined), copies, await this.trusted(signal), signal);
+    for (const institution of new Set(needed.flatMap(({ localTo }) => localTo ?? []))) {
+      const holders = (this.deps.localHolders?.(institution) ?? []).filter(({ peerId }) => !record.wrong[peerId]);
+      const local = await questions.ask(inside(institution), 1, holders, signal);
+      asked.found = new Map([...asked.found, ...local.found]);
+      asked.holders.push(...local.holders);
+    }
     if (asked.wrong.size > 0) {
       for (const [holder, chunk] of asked.wrong) record.wrong[holder] = { ...chunk, round };
       await inventories.save(peer, record);

@@ -218,7 +218,7 @@ export class Drains implements Part {
     const issued = await this.issued(peer, root);
     if (issued !== undefined) return issued;
     const drain = this.whole(peer, root);
-    const serving = new Set(this.holders(peer).map(({ peerId }) => peerId));
+    const serving = new Set([...this.holders(peer), ...this.nodes(peer)].map(({ peerId }) => peerId));
     // What was compared must still be what is declared safe. No wait from here to the commit.
     const compared = drain.comparison.safeNow((holder) => serving.has(holder));
     if (compared === undefined || registry.get(peer)?.record.state !== 'draining') throw handoverErrors('not-compared');
@@ -236,7 +236,7 @@ export class Drains implements Part {
     const { registry, counters, signer, clock } = this.deps;
     const { record: known, location } = registry.find(peer);
     const { accounts, blobs, bytes, copies, root } = record;
-    const domains = new Map(this.holders(peer).map((holder) => [holder.peerId, holder]));
+    const domains = new Map([...this.holders(peer), ...this.nodes(peer)].map((holder) => [holder.peerId, holder]));
     const { number, op } = counters.nextReceipt();
     const text = signReceipt(signer, {
       number,
@@ -321,6 +321,7 @@ export class Drains implements Part {
         inventories: this.inventories,
         questions: this.questions,
         holders: () => this.holders(peer),
+        localHolders: (institution) => this.nodes(peer).filter(({ name }) => name === institution),
         counts: (holder) => this.counts(holder),
         isCurrent,
         settled: (signal) => this.settled(signal),
@@ -362,12 +363,18 @@ export class Drains implements Part {
     return registry.list().filter(({ record }) => record.name !== own);
   }
 
+  /** The nodes that serve and answer. By default the leaver's siblings are among them, which count for local-only data. */
+  private nodes(leaver: string, among: readonly Peer[] = this.deps.registry.list()): Holder[] {
+    return among
+      .filter((peer) => peer.record.peerId !== leaver)
+      .filter((peer) => peer.record.state === 'serving' && peer.routable && peer.awayUntil === undefined)
+      .map(({ record: { peerId, name, last } }) => ({ peerId, name, domain: name, storeId: last?.storeId ?? '' }));
+  }
+
   /** Who may be asked now: nodes that serve and answer, and the repository. */
   private holders(leaver: string): Holder[] {
     const { signer } = this.deps;
-    const nodes = this.others(leaver)
-      .filter((peer) => peer.record.state === 'serving' && peer.routable && peer.awayUntil === undefined)
-      .map(({ record: { peerId, name, last } }) => ({ peerId, name, domain: name, storeId: last?.storeId ?? '' }));
+    const nodes = this.nodes(leaver, this.others(leaver));
     const repository = {
       peerId: signer.peerId,
       name: REPOSITORY_DOMAIN,

@@ -120,9 +120,11 @@ export class HolderQuestions {
     const ids = blobs.map(({ id }) => id);
     const held = await this.inTime(signal, (limit) => queries.held(peerId, ids, limit));
     const has = blobs.filter(({ id }) => held.has(id));
-    const sampled = Math.min(SAMPLES_PER_PAGE_MAX, Math.ceil(has.length / BLOBS_PER_SAMPLE));
+    // A sample of a local-only file would leave its institution.
+    const readable = has.filter(({ localTo }) => localTo === undefined);
+    const sampled = Math.min(SAMPLES_PER_PAGE_MAX, Math.ceil(readable.length / BLOBS_PER_SAMPLE));
     for (let sample = 0; sample < sampled; sample++) {
-      const { id, bytes } = has[Math.floor(random.float() * has.length)] as InventoryItem;
+      const { id, bytes } = readable[Math.floor(random.float() * readable.length)] as InventoryItem;
       await this.check(peerId, id, Math.floor(random.float() * chunkCount(bytes)), signal);
     }
     has.push(...(await this.accountsOf(peerId, items, signal)));

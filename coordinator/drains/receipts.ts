@@ -88,9 +88,13 @@ export function judgeInventory(
   for (const item of items) {
     const found = domainsOf(item).size;
     copiesLeast = Math.min(copiesLeast, found);
-    if (found >= copies) continue;
-    const { kind, id, bytes } = item;
-    unsafe.push({ kind, id, bytes, reason: `${found} of ${copies} copies were found` });
+    const { kind, id, bytes, localTo } = item;
+    if (found >= (localTo === undefined ? copies : 1)) continue;
+    const reason =
+      localTo === undefined
+        ? `${found} of ${copies} copies were found`
+        : `it is local-only, and no other node of ${localTo} has it`;
+    unsafe.push({ kind, id, bytes, reason });
   }
   return { unsafe, copiesLeast: items.length === 0 ? copies : copiesLeast };
 }

@@ -4,13 +4,15 @@
  */
 
 import { handoverErrors } from '../../protocol/calls/handover-errors.js';
+import { placementErrors } from '../../protocol/calls/placement.js';
+import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import { type Account, type Directory, preferredHome } from '../directory/directory.js';
 import type { LatLon } from '../members/location.js';
 import type { Peer } from '../members/peer.js';
 import type { Registry } from '../members/registry.js';
-import { type Gap, nearest, type Route, type RoutingNode, weightOfUser } from '../members/routing.js';
+import { type Gap, nearest, type Route, type RoutingNode, ruleInTheWay, weightOfUser } from '../members/routing.js';
 import type { Witnesses } from '../members/witnesses.js';
 import { decideHomecoming, type Homecoming } from './failback.js';
 import { RecentVisitors } from './recent-visitors.js';
@@ -24,6 +26,8 @@ export interface Resolved {
   retryAfterMs: number;
   /** For the user, while her home is waited for: why, and how long at most. */
   hold?: string;
+  /** Nodes serve, but placement rules allow none of them. `hold` names the rule. */
+  isForbidden?: true;
 }
 
 /** Somebody who may not have it moved now asks again after this. */
@@ -45,6 +49,7 @@ export class Homes {
       directory: Directory;
       registry: Registry;
       witnesses: Pick<Witnesses, 'about'>;
+      placement?: Pick<PlacementPolicy, 'whyNotHome'>;
       /** Changes of an account that are only at nodes out of reach; undefined while that cannot be known. */
       missing: (account: Account) => Promise<number | undefined>;
       /** The length of its log, as far as the repository has it. */
@@ -67,6 +72,8 @@ export class Homes {
     const isLeaving =
       home?.record.state === 'drained' || home?.record.state === 'revoked' || home?.awayUntil !== undefined;
     if (home?.presence === 'alive' && !isLeaving) {
+      const rule = this.whyMisplaced(account);
+      if (rule !== undefined) return this.leaveForbiddenHome(account, rule);
       return { account, home, reasons: [`${home.record.name} is the home and answers`], retryAfterMs: 0 };
     }
     const missing = await this.deps.missing(account);
@@ -101,6 +108,8 @@ export class Homes {
     });
     if (!decision.rehome) {
       const serves = decision.homeServes ? home : undefined;
+      const rule = serves ? undefined : ruleInTheWay(nodes, account.home);
+      if (rule !== undefined) return waitingFor(account, rule);
       const { reasons, retryAfterMs, isHold } = decision;
       const hold = `${reasons[0]}. It is waited for ${Math.ceil(retryAfterMs / 1000)} s more at most, then another node may take over`;
       return { account, home: serves, reasons, retryAfterMs, ...(isHold ? { hold } : {}) };
@@ -114,9 +123,29 @@ export class Homes {
     return { account: moved, home: registry.get(moved.home), reasons: decision.reasons, retryAfterMs: 0 };
   }
 
+  /** Why the account's present home is not allowed, as after a change of the rules. */
+  whyMisplaced(account: Account): string | undefined {
+    return this.deps.placement?.whyNotHome(account, account.home);
+  }
+
+  /** Error: `placement/forbidden`. */
+  requireAllowed(account: Account, peer: string): void {
+    const reason = this.deps.placement?.whyNotHome(account, peer);
+    if (reason !== undefined) throw placementErrors('forbidden', { reason: `for ${account.username}, ${reason}` });
+  }
+
+  private async leaveForbiddenHome(account: Account, rule: string): Promise<Resolved> {
+    const { node } = nearest({ home: preferredHome(account), exclude: [account.home] }, await this.candidates(account));
+    if (node === undefined) return waitingFor(account, rule);
+    const moved = await this.move(account, node, rule);
+    return { account: moved, home: this.deps.registry.get(moved.home), reasons: [rule], retryAfterMs: 0 };
+  }
+
   /** For an account whose home is about to let it go back, because its user is not at work. */
   homecoming(account: Account, wellMs = this.options.wellMs): Homecoming {
     const preferred = this.deps.registry.get(preferredHome(account) ?? '');
+    const rule = preferred && this.deps.placement?.whyNotHome(account, preferred.record.peerId);
+    if (rule !== undefined) return { go: false, reason: rule };
     const question = { home: account.home, preferred, nowMs: this.deps.clock.monotonic() };
     return decideHomecoming(question, { wellMs });
   }
@@ -130,6 +159,7 @@ export class Homes {
 
   /** From its present home to that node. */
   async move(account: Account, to: string, reason: string): Promise<Account> {
+    this.requireAllowed(account, to);
     const moved = await this.deps.directory.rehome(account.account, account.home, to);
     const { account: id, home, epoch } = moved;
     this.deps.log.info(
@@ -154,6 +184,8 @@ export class Homes {
       },
       nodes,
     );
+    const rule = ruleInTheWay(nodes, account.home);
+    if (rule !== undefined) throw handoverErrors('no-allowed-home', { account: account.account, reason: rule });
     if (route.node === undefined) throw handoverErrors('no-new-home', { account: account.account });
     return { account: await this.send(account, route.node, nodes), route };
   }
@@ -188,6 +220,7 @@ export class Homes {
 
   private nodesFor(account: Account, gapOf: GapOf | undefined): RoutingNode[] {
     const nodes = this.nodes(account.home);
+    for (const node of nodes) node.forbidden = this.deps.placement?.whyNotHome(account, node.peerId);
     if (gapOf) for (const node of nodes) node.gap = gapOf(node.peerId);
     return nodes;
   }
@@ -198,4 +231,8 @@ export class Homes {
     for (const node of nodes) node.users = directory.homes(node.peerId) + this.visitors.at(node.peerId);
     return nodes;
   }
+}
+
+function waitingFor(account: Account, rule: string): Resolved {
+  return { account, home: undefined, reasons: [rule], retryAfterMs: MOVE_AGAIN_MS, hold: rule, isForbidden: true };
 }

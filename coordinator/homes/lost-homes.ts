@@ -92,6 +92,7 @@ export class LostHomes implements Part {
       const account = await directory.byId(id);
       if (account?.home !== peer) continue;
       const resolved = await homes.resolve(account, registry.get(peer)?.location, () => this.isGivenUp(peer));
+      if (resolved.isForbidden) continue;
       // What keeps this one keeps the others: the home is back, or nobody can take them.
       if (resolved.account.home === peer) return;
       await sleep(clock, PAUSE_MS, signal);

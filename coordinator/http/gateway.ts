@@ -279,7 +279,9 @@ export class Gateway {
   }
 
   private refuseAway(reply: FastifyReply, resolved: Resolved, asPage: boolean): void {
-    const error = gatewayErrors('home-away', { reason: resolved.hold ?? resolved.reasons[0] ?? 'it is not known why' });
+    const error = gatewayErrors(resolved.isForbidden ? 'no-allowed-home' : 'home-away', {
+      reason: resolved.hold ?? resolved.reasons[0] ?? 'it is not known why',
+    });
     this.refuse(reply, error, asPage, resolved.retryAfterMs);
   }
 

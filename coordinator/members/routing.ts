@@ -33,6 +33,8 @@ export interface RoutingNode {
   isAway?: boolean;
   /** It would refuse her next upload. */
   isFull?: boolean;
+  /** Why placement rules do not let it be this account's home. */
+  forbidden?: string | undefined;
   location?: LatLon;
   slots: number;
   queued: number;
@@ -228,12 +230,20 @@ function byCost(a: Ranked, b: Ranked): number {
   return a.costMs - b.costMs || (a.peerId < b.peerId ? -1 : 1);
 }
 
+/** If only placement rules leave an account without a home, returns one of those rules. */
+export function ruleInTheWay(nodes: readonly RoutingNode[], home: string): string | undefined {
+  const serving = nodes.filter(
+    (node) => refusalOf({ ...node, forbidden: undefined }, { exclude: [home] }) === undefined,
+  );
+  return serving.every(({ forbidden }) => forbidden !== undefined) ? serving[0]?.forbidden : undefined;
+}
+
 function refusalOf(node: RoutingNode, question: RoutingQuestion): string | undefined {
   if (node.state !== 'serving') return `it is ${node.state}`;
   if (node.isAway) return 'it is away for a while';
   if (!node.routable) return 'it does not answer';
   if (question.exclude?.includes(node.peerId)) return 'it is excluded';
-  return undefined;
+  return node.forbidden;
 }
 
 function rank(question: RoutingQuestion, nodes: readonly RoutingNode[]): Ranked[] {

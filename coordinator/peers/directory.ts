@@ -112,6 +112,7 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       const before = await homed(account, peer);
       if (node === undefined) return { preferred: preferredHome(before) ?? peer };
       if (deps.registry.get(node)?.record.state !== 'serving') throw directoryErrors('no-such-node');
+      deps.homes.requireAllowed(before, node);
       await directory.prefer(account, node);
       return { preferred: node };
     }),

@@ -16,6 +16,7 @@ import { parseSegmentKey } from '../../protocol/log/namespaces.js';
 import { whyNotOrigin } from '../../protocol/log/origin.js';
 import { createSegmentTrust } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
+import type { BlobRules } from '../../protocol/placement/blob-rules.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
@@ -48,6 +49,7 @@ export interface RepositoryDeps {
   forwarding?: Pick<Forwarding, 'mark'>;
   heads?: Pick<Heads, 'isToldBy'>;
   registry: Pick<Registry, 'get'>;
+  blobRules?: BlobRules;
   isErased?: ((account: string) => boolean) | undefined;
 }
 
@@ -164,9 +166,13 @@ export class Repository implements Part {
   private logPolicy(): LogExchangePolicy {
     const { directory, registry } = this.deps;
     return {
+      requirePlace: async (peer, account) => this.deps.blobRules?.policy.require(account, peer),
       mayRead: (peer, account) => {
         // Any member may host the institution's users, or have a user who reads their data.
         if (isInstitutionLog(account)) return this.refusal(peer);
+        // Any node of its institution may have to fetch the log of a local-only account before it is erased here.
+        const policy = this.deps.blobRules?.policy;
+        if (policy?.isLocalOnly(account) && policy.mayPlace(account, peer)) return undefined;
         const home = directory.homeOf(account);
         if (home === peer) return undefined;
         // Members read shared items from the home, so the repository takes its place while it is down.
@@ -184,13 +190,17 @@ export class Repository implements Part {
     };
   }
 
-  /** Which account a blob belongs to is in the logs; until it is indexed here, every member is trusted with an id it knows. */
+  /** A member gets every blob whose id it knows, unless placement rules forbid it. */
   private blobAccess(): BlobAccess {
     const verdict = (peer: string) => {
       const reason = this.refusal(peer);
       return reason === undefined ? ({ allowed: true } as const) : ({ allowed: false, reason } as const);
     };
-    return { mayServe: verdict, mayHold: verdict };
+    return {
+      mayServe: verdict,
+      mayHold: verdict,
+      whyNotGiven: async (peer, id) => this.deps.blobRules?.whyNotGiven(id, peer),
+    };
   }
 
   private refusal(peer: string): string | undefined {

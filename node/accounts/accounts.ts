@@ -42,6 +42,8 @@ import { Usage } from './usage.js';
 import { Visitors, type VisitorsDeps } from './visitors.js';
 
 export interface AccountsDeps extends Pick<AdmissionDeps, 'audit' | 'isOwnUser'> {
+  /** The most that this node lets a user of another institution keep. Null for its own users, and without such a limit. */
+  hostedQuota?: (account: string) => number | null;
   store: Store;
   accountLog: AccountLog;
   leases: LeaseSource;

@@ -13,13 +13,21 @@ export class Usage {
       accountLog: Pick<AccountLog, 'view'>;
       quotas: Pick<Quotas, 'limitOf'>;
       institutions?: Pick<Institutions, 'refresh'>;
+      hostedQuota?: (account: string) => number | null;
     },
   ) {}
 
   /** Bytes that she may keep; undefined: as many as there are. */
   limitOf(view: AccountView): number | undefined {
     const record = view.get('account', view.account);
-    return this.deps.quotas.limitOf(view.account, record && isVisitor(record) ? 'unregistered' : 'registered');
+    return this.limitFor(view.account, record && isVisitor(record) ? 'unregistered' : 'registered');
+  }
+
+  /** The lower of her own institution's quota and this node's quota for hosted users. */
+  limitFor(account: string, kind: 'registered' | 'unregistered'): number | undefined {
+    const own = this.deps.quotas.limitOf(account, kind);
+    const hosted = this.deps.hostedQuota?.(account) ?? undefined;
+    return hosted === undefined ? own : Math.min(hosted, own ?? hosted);
   }
 
   /** Before something is begun that takes room; `more`: bytes that are known to come. Errors: `accounts/over-quota`. */

@@ -18,7 +18,7 @@ export interface UserSummary {
   openJobs: number;
 }
 
-type Source = Pick<Accounts, 'isAdmin' | 'quotas'>;
+type Source = Pick<Accounts, 'isAdmin' | 'usage'>;
 
 /** Undefined for a visitor, who has no name. */
 export function summaryOf(accounts: Source, view: AccountView): UserSummary | undefined {
@@ -55,7 +55,7 @@ function summary(
     state: purged ? 'deleted' : living,
     admin: accounts.isAdmin(id),
     bytes,
-    quotaBytes: accounts.quotas.limitOf(id, 'registered') ?? null,
+    quotaBytes: accounts.usage.limitFor(id, 'registered') ?? null,
     histories,
     openJobs,
   };

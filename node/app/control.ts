@@ -51,6 +51,7 @@ export function controlCommands(deps: ControlDeps): Record<string, ControlHandle
     ...linkCommands(accounts, passwords),
     ...userAdminCommands({ accounts, histories }),
     ...(deps.eraseUser && { 'user-erase': deps.eraseUser }),
+    'user-local-only': domain.userPlacement.command,
     ...workflowCommands(accounts, toolbox, deps.url),
     'missing-tools': () => missingToolsOfUsers(accounts, core.log, toolbox),
     ...jobCommands({ jobs, viewWith: (job) => histories.items.viewWithJob(job) }),

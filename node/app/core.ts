@@ -12,6 +12,9 @@ import { viewRecordsIn } from '../../protocol/log/memory-bound.js';
 import { createSegmentTrust } from '../../protocol/log/segment-trust.js';
 import { openAccountLog } from '../../protocol/log/store-account-log.js';
 import type { Monitor } from '../../protocol/ops/monitor/monitor.js';
+import { EvictedLogs } from '../../protocol/placement/eviction.js';
+import { PlacementPolicy } from '../../protocol/placement/policy.js';
+import { PlacementRules } from '../../protocol/placement/rules.js';
 import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
 import { type Clock, systemClock } from '../../protocol/runtime/clock.js';
 import type { ConfigSources } from '../../protocol/runtime/config/config.js';
@@ -116,6 +119,9 @@ export interface NodeCore {
   unmerged: Unmerged;
   origins: Origins;
   institutions: Institutions;
+  /** Where each account's log, bytes and jobs may go. */
+  placement: PlacementPolicy;
+  evicted: EvictedLogs;
   neighbours: CurrentNeighbours;
   localDirectory: LocalDirectory;
   keyRing: KeyRing;
@@ -286,6 +292,15 @@ async function openData(
   const trust = createSegmentTrust({ signer: key, coordinator, origin: (account) => origins.of(account) });
   const unmerged = new Unmerged({ store, leases });
   const lease = new InstitutionLease({ signer: key, clock, membership });
+  const originOf = (account: string) => (unclaimed.has(account) ? key.peerId : origins.of(account));
+  const placement = new PlacementPolicy({
+    self: key.peerId,
+    rules: await PlacementRules.open(store),
+    store,
+    isErased: tombstones.has,
+    originOf,
+  });
+  const evicted = await EvictedLogs.open(store, placement);
   const log = lifecycle.add(
     'account log',
     await openAccountLog(
@@ -296,7 +311,7 @@ async function openData(
         log: logger,
         leases: { current: (account) => (isInstitutionLog(account) ? lease : guests).current(account) },
         trust,
-        isErased: (account) => tombstones.has(account) || lease.isRetired(account),
+        isErased: (account) => tombstones.has(account) || lease.isRetired(account) || evicted.has(account),
         withReceived: (segment, _node, entries) => unmerged.note(segment, entries),
       },
       { folder: storeFolder, viewRecordsMax: viewRecordsIn(options['storage.memoryBytes']) },
@@ -314,12 +329,12 @@ async function openData(
       })),
     ),
   );
-  const originOf = (account: string) => (unclaimed.has(account) ? key.peerId : origins.of(account));
+
   const institutions = lifecycle.add(
     'institutions',
     new Institutions({ self: key.peerId, store, log, lease, membership, originOf, logger }),
   );
-  return { origins, unmerged, log, blobs, institutions };
+  return { origins, unmerged, log, blobs, institutions, placement, evicted };
 }
 
 function createAccounts(
@@ -375,6 +390,7 @@ function createAccounts(
         trust: sessionTrust,
         audit,
         isOwnUser,
+        hostedQuota: (account) => (isOwnUser(account) ? null : options['hosting.quotaBytes']),
         institutions,
         rights: new LogRights({ self: key.peerId, store, institutions }),
         isErased: tombstones.has,

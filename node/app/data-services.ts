@@ -42,6 +42,7 @@ export function createMaintenance(core: NodeCore, { ledger, jobs, isDeletionPaus
       ledger,
       jobs,
       clock: new CautiousClock(clock),
+      isLocalOnly: (account) => core.placement.isLocalHere(account),
       others: (...asked) => neighbours.now.mayDelete(...asked),
     },
     grace,
@@ -77,6 +78,7 @@ export function createSharing(core: NodeCore) {
     (): Community => ({
       rolesOf: (account, owner) => accounts.roles.of(account, owner),
       admitsVisitors: options['sharing.visitors'],
+      isLocalOnly: (account) => core.placement.isLocalOnly(account),
       isReadById: (owner) => options['sharing.readById'] && core.isOwnUser(owner),
       onRead: (read) => void core.audit.record({ type: 'read', ...read }),
     }),

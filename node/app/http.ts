@@ -11,6 +11,7 @@ import { type ApiServer, createApiServer } from '../api/server.js';
 import { enterRoutes } from '../api/site/enter.js';
 import { nodeAdminRoutes } from '../api/site/node-admin.js';
 import { nodeStatusRoutes } from '../api/site/node-status.js';
+import { placementRoutes, refuseOutsideProxies } from '../api/site/placement.js';
 import { preferredNodeRoutes } from '../api/site/preferred-node.js';
 import { reachabilityRoutes } from '../api/site/reachability.js';
 import { missingToolsOfUsers } from '../commands/workflows.js';
@@ -91,6 +92,8 @@ export async function createDoors(deps: DoorsDeps): Promise<ApiServer> {
           clock,
         }),
         preferredNodeRoutes({ prefer: (account, node) => core.neighbours.now.prefer(account, node) }),
+        placementRoutes(domain.userPlacement),
+        refuseOutsideProxies(core.placement),
         requestsUnderWay(deps.onRequest),
       ],
     },

@@ -43,6 +43,10 @@ export function createDetours(deps: JoinedDetoursDeps): JoinedDetours {
     accountNamed: (login) => core.accounts.heldByLogin(login),
     locate: (account) => directory.locate(account),
     livenessOf: (peer) => peers.liveness(peer),
+    whyNotHosted: async (account) => {
+      await core.placement.learn(account);
+      return core.placement.whyNotHome(account, key.peerId);
+    },
     allReadGuests: () =>
       peers
         .statuses()

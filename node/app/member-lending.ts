@@ -70,6 +70,7 @@ function createOffloader(deps: JoinedLendingDeps, calls: LendingCalls): Offloade
     {
       side: deps.domain.jobs.jobSide,
       line: calls,
+      whyNotPlaced: (account, peer) => deps.core.placement.whyNot(account, peer),
       peers: {
         list: () => peers.statuses().map((status) => ({ ...status, name: peers.nameOf(status.peerId) })),
         onChange: (listener) => peers.onChange(listener),

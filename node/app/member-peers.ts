@@ -10,6 +10,7 @@ import { writeNetworkRecord } from '../network/network-record.js';
 import type { Ledger } from '../network/replication/ledger.js';
 import type { Replication } from '../network/replication/replication.js';
 import type { SecondHolder } from '../network/replication/second-holder.js';
+import type { TransferRules } from '../peers/lanes.js';
 import { Network, type NodeLoad } from '../peers/network.js';
 import type { Welcome } from '../peers/registration.js';
 import type { NodeCore } from './core.js';
@@ -37,6 +38,7 @@ export const DHT_BLOB_BYTES_MIN = 64 * 2 ** 20;
 export interface NetworkListener {
   readonly written: WrittenUntil['written'];
   readonly takesDetours: boolean;
+  readonly placement?: TransferRules;
   logPartners(): string[];
   followers?(): string[];
   onWelcome(welcome: Welcome): Promise<void>;
@@ -52,8 +54,8 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
   const { freeBytes } = blobs.usage();
   const mayHoldFrom = () => {
     const heldFrom = options['replication.mayHoldFrom'];
-    // Nodes that share a folder follow each other's logs.
-    return heldFrom && options['storage.sharedFolder'] !== null ? [...heldFrom, record.name] : heldFrom;
+    // Siblings follow each other's logs, and hold the copies of local-only accounts.
+    return heldFrom && [...heldFrom, record.name];
   };
   const self = () => {
     const built = listener();
@@ -74,6 +76,7 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
       leases,
       originOf: (account) => core.origins.of(account),
       gate: deps.gate,
+      placement: () => listener()?.placement,
       info,
       lineage: core.lineage,
       peersFile: core.folder.file('peers.json'),

@@ -21,6 +21,7 @@ import { WaitingIds } from '../network/homes/waiting-ids.js';
 import { BlobReplicator } from '../network/replication/blob-replicator.js';
 import { bringAway } from '../network/replication/bring-away.js';
 import { HolderWatch } from '../network/replication/holder-watch.js';
+import { servingDomains } from '../network/replication/holders.js';
 import { Inventories } from '../network/replication/inventories.js';
 import { LogReplicator } from '../network/replication/log-replicator.js';
 import { RestoredHolders } from '../network/replication/restored-holders.js';
@@ -38,6 +39,7 @@ import { createFit, type Fit } from './member-fit.js';
 import { createInstitutionParts } from './member-institutions.js';
 import { createLending } from './member-lending.js';
 import { DHT_BLOB_BYTES_MIN, type JoinedDeps, type NetworkListener } from './member-peers.js';
+import { createPlacement, type MemberPlacement } from './member-placement.js';
 import { createSharedReads, type SharedReads } from './member-sharing.js';
 
 /** A push of blobs may be a terabyte; what counts is that bytes flow, which the lane itself watches. */
@@ -70,6 +72,7 @@ export class JoinedParts implements NetworkListener, Part {
   readonly accountCalls: AccountCalls;
   readonly otherHomes: OtherHomes;
   readonly inventories: Inventories;
+  readonly placement: MemberPlacement;
   readonly erasures: ErasureClient | undefined;
   private readonly writtenUntil: WrittenUntil;
   /** As the coordinator named it last. */
@@ -99,6 +102,12 @@ export class JoinedParts implements NetworkListener, Part {
     this.institutions = createInstitutionParts(deps, network, this.holders, (id, blobs) =>
       this.adoption.answerFor(id, blobs),
     );
+    this.placement = createPlacement({ ...deps, leases: this.institutions.custody }, network, {
+      blobReplicator: () => this.blobReplicator,
+      repositoryStore: () => this.repository?.storeId,
+      logPartners: () => logPartners(options['replication.copies']),
+    });
+    const { separate, blobRules } = this.placement;
     this.logReplicator = new LogReplicator(
       {
         log,
@@ -106,6 +115,7 @@ export class JoinedParts implements NetworkListener, Part {
         leases: this.institutions.custody,
         lane: network.lanes,
         holders: network.peers,
+        separate,
         clock,
         random,
         logger,
@@ -124,7 +134,7 @@ export class JoinedParts implements NetworkListener, Part {
     });
     const isAsked = () => this.atWork.isAskedNow();
     this.blobReplicator = new BlobReplicator(
-      { blobs, ledger, lane: network.lanes, holders: this.holders, isAsked, clock, random, logger },
+      { blobs, ledger, lane: network.lanes, holders: this.holders, isAsked, blobRules, clock, random, logger },
       live.follow(() => ({
         maySendTo: options['replication.maySendTo'],
         copies: options['replication.copies'],
@@ -138,6 +148,7 @@ export class JoinedParts implements NetworkListener, Part {
     live.onChange(COPYING_OPTIONS, () => {
       this.blobReplicator.optionsChanged();
       this.logReplicator.assign();
+      separate.reviewAll();
     });
     this.inventories = new Inventories(
       { store: core.store, ledger, lane: network.lanes, holders: this.holders, clock, logger },
@@ -299,6 +310,7 @@ export class JoinedParts implements NetworkListener, Part {
           bytesPerSecond: () => this.blobReplicator.bytesPerSecond(),
         },
         unserved: this.fit.unserved,
+        blobRules,
         staying: (signal) => filesThatStay(log, core.key.peerId, signal),
         clock,
         logger,
@@ -341,6 +353,7 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('absence', this.absence);
       this.lifecycle.add('calls on detours', this.detour.calls);
       if (this.erasures) this.lifecycle.add('erasures', this.erasures);
+      for (const part of this.placement.beforeNetwork) this.lifecycle.add(...part);
       this.lifecycle.add('network', network);
       this.lifecycle.add('detours', this.detour.guide);
       this.lifecycle.add('jobs elsewhere', this.elsewhere);
@@ -352,6 +365,7 @@ export class JoinedParts implements NetworkListener, Part {
       for (const [name, part] of lending) this.lifecycle.add(name, part);
       for (const [name, part] of this.bundles.parts) this.lifecycle.add(name, part);
       this.lifecycle.add('watch over holders', this.holders);
+      for (const part of this.placement.afterNetwork) this.lifecycle.add(...part);
       this.lifecycle.add('log replicator', this.logReplicator);
       this.lifecycle.add('blob replicator', this.blobReplicator);
       this.lifecycle.add("custody of institutions' logs", this.institutions.custody);
@@ -397,7 +411,11 @@ export class JoinedParts implements NetworkListener, Part {
     const isStuck = () => this.blobReplicator.isStuck();
     const holders = this.network.peers;
     const onlyHere = () => ({ ...replication.onlyHere(), ...(onlyChanges ? { objects: 0 } : {}) });
-    return bringAway({ replication: { onlyHere }, ledger, holders, isPaused, isStuck, clock, logger }, options);
+    const unplaceable = () => this.placement.separate.unplaceable(servingDomains(holders));
+    return bringAway(
+      { replication: { onlyHere }, ledger, holders, isPaused, isStuck, unplaceable, clock, logger },
+      options,
+    );
   }
 
   isPaused(): boolean {
@@ -407,6 +425,7 @@ export class JoinedParts implements NetworkListener, Part {
   setPaused(paused: boolean): void {
     this.blobReplicator.setPaused(paused);
     this.logReplicator.setPaused(paused);
+    this.placement.separate.reviewAll();
   }
 
   get written(): WrittenUntil['written'] {
@@ -444,6 +463,8 @@ export class JoinedParts implements NetworkListener, Part {
     // Restored, it has less than it confirmed.
     if (repositoryStore !== undefined) await this.deps.ledger.lapse(repository, repositoryStore);
     this.repository = repositoryStore === undefined ? undefined : { peer: repository, storeId: repositoryStore };
+    this.placement.exchange.resend(repository);
+    this.placement.separate.reviewAll();
     await this.erasures?.onWelcome(erasures);
     await this.assignments.compare(term);
     this.detour.guide.ownLeases.confirmed();

@@ -23,6 +23,7 @@ import { describeWaiting } from '../network/homes/waiting.js';
 import type { WaitingIds } from '../network/homes/waiting-ids.js';
 import type { NetworkFigures, NetworkNeighbours, Preference } from '../network/neighbours.js';
 import type { NetworkFacts } from '../network/network-facts.js';
+import type { OutsideCopies } from '../network/placement/outside-copies.js';
 import { isHeldElsewhere } from '../network/replication/blob-finder.js';
 import type { BlobReplicator } from '../network/replication/blob-replicator.js';
 import type { HolderWatch } from '../network/replication/holder-watch.js';
@@ -113,6 +114,10 @@ export class Joined implements NetworkNeighbours, Part {
 
   get served(): HomeGate {
     return this.detour.guide;
+  }
+
+  get outsideCopies(): OutsideCopies {
+    return this.parts.placement.outsideCopies;
   }
 
   get takesDetours(): boolean {

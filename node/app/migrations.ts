@@ -13,6 +13,7 @@ import { exportRows } from '../accounts/institution/rights-migration.js';
 import { JOB_NAMESPACES } from '../jobs/namespaces.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 import { readNetworkRecord } from '../network/network-record.js';
+import { placementObstacles } from '../network/placement/undo.js';
 import { BlobTable } from '../network/replication/blob-table.js';
 
 function ledgerStep(doing: string, change: (table: BlobTable) => Promise<void>): Step {
@@ -43,7 +44,7 @@ async function unfinishedChanges(store: Store): Promise<string[]> {
 }
 
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
-const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [];
+const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [placementObstacles];
 
 const checkInstitutionLogs: Step = {
   doing: "checking the institutions' logs",

@@ -35,6 +35,7 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
         clock,
         logger,
         paused: () => neighbours.now.isPaused(),
+        placement: core.placement,
         foreignAtRisk: (...asked) => neighbours.now.logReplicator.foreignAtRisk(...asked),
         isForeignSafe: (...asked) => neighbours.now.logReplicator.isForeignSafe(...asked),
         uploadsLeft,
@@ -45,7 +46,7 @@ export function createReplication(core: NodeCore, uploadsLeft: () => JobManager[
   const secondHolder = lifecycle.add(
     'second holder',
     new SecondHolder(
-      { log, mayPlace: () => true, clock },
+      { log, mayPlace: (account, peer) => core.placement.mayPlace(account, peer), clock },
       live.follow(() => ({ waitMs: options['replication.waitSeconds'] * 1000 })),
     ),
   );

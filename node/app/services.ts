@@ -6,6 +6,7 @@
 import type { Need } from '../../protocol/account/needs.js';
 import { Impersonations } from '../accounts/auth/impersonations.js';
 import { Tickets } from '../accounts/auth/tickets.js';
+import { UserPlacement } from '../commands/user-placement.js';
 import { GenomeBuilds } from '../data/datasets/genome-builds.js';
 import { Libraries } from '../data/libraries/libraries.js';
 import { Pages } from '../data/pages/pages.js';
@@ -88,6 +89,15 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     toolRequests: new ToolRequests({ log, ids, clock }),
     invocations: new Invocations({ log, ids, clock, definition: definitionOf }),
     impersonations: new Impersonations({ accounts, accountLog: log, notifications, ids, clock, log: logger }),
+    userPlacement: new UserPlacement({
+      policy: core.placement,
+      signer: core.key,
+      accounts,
+      isOwnUser: core.isOwnUser,
+      notifications,
+      neighbours,
+      clock,
+    }),
     genomeBuilds: new GenomeBuilds({ log, ids, clock, blobs, datasets: historyServices.datasets }),
     pages: new Pages(sharing),
     workflows: new Workflows(sharing),

@@ -39,7 +39,7 @@ export function createReports(
     identity,
     networkName: () => membership.record?.network,
     isHome: (account) => core.guests.current(account) !== undefined,
-    isLocalOnly: () => false,
+    isLocalOnly: (account) => core.placement.isLocalOnly(account),
     isPaused: () => neighbours.now.isPaused(),
     blobs,
     holders: neighbours.holders,

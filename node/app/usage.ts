@@ -15,6 +15,7 @@ export function usageOf({
   keyRing,
   membership,
   tombstones,
+  evicted,
 }: NodeCore): Usage {
   return new Usage(
     {
@@ -24,7 +25,7 @@ export function usageOf({
       log: () => log,
       key: () => keyRing.keyFor(KEY_PURPOSE),
       storeId: () => info.storeId,
-      erasures: () => tombstones.size,
+      erasures: () => tombstones.size + evicted.count,
       nameOf: (peer) => (peer === key.peerId ? (membership.record?.name ?? options.name) : undefined),
     },
     { keepDays: options['usage.keepDays'], isEager: runtime.followsUsage },

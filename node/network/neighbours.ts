@@ -30,6 +30,7 @@ import type { DetourLine } from './failover/detours.js';
 import { CurrentHomes, type HomeGate } from './homes/home-gate.js';
 import type { WaitingIds } from './homes/waiting-ids.js';
 import type { NetworkFacts } from './network-facts.js';
+import type { OutsideCopies } from './placement/outside-copies.js';
 import type { SentCount } from './replication/blob-replicator.js';
 import { CurrentHolders } from './replication/current-holders.js';
 import type { Holders } from './replication/holders.js';
@@ -70,6 +71,7 @@ export interface NetworkData {
   readonly bundles?: Bundles | undefined;
   /** Absent while the node stands alone. */
   readonly erasures?: ErasureAuthority | undefined;
+  readonly outsideCopies?: Pick<OutsideCopies, 'begin' | 'list'>;
   /** The replication state of entries that other nodes wrote for accounts at home here. */
   readonly logReplicator: Pick<LogReplicator, 'foreignAtRisk' | 'isForeignSafe'>;
   /** Whether replication is paused. */

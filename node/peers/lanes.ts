@@ -4,9 +4,13 @@ import type { FastLane } from '../../protocol/blobs/fast-lane.js';
 import { BlobFetcher, type BlobSource } from '../../protocol/blobs/fetch.js';
 import { askHeld } from '../../protocol/blobs/held.js';
 import { pushBlobs } from '../../protocol/blobs/push.js';
+import { placementErrors } from '../../protocol/calls/placement.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { LogExchange, type Offered } from '../../protocol/log/exchange.js';
 import type { Vector } from '../../protocol/log/segment.js';
+import type { BlobRules } from '../../protocol/placement/blob-rules.js';
+import type { RuleExchange } from '../../protocol/placement/exchange.js';
+import type { PlacementPolicy } from '../../protocol/placement/policy.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
@@ -20,6 +24,13 @@ type LanesHost = Pick<Host, 'openStream' | 'connect' | 'isConnected' | 'findProv
 
 /** Who might have a blob, best first, before the DHT is asked. */
 export type LikelyHolders = (blob: string) => BlobSource[];
+
+/** Callers choose allowed peers. The lanes check each transfer again, because the rules may have changed while it waited. */
+export interface TransferRules {
+  policy: PlacementPolicy;
+  blobRules: BlobRules;
+  exchange: Pick<RuleExchange, 'tell'>;
+}
 
 export interface FetchCounts {
   asked: number;
@@ -52,6 +63,9 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
       accountLog: AccountLog;
       blobs: BlobStore;
       likelyHolders: LikelyHolders;
+      placement?: (() => TransferRules | undefined) | undefined;
+      /** The other nodes of this institution, which hold its local-only files. */
+      siblings?: () => BlobSource[];
       /** Whether entries of epoch 0 that a holder gives count; see origin-check.ts. A reason when not. */
       mayStore: (segment: { account: string; node: string }) => Promise<string | undefined>;
       /** Large enough to have a provider record of its own. */
@@ -76,7 +90,13 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     await this.fetcher.stop();
   }
 
-  push(peer: string, push: LogPush, signal: AbortSignal): Promise<{ position: number; storeId: string }> {
+  async push(peer: string, push: LogPush, signal: AbortSignal): Promise<{ position: number; storeId: string }> {
+    if (this.rules)
+      await this.requireAllowed(
+        peer,
+        push.runs.map(({ key }) => key.account),
+        signal,
+      );
     return this.exchange.push(peer, push, signal);
   }
 
@@ -84,12 +104,34 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     return this.exchange.position(peer, writer, signal);
   }
 
-  pull(peer: string, account: string, signal: AbortSignal, onVector?: (theirs: Vector) => void): Promise<number> {
+  async pull(peer: string, account: string, signal: AbortSignal, onVector?: (theirs: Vector) => void): Promise<number> {
+    const policy = this.rules?.policy;
+    if (policy) await policy.require(account, policy.self);
     return this.exchange.pull(peer, account, signal, onVector);
   }
 
-  offerAccount(peer: string, account: string, signal: AbortSignal): Promise<Offered> {
+  async offerAccount(peer: string, account: string, signal: AbortSignal): Promise<Offered> {
+    if (this.rules) await this.requireAllowed(peer, [account], signal);
     return this.exchange.offerAccount(peer, account, signal);
+  }
+
+  /** Undefined in a network without placement rules. */
+  private get rules(): TransferRules | undefined {
+    const rules = this.deps.placement?.();
+    return rules?.policy.isUnused ? undefined : rules;
+  }
+
+  private async requireAllowed(peer: string, accounts: readonly string[], signal: AbortSignal): Promise<void> {
+    await this.rules?.exchange.tell(peer, signal);
+    for (const account of accounts) await this.rules?.policy.require(account, peer);
+  }
+
+  /** The sources of a local-only blob. Error: `placement/forbidden` if the blob may not be at this node. */
+  private async localSources({ policy, blobRules }: TransferRules, blob: string): Promise<BlobSource[]> {
+    const { localTo, whyNot } = blobRules.ruleFor(await blobRules.localOwners(blob));
+    const reason = whyNot(policy.self) && (await blobRules.whyNotGiven(blob, policy.self));
+    if (reason !== undefined) throw placementErrors('forbidden', { reason });
+    return localTo === undefined ? [] : (this.deps.siblings?.() ?? []);
   }
 
   async have(
@@ -115,10 +157,12 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     signal: AbortSignal,
     onComing?: OnComing,
     spared?: ReadonlySet<string>,
-    known: readonly BlobSource[] = [],
+    given: readonly BlobSource[] = [],
   ): Promise<void> {
     const { blobs, host, clock, log } = this.deps;
     if (blobs.has(blob)) return;
+    const local = this.rules ? await this.localSources(this.rules, blob) : [];
+    const known = given.length > 0 ? given : local.filter(({ peer }) => !spared?.has(peer));
     if (blobs.takeFromSibling && (await blobs.takeFromSibling(blob, signal, onComing))) return;
     const fetchFrom = (all: readonly BlobSource[]) => {
       if (all.length === 0) throw laneErrors('no-holder', { blob });
@@ -170,8 +214,17 @@ export class NetworkLanes implements LogLane, SegmentLane, BlobLane, LogCourier,
     }
   }
 
-  async send(peer: string, ids: readonly string[], signal: AbortSignal, pace?: Pacer): Promise<BlobPushResult> {
+  async send(peer: string, wanted: readonly string[], signal: AbortSignal, pace?: Pacer): Promise<BlobPushResult> {
     const result: BlobPushResult = { storeId: '', confirmed: [], had: [], refused: [] };
+    const { rules } = this;
+    if (rules) await rules.exchange.tell(peer, signal);
+    const ids: string[] = [];
+    for (const blob of wanted) {
+      const reason = rules && (await rules.blobRules.whyNotGiven(blob, peer));
+      if (reason === undefined) ids.push(blob);
+      else result.refused.push({ blob, code: 'placement/forbidden', reason });
+    }
+    if (ids.length === 0) return result;
     await pushBlobs(
       { ...this.deps, pace },
       {

@@ -43,6 +43,7 @@ import { Detection } from './detection.js';
 import { Faults } from './faults.js';
 import { Heartbeats } from './heartbeats.js';
 import { askStanding } from './join.js';
+import type { TransferRules } from './lanes.js';
 import { NetworkLanes } from './lanes.js';
 import { OriginCheck } from './origin-check.js';
 import { PeerBook } from './peer-book.js';
@@ -71,6 +72,7 @@ export interface NetworkDeps {
   leases: HeldLeases;
   /** Which node made an account, as far as its leases here say. */
   originOf: (account: string) => string | undefined;
+  placement?: () => TransferRules | undefined;
   /** What a drain refuses. */
   gate: Pick<DrainGate, 'refusal'>;
   info: FolderInfo;
@@ -216,6 +218,12 @@ export class Network implements Part {
           addresses: [...(this.peers.status(peer)?.addresses ?? [])],
         })),
       isLarge: deps.isLarge,
+      placement: deps.placement,
+      siblings: () =>
+        this.peers
+          .list()
+          .filter(({ domain }) => domain === this.peers.domain)
+          .map(({ peer }) => ({ peer, addresses: this.peers.status(peer)?.addresses ?? [] })),
       // As if this node brought it itself: its own entries of before it claimed an account count, nobody else's.
       mayStore: (segment) => this.origins.whyNot(deps.key.peerId, segment),
       clock,
@@ -276,7 +284,9 @@ export class Network implements Part {
         digest: () => ({
           ...withoutAge(deps.digest()),
           logPartners: deps.logPartners().slice(0, 8),
-          heads: this.heads.take(HEADS_PER_DIGEST_MAX),
+          heads: this.heads
+            .take(HEADS_PER_DIGEST_MAX)
+            .filter(({ account }) => !deps.placement?.()?.policy.isLocalOnly(account)),
           mark: lineage.now.mark,
         }),
         onWelcome: (welcome) => this.welcomed(welcome),
@@ -369,6 +379,7 @@ export class Network implements Part {
     const rights = new PeerRights({ members, peers, gate, clock, coordinator }, this.options);
     await servePeers({
       published: this.deps.published,
+      placement: this.deps.placement?.(),
       ...{ host, fastLane, coordinator, members, peers, rights, origins, detection, faults },
       ...{ accountLog, blobs, store, storeId: info.storeId, acceptTunnel, takesDetours, clock, log },
     });

@@ -15,6 +15,7 @@ import { LIMITS, PROTOCOLS } from '../../protocol/wire/limits.js';
 import { answer, call, serveCalls } from '../../protocol/wire/rpc.js';
 import type { Detection } from './detection.js';
 import type { Faults } from './faults.js';
+import type { TransferRules } from './lanes.js';
 import type { OriginCheck } from './origin-check.js';
 import type { PeerBook } from './peer-book.js';
 import type { PeerRights } from './peer-rights.js';
@@ -26,6 +27,7 @@ export interface PeerServicesDeps {
   members: MemberList;
   peers: Pick<PeerBook, 'status'>;
   rights: PeerRights;
+  placement?: TransferRules | undefined;
   origins: Pick<OriginCheck, 'whyNot'>;
   detection: Pick<Detection, 'call'>;
   faults: Pick<Faults, 'call'>;
@@ -47,7 +49,7 @@ export interface PeerServicesDeps {
 const REACH_MS = 2000;
 
 export async function servePeers(deps: PeerServicesDeps): Promise<void> {
-  const { host, fastLane, members, rights, blobs, store, storeId, clock, log } = deps;
+  const { host, fastLane, members, rights, placement, blobs, store, storeId, clock, log } = deps;
   await serveCalls({ host, clock, log }, 'members', [
     answer(membersCall, async ({ version, after }) => {
       const ours = members.version();
@@ -70,6 +72,8 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
       mayRead: (peer) => rights.mayRead(peer),
       mayPush: (peer) => rights.mayPush(peer),
       mayList: (peer) => rights.mayList(peer),
+      isUnlisted: (account) => placement?.policy.isLocalOnly(account) ?? false,
+      requirePlace: async (peer, account) => placement?.policy.require(account, peer),
       mayStore: (peer, segment) => deps.origins.whyNot(peer, segment),
     },
   });
@@ -77,7 +81,9 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
     blobs: deps.published,
     mayServe: (peer: string) => members.admits(peer, clock.now()),
   };
-  await serveBlobs({ host, fastLane, blobs, published, access: rights.toBlobs(), clock, log }, { storeId });
+  const whyNotGiven = async (peer: string, blob: string) => placement?.blobRules.whyNotGiven(blob, peer);
+  const access = { ...rights.toBlobs(), whyNotGiven };
+  await serveBlobs({ host, fastLane, blobs, published, access, clock, log }, { storeId });
   await host.handle(PROTOCOLS.http, LIMITS.http, async (stream) => {
     // Only the coordinator speaks for users, unless it is away.
     if (stream.remotePeer !== deps.coordinator && !deps.takesDetours?.()) {

@@ -6,6 +6,8 @@ export type AccessVerdict = { allowed: true } | { allowed: false; reason: string
 export interface BlobAccess {
   /** Whether this peer may read the blob, or learn that it is here. */
   mayServe(peer: string, id: BlobId): AccessVerdict | Promise<AccessVerdict>;
+  /** Why a peer that may ask for the blob does not get its bytes. */
+  whyNotGiven?(peer: string, id: BlobId): Promise<string | undefined>;
   /** Whether this peer may leave the blob here. */
   mayHold(peer: string, ref: BlobRef): AccessVerdict | Promise<AccessVerdict>;
 }

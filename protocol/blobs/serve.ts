@@ -120,6 +120,8 @@ class Conversation {
       const verdict = files ? undefined : await this.deps.access.mayServe(this.stream.remotePeer, id);
       if (verdict?.allowed === false) throw blobErrors('not-allowed', { blob: id, reason: verdict.reason });
       manifest = await this.manifestOf(id, files);
+      const reason = files ? undefined : await this.deps.access.whyNotGiven?.(this.stream.remotePeer, id);
+      if (reason !== undefined) throw blobErrors('not-allowed', { blob: id, reason });
     } catch (error) {
       return writeFrame(this.stream, encodeGetReply({ refusal: this.tell(id, error), size: 0, count: 0 }));
     }

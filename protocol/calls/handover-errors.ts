@@ -27,6 +27,11 @@ export const handoverErrors = defineErrors('handover', {
     say: '{domains} other institution(s) or repositories serve now, {copies} are needed; not back yet: {names}.',
     mend: 'The drain begins by itself when they are back.',
   },
+  'no-allowed-home': {
+    kind: 'unavailable',
+    say: 'No serving node may take over the account {account}: {reason}.',
+    mend: 'Start a node that the placement rules allow, or change the rules.',
+  },
   'no-new-home': {
     kind: 'unavailable',
     say: 'No serving node can take over the account {account}.',

@@ -35,6 +35,8 @@ export const inventoryItem = z.object({
   bytes: z.number().int().nonnegative(),
   /** An account's: segment key → last seq, everything that was accepted here. */
   vector: z.record(z.string().max(80), z.number().int().nonnegative()).optional(),
+  /** The institution that a local-only item must not leave. One copy at another of its nodes is required. */
+  localTo: z.string().max(200).optional(),
 });
 export type InventoryItem = z.output<typeof inventoryItem>;
 

@@ -135,6 +135,10 @@ export interface LogExchangePolicy {
   mayRead(peer: string, account: string): string | undefined;
   /** May `peer`, which may not read the account, know how far it is here? A reason when not; without it, nobody. */
   mayCompare?(peer: string, account: string): string | undefined;
+  /** Rejects if placement rules keep the account from `peer`. */
+  requirePlace?(peer: string, account: string): Promise<void>;
+  /** Whether the account is left out of the list of logs. */
+  isUnlisted?(account: string): boolean;
   /** May `peer` know whose logs are here? A reason when not; without it, nobody. */
   mayList?(peer: string): string | undefined;
   /** May `peer` store entries here? A reason when not. */
@@ -210,6 +214,7 @@ export async function serveLog(deps: {
       return { vector: await log.vector(account), storeId: deps.storeId };
     }),
     answer(logCalls.read, async ({ key, from, short }, { peer }) => {
+      await policy.requirePlace?.(peer, key.account);
       allow(policy.mayRead(peer, key.account));
       const run = await log.read(key, from, READ_BYTES_MAX);
       if (run === undefined || run.entries.length === 0) throw exchangeErrors('not-held');
@@ -221,7 +226,7 @@ export async function serveLog(deps: {
       const accounts: string[] = [];
       for await (const account of log.accounts(after)) {
         if (accounts.length === ACCOUNTS_PAGE_MAX) return { accounts, more: true };
-        accounts.push(account);
+        if (!policy.isUnlisted?.(account)) accounts.push(account);
       }
       return { accounts, more: false };
     }),

@@ -97,6 +97,8 @@ class StoreAccountLog implements AccountLog {
   private readonly shareable: ShareableIndex;
   private readonly futureDates: FutureDates;
   private readonly sealed = new Map<string, number>();
+  /** Accounts whose stored log was deleted. Entries that this process wrote for them may come back from a peer. */
+  private readonly unloaded = new Set<string>();
   /** One at a time per segment. */
   private readonly turns = new Turns();
   private readonly listeners = new Listeners<Applied>();
@@ -246,6 +248,7 @@ class StoreAccountLog implements AccountLog {
   }
 
   unload(account: string): Promise<void> {
+    this.unloaded.add(account);
     return this.memory.unload(account);
   }
 
@@ -317,7 +320,7 @@ class StoreAccountLog implements AccountLog {
     await segment?.committed;
     const { account } = run.key;
     const verdict = await settleRun(run, segment, {
-      isOwn: run.key.writer === this.writer,
+      isOwn: run.key.writer === this.writer && !this.unloaded.has(account),
       entry: (seq) => this.reader.needed(run.key, seq),
     });
     if (verdict.refused) {

@@ -17,6 +17,7 @@ export const PROTOCOLS = {
   catalog: '/galaxy/catalog/1',
   sharing: '/galaxy/sharing/1',
   deletion: '/galaxy/deletion/1',
+  placement: '/galaxy/placement/1',
   detour: '/galaxy/detour/1',
   bundles: '/galaxy/bundles/1',
   lending: '/galaxy/lending/1',
@@ -129,6 +130,13 @@ export const LIMITS: Record<ProtocolName, ProtocolLimits> = {
     outboundStreamsMax: 4,
     deadlineMs: 60_000,
     callsPerMinuteMax: 600,
+  },
+  placement: {
+    messageBytesMax: 1 * MiB,
+    inboundStreamsMax: 32,
+    outboundStreamsMax: 32,
+    deadlineMs: 60_000,
+    callsPerMinuteMax: 6000,
   },
   detour: {
     messageBytesMax: 64 * KiB,

@@ -41,6 +41,7 @@ export interface Community {
   admitsVisitors: boolean;
   /** Whether an id alone opens this owner's unrestricted data, as in 0.2.0 (`sharing.readById`). */
   isReadById?(owner: string): boolean;
+  isLocalOnly?(account: string): boolean;
   /** Records that a record of another user was served. Called by the services, never by the decisions in this file. */
   onRead?(read: { actor: string | undefined; owner: string; kind: string; id: string }): void;
 }
@@ -49,6 +50,11 @@ export interface Community {
 export function userOf({ view }: Pick<Reader, 'view'>): string | undefined {
   const record = view?.get('account', view.account);
   return record && isVisitor(record) ? undefined : view?.account;
+}
+
+/** A reader can copy what she reads, and the copy would follow her own account out of the institution. */
+function isKeptLocal({ view }: Reader, owner: string, community: Pick<Community, 'isLocalOnly'>): boolean {
+  return Boolean(community.isLocalOnly?.(owner) && !(view && community.isLocalOnly(view.account)));
 }
 
 /** Whether the record is published or accessible by link. */
@@ -66,9 +72,10 @@ export function mayRead(
   reader: Reader,
   owner: string,
   record: Shown & { id?: string },
-  community: Pick<Community, 'admitsVisitors' | 'isReadById'>,
+  community: Pick<Community, 'admitsVisitors' | 'isReadById' | 'isLocalOnly'>,
 ): boolean {
   if (reader.admin || reader.view?.account === owner) return true;
+  if (isKeptLocal(reader, owner, community)) return false;
   if (record.deleted || record.purged) return false;
   const account = userOf(reader);
   if (account === undefined && !community.admitsVisitors) return false;
@@ -110,6 +117,7 @@ export function mayReadItem(
   const record = view.get(kind, id);
   if (record === undefined || !isServed(view, id)) return false;
   if (reader.admin || reader.view?.account === view.account) return true;
+  if (isKeptLocal(reader, view.account, community)) return false;
   const isReadable = (historyId: string, embedded?: string) => {
     const history = view.get('history', historyId);
     return history !== undefined && mayReadShown(reader, view, history, community, embedded);
@@ -241,7 +249,7 @@ export function mayEnterLibrary(
 ): boolean {
   if (reader.admin || reader.view?.account === view.account) return true;
   const account = userOf(reader);
-  if (deleted) return false;
+  if (deleted || isKeptLocal(reader, view.account, community)) return false;
   if (!access?.length) return account !== undefined || community.admitsVisitors;
   return account !== undefined && access.some((role) => hasRole(account, view, role, community));
 }

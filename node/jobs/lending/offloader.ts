@@ -53,6 +53,8 @@ export interface LenderLine {
 }
 
 export interface OffloaderDeps {
+  /** Why placement rules keep the account's jobs from the peer. */
+  whyNotPlaced?(account: string, peer: string): string | undefined;
   side: JobSide;
   line: LenderLine;
   peers: { list(): Peer[]; onChange(listener: () => void): () => void };
@@ -204,7 +206,7 @@ export class Offloader implements Part {
     }
     // Advertisements are only hints: the members that are asked give the binding answer.
     const advertising = await nodesWith?.(needsOfJob(job), signal).catch(() => []);
-    const { open, closed } = this.sortPeers(job, [], advertising);
+    const { open, closed } = this.sortPeers(item.account, job, [], advertising);
     const question = this.questionOn(job, filesOfRecords(packed.records));
     const asked = await Promise.all(open.map((peer) => this.ask(peer, question, signal)));
     const { to, reasons } = chooseAny([...asked, ...closed], lendersOf(job));
@@ -235,7 +237,7 @@ export class Offloader implements Part {
     const had = lendersOf(job);
     const why = had.length >= OFFERS_MAX ? 'it has come back too often' : whyNotDestination(item.destination);
     if (why !== undefined) return this.bind(item, why);
-    const { open, closed } = this.sortPeers(job, had);
+    const { open, closed } = this.sortPeers(item.account, job, had);
     let records = this.packed.get(item);
     if (records === undefined && open.length > 0) {
       const made = await pack(side, view, job, side.keeper.dispatcher.router.provision(item));
@@ -289,13 +291,14 @@ export class Offloader implements Part {
   }
 
   /** Those to ask, the emptiest first, and some of the others with the reason. */
-  private sortPeers(job: JobRecord, had: readonly string[], preferred: readonly string[] = []) {
+  private sortPeers(account: string, job: JobRecord, had: readonly string[], preferred: readonly string[] = []) {
     const open: Peer[] = [];
     const closed: ChoiceFacts['peers'][number][] = [];
     for (const peer of this.deps.peers.list()) {
       const { peerId, name } = peer;
       const whyNot =
         whyNotPeer(peer, this.options.maySendTo, had.includes(peerId)) ??
+        this.deps.whyNotPlaced?.(account, peerId) ??
         this.deps.side.keeper.restedLenders.whyNot(peerId, job.tool) ??
         this.refusals.whyNot(peerId, job);
       if (whyNot === undefined) open.push(peer);

@@ -20,6 +20,8 @@ const RELEASED_AT_ONCE = 200;
 export interface NodeJudgesDeps {
   log: Pick<AccountLog, 'needs'>;
   leases: LeaseSource;
+  /** The repository does not know what a local-only account needs, so each node of its institution judges by its own log. */
+  isLocalOnly?: (account: string) => boolean;
   ledger: Pick<Ledger, 'tracked' | 'release'>;
   jobs: { busySince(): number | undefined };
   clock: JudgeClock;
@@ -98,6 +100,8 @@ export class NodeJudges implements Judges {
 
   /** The log of an account at home elsewhere may be an old copy here, so its word does not count. */
   private isHome(accounts: ReadonlySet<string>): boolean {
-    return [...accounts].some((account) => this.deps.leases.current(account) !== undefined);
+    return [...accounts].some(
+      (account) => this.deps.leases.current(account) !== undefined || this.deps.isLocalOnly?.(account),
+    );
   }
 }

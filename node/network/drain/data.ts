@@ -12,6 +12,7 @@
  * too few whole copies of it, this step waits until others have it, and says so: the drain is not safe without it.
  */
 import type { BlobId, BlobRef, BlobStore } from '../../../protocol/blobs/blob.js';
+import type { BlobRules } from '../../../protocol/placement/blob-rules.js';
 import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -21,16 +22,20 @@ import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { CopyLimits } from '../replication/allowance.js';
 import {
   type BlobLane,
+  canReach,
   type Holders,
   holderOf,
+  nodesOf,
   reachableHolders,
   servingDomains,
   servingHolders,
+  siblingDomains,
 } from '../replication/holders.js';
 import { isWithin } from '../replication/hours.js';
 import { domainsOf, type Ledger } from '../replication/ledger.js';
 import type { Unsafe, UnsafeItem } from './handover.js';
 import type { Drainable, StepContext, StepResult } from './part.js';
+import { whyTooFewHolders } from './restrictions.js';
 
 /** The replicator, as far as a drain moves it. */
 export interface LeavingCopies {
@@ -50,6 +55,7 @@ export interface DataDeps {
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
   holders: Holders;
   copies: LeavingCopies;
+  blobRules?: BlobRules;
   clock: Clock;
   logger: Logger;
 }
@@ -83,6 +89,8 @@ export class DataStep implements Drainable {
   readonly bar = 'copying';
   private readonly wakeup: Wakeup;
   private readonly suspects = new Map<string, UnsafeItem>();
+  /** How placement rules hinder the blobs that were last found lacking. */
+  private restriction: string | undefined;
   /** More was not safe than was named. */
   private suspectsAll = false;
   /** The drain under way was asked for with `--now`. */
@@ -318,7 +326,12 @@ export class DataStep implements Drainable {
   private async offer(account: string, signal: AbortSignal): Promise<void> {
     const { clock, offerAccount } = this.deps;
     const domains = new Set<string>();
-    for (const { peer, domain } of reachableHolders(this.deps.holders)) {
+    const localTo = this.deps.blobRules?.ruleFor([{ account }]).localTo;
+    const holders =
+      localTo === undefined
+        ? reachableHolders(this.deps.holders)
+        : nodesOf(localTo, this.deps.holders.list()).filter((node) => node.serving && canReach(node));
+    for (const { peer, domain } of holders) {
       if (domains.size >= this.wanted) return;
       if (domains.has(domain)) continue;
       try {
@@ -333,7 +346,8 @@ export class DataStep implements Drainable {
 
   /** Who counts, as a text to compare. */
   private serving(): string {
-    return servingHolders(this.deps.holders)
+    // Siblings are included, because they count for local-only data.
+    return servingHolders({ list: () => this.deps.holders.list() })
       .map(({ peer, domain }) => JSON.stringify([peer, domain]))
       .sort()
       .join();
@@ -342,13 +356,22 @@ export class DataStep implements Drainable {
   /** Those of them that too few have by the ledger. */
   private async lacking(blobs: readonly BlobId[]): Promise<Set<BlobId>> {
     const tracked = await this.deps.ledger.find(blobs);
-    const domainOf = servingDomains(this.deps.holders);
-    return new Set(
-      blobs.filter((blob) => {
-        const one = tracked.get(blob);
-        return one === undefined || domainsOf(one, domainOf).size < this.wanted;
-      }),
-    );
+    const { holders, blobRules } = this.deps;
+    const rules = await blobRules?.of(blobs);
+    const domainOf = servingDomains(holders);
+    const lacking = blobs.filter((blob) => {
+      const one = tracked.get(blob);
+      const localTo = rules?.get(blob)?.localTo;
+      if (one === undefined) return true;
+      if (localTo !== undefined) return domainsOf(one, siblingDomains(holders, localTo)).size === 0;
+      return domainsOf(one, domainOf).size < this.wanted;
+    });
+    if (rules?.size && lacking.length > 0)
+      this.restriction = lacking
+        .slice(0, TOLD_MAX)
+        .map((blob) => whyTooFewHolders(rules.get(blob), holders, this.wanted))
+        .find(Boolean);
+    return new Set(lacking);
   }
 
   private why(lacking: ReadonlyMap<BlobId, number>): string {
@@ -358,6 +381,7 @@ export class DataStep implements Drainable {
     }
     const serving = new Set(reachableHolders(this.deps.holders).map(({ domain }) => domain)).size;
     const parts = [`${counted(lacking.size, 'object')} to copy`];
+    if (this.restriction !== undefined) parts.push(this.restriction);
     if (serving < this.wanted) {
       parts.push(`${counted(serving, 'institution')} can be reached, ${this.wanted} are needed`);
     }

@@ -14,8 +14,10 @@ import {
 } from '../../../protocol/calls/handover.js';
 import { handoverErrors } from '../../../protocol/calls/handover-errors.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { BlobRules } from '../../../protocol/placement/blob-rules.js';
 import { LIMITS } from '../../../protocol/wire/limits.js';
 import { whileAnnounced } from './announce.js';
+import { drainErrors } from './errors.js';
 import type { Handover } from './handover.js';
 import type { Drainable, StepContext, StepResult } from './part.js';
 
@@ -74,13 +76,32 @@ export async function* pagesOf(
   yield { page, items: some, last: true };
 }
 
+/** Marks the local-only items, of which the repository knows nothing. Error: `drain/away`. */
+async function* withPlacement(
+  all: AsyncIterable<InventoryItem>,
+  blobRules: BlobRules | undefined,
+): AsyncIterable<InventoryItem> {
+  if (blobRules === undefined || blobRules.policy.isUnused) return yield* all;
+  for await (const { items } of pagesOf(all)) {
+    const rules = await blobRules.of(items.filter(({ kind }) => kind === 'blob').map(({ id }) => id));
+    for (const item of items) {
+      const { localTo, isUnknown } = rules.get(item.id) ?? blobRules.ruleFor([{ account: item.id }]);
+      if (isUnknown) throw drainErrors('away');
+      yield localTo === undefined ? item : { ...item, localTo };
+    }
+  }
+}
+
 export class InventoryStep implements Drainable {
   readonly name = 'inventory';
   readonly say = 'telling the coordinator everything that is here';
   private sent: string | undefined;
 
   constructor(
-    private readonly deps: InventorySource & { handover: Pick<Handover, 'inventory'> },
+    private readonly deps: InventorySource & {
+      handover: Pick<Handover, 'inventory'>;
+      blobRules?: BlobRules | undefined;
+    },
     private readonly options: { itemsMax: number } = { itemsMax: INVENTORY_ITEMS_MAX },
   ) {}
 
@@ -103,7 +124,9 @@ export class InventoryStep implements Drainable {
     report({ objects });
     let told = 0;
     return whileAnnounced(async () => {
-      for await (const { page, items, last } of pagesOf(takeInventory(this.deps, signal))) {
+      for await (const { page, items, last } of pagesOf(
+        withPlacement(takeInventory(this.deps, signal), this.deps.blobRules),
+      )) {
         await this.deps.handover.inventory(page, items, last, signal);
         told += items.length;
         report({ objects: objects - told });

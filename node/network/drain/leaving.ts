@@ -5,6 +5,7 @@
  */
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { BlobRules } from '../../../protocol/placement/blob-rules.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -45,6 +46,7 @@ export interface LeavingDeps {
   lane: Pick<BlobLane, 'have'>;
   offerAccount: (peer: string, account: string, signal: AbortSignal) => Promise<unknown>;
   holders: Holders;
+  blobRules?: BlobRules;
   /** Linked files of this node, which nobody gets. */
   staying: (signal?: AbortSignal) => Promise<Staying>;
   unserved?: Leaving['unserved'];
@@ -88,7 +90,7 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
   const holders = withoutAway(deps.holders);
   const data = new DataStep({ ...deps, holders }, options);
   const accounts = new AccountsStep(deps);
-  const inventory = new InventoryStep({ log, blobs, handover });
+  const inventory = new InventoryStep({ log, blobs, handover, blobRules: deps.blobRules });
   const times = {
     get bundlesMs() {
       return options.deadlineMs / 4;
@@ -133,6 +135,7 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
           holders,
           jobs,
           staying: deps.staying,
+          blobRules: deps.blobRules,
           terms: () => within(clock, TERMS_MS, signal, (limit) => termsOf(handover, limit)),
           bytesPerSecond: () => deps.copies.bytesPerSecond(),
         },

@@ -3,11 +3,13 @@
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
 import { INVENTORY_ITEMS_MAX } from '../../../protocol/calls/handover.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
+import type { BlobRules } from '../../../protocol/placement/blob-rules.js';
 import { counted, inBytes, inTime } from '../../../protocol/runtime/text/amounts.js';
 import { type Holders, servingDomains, servingHolders } from '../replication/holders.js';
 import { domainsOf, type Ledger } from '../replication/ledger.js';
 import { bundlesText, type UniqueBundle } from './bundles.js';
 import { type Estimate, estimate, type LimitsNow, limitsText } from './estimate.js';
+import { placementObstacles } from './restrictions.js';
 import { type Staying, stayingText } from './staying.js';
 import { type Unserved, unservedText } from './unserved.js';
 
@@ -50,6 +52,7 @@ export interface PlanDeps {
   blobs: Pick<BlobStore, 'list'>;
   ledger: Pick<Ledger, 'blob'>;
   holders: Holders;
+  blobRules?: BlobRules | undefined;
   jobs: { counts(): { queued: number; running: number } };
   staying: (signal?: AbortSignal) => Promise<Staying>;
   /** What the coordinator would ask for now; undefined while it cannot be asked. */
@@ -111,6 +114,9 @@ export async function planDrain(
       `only ${roomy.size} of ${domains} have room for the ${inBytes(lacking.bytes)} to copy; a drain may take longer or wait`,
     );
   }
+  const isHome = (account: string) => deps.leases.current(account) !== undefined;
+  const obstacles = await placementObstacles(deps, { all: deps.log.accounts(), isHome }, copies);
+  reasons.push(...obstacles);
   const needsHome = accounts.home > 0 && !serving.some(({ kind }) => kind === 'node');
   if (needsHome) reasons.push('no other node serves that could be the new home of the accounts');
   const isTooMuch = accounts.home + accounts.held + total.blobs > INVENTORY_ITEMS_MAX;
@@ -123,7 +129,7 @@ export async function planDrain(
     reasons.push(`copying may outlast the deadline of ${inTime(deadlineMs)} (drain.deadlineMinutes)`);
   }
   return {
-    possible: domains >= copies && !needsHome && !isTooMuch && terms !== undefined,
+    possible: domains >= copies && obstacles.length === 0 && !needsHome && !isTooMuch && terms !== undefined,
     reasons,
     accounts,
     total,

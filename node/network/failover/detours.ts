@@ -60,6 +60,8 @@ export interface DetoursDeps extends SearchDeps, StandInDeps {
   locate(account: string): Promise<{ home: string; serves: boolean }>;
   livenessOf: WayFacts['livenessOf'];
   allReadGuests(): boolean;
+  /** Why placement rules do not let this node serve the account. */
+  whyNotHosted?(account: string): Promise<string | undefined>;
 }
 
 interface Finding {
@@ -152,6 +154,8 @@ export class Detours implements DetourGuide, HomeGate, Part {
       const way = await this.find(whom, client);
       if (way.to === 'network') return undefined;
       if ('peer' in way) return way.peer === self ? undefined : way.peer;
+      const rule = way.to === 'nobody' && 'account' in whom && (await this.deps.whyNotHosted?.(whom.account));
+      if (rule) throw detourErrors('no-way', { reason: `no allowed node answers, and ${rule}` });
       if (way.to === 'nobody' || clock.monotonic() >= end) throw detourErrors('no-way', { reason: way.reason });
       await sleep(clock, LOOK_MS, this.background.signal);
     }
@@ -177,7 +181,8 @@ export class Detours implements DetourGuide, HomeGate, Part {
     if (held !== undefined) return { hearsCoordinator, known: { role: 'home', lease: held.token } };
     const lease = await newestLease(log, account, coordinator);
     if (lease === undefined) return { hearsCoordinator };
-    const idle = this.isNeeded && !this.deps.isLeaving() ? 'ready' : 'holder';
+    const mayHost = (await this.deps.whyNotHosted?.(account)) === undefined;
+    const idle = mayHost && this.isNeeded && !this.deps.isLeaving() ? 'ready' : 'holder';
     const role = guests.isOpen(account) ? 'stand-in' : idle;
     return { hearsCoordinator, known: { role, lease, movedTo: leases.movedTo(account) } };
   }

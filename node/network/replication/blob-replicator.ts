@@ -10,6 +10,7 @@
  * What waits is on the disk (backlog.ts); so much of it is queued at a time that no holder that is free waits.
  */
 import type { BlobId, BlobStore } from '../../../protocol/blobs/blob.js';
+import type { BlobRule, BlobRules } from '../../../protocol/placement/blob-rules.js';
 import { type Clock, nextTurn } from '../../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
@@ -19,7 +20,7 @@ import { Allowance, type CopyLimits } from './allowance.js';
 import { Backlog, type LackingBlob, type SetToWalk } from './backlog.js';
 import { BlobFinder } from './blob-finder.js';
 import type { DomainOf } from './holder-sets.js';
-import { type BlobLane, canReach, type Holder, type Holders, whyNoHolder, withoutAway } from './holders.js';
+import { type BlobLane, canReach, type Holder, type Holders, nodesOf, whyNoHolder, withoutAway } from './holders.js';
 import { confirmedOf, type Ledger } from './ledger.js';
 import { type PlacementRequest, place } from './placement.js';
 import { Pushes } from './pushes.js';
@@ -63,6 +64,7 @@ const ROOM_STEP_BYTES = 2 ** 20;
 interface Round extends Situation {
   serving: Holder[];
   domainOf: DomainOf;
+  rule?: BlobRule;
 }
 
 interface Track {
@@ -98,6 +100,7 @@ export class BlobReplicator implements Part {
       ledger: Ledger;
       lane: BlobLane;
       holders: Holders;
+      blobRules?: Pick<BlobRules, 'of' | 'policy'>;
       /** Whether users are asking this node at the moment. */
       isAsked?: () => boolean;
       clock: Clock;
@@ -135,6 +138,8 @@ export class BlobReplicator implements Part {
       }),
       this.deps.holders.onChange(() => this.holdersChanged()),
     );
+    const rules = this.deps.blobRules?.policy.rules;
+    if (rules) this.releases.push(rules.onChange(() => this.optionsChanged()));
     this.background.run('replicate blobs', (signal) => this.schedule(signal));
   }
 
@@ -242,7 +247,8 @@ export class BlobReplicator implements Part {
     for (const { backlog } of this.tracks) backlog.restart();
   }
 
-  private changed(blobs: Iterable<BlobId>): void {
+  /** Looks at these blobs again. */
+  changed(blobs: Iterable<BlobId>): void {
     this.usual.backlog.add(blobs);
     this.wakeup.wake();
   }
@@ -330,8 +336,10 @@ export class BlobReplicator implements Part {
     });
     if (track === undefined) return true;
     const found = await track.backlog.next(BLOBS_PER_ROUND);
-    const round = this.round();
+    const rules = await this.deps.blobRules?.of(found.map(({ blob }) => blob));
+    const common = this.round();
     for (const one of found) {
+      const round = underRule(common, rules?.get(one.blob));
       const need = needOf(one, round);
       if (!isToCopy(need) || finder.isAsking(one.blob)) continue;
       const right = need.is === 'repair' ? this.repairs : usual;
@@ -342,15 +350,18 @@ export class BlobReplicator implements Part {
     return false;
   }
 
-  private place({ blob, size }: LackingBlob, need: Need, { serving, domainOf }: Round, pushes: Pushes): void {
+  private place({ blob, size }: LackingBlob, need: Need, round: Round, pushes: Pushes): void {
+    const { serving, domainOf, rule } = round;
     // It began as a repair and cannot wait any more: its last other copy went as well, or this node leaves.
     if (need.is !== 'repair') this.repairs.pushes.withdraw(blob);
     const onTheirWay = this.tracks.flatMap((track) => track.pushes.peersOf(blob));
     const placedDomains = new Set([...need.have, ...onTheirWay.flatMap((peer) => domainOf(peer) ?? [])]);
     if (placedDomains.size >= need.wanted) return;
     const request = { ...this.request(blob, need), placedDomains, sizeBytes: size };
+    if (rule?.localTo !== undefined) request.maySendTo = null;
     // Placed over everybody, so that a busy holder is waited for rather than passed over; but not for ever.
-    const open = serving.filter(({ peer }) => !this.hasRefused(peer, blob) && !pushes.isFailing(peer));
+    const allowed = rule === undefined ? serving : serving.filter(({ peer }) => rule.whyNot(peer) === undefined);
+    const open = allowed.filter(({ peer }) => !this.hasRefused(peer, blob) && !pushes.isFailing(peer));
     const free = open.filter(({ peer, kind }) => kind === 'repository' || pushes.queuedFor(peer) < QUEUED_FOR_NODE_MAX);
     let placement = place(request, free);
     if (placement.missing > 0 && free.length < open.length) placement = place(request, open);
@@ -359,7 +370,7 @@ export class BlobReplicator implements Part {
     if (placement.missing === 0) return;
     this.hasParked = true;
     // Where nobody refuses or rests, only others or more room help: these are heard of, but for a little more room.
-    this.offerAgain(open.length < serving.length ? PARKED_MS : ROOM_MS);
+    this.offerAgain(open.length < allowed.length || rule?.isUnknown ? PARKED_MS : ROOM_MS);
   }
 
   private request(key: string, { have, wanted }: Need): PlacementRequest {
@@ -372,7 +383,9 @@ export class BlobReplicator implements Part {
     return this.deps.ledger.lacking(round.copies, round.domainOf).flatMap((set) => {
       const need = needOf(set, round);
       if (!isToCopy(need) || (need.is === 'repair') !== isRepair) return [];
-      return [{ ...set, canBeTaken: () => place(this.request('', need), round.serving).chosen.length > 0 }];
+      const canBeTaken = () =>
+        this.deps.blobRules?.policy.hasLocalOnly || place(this.request('', need), round.serving).chosen.length > 0;
+      return [{ ...set, canBeTaken }];
     });
   }
 
@@ -418,6 +431,16 @@ export class BlobReplicator implements Part {
     const holders = new Map(all.map((holder) => [holder.peer, holder]));
     return { holders, serving, ownDomain, copies, isLeaving, domainOf: (peer) => domains.get(peer) };
   }
+}
+
+/** The round for one blob. A local-only blob has only its institution's nodes as holders. */
+function underRule(round: Round, rule: BlobRule | undefined): Round {
+  if (rule === undefined) return round;
+  if (rule.localTo === undefined) return { ...round, rule };
+  const nodes = nodesOf(rule.localTo, [...round.holders.values()]);
+  const serving = nodes.filter((node) => whyNoHolder(node, undefined) === undefined);
+  const domainOf = (peer: string) => serving.find((node) => node.peer === peer)?.domain;
+  return { ...round, rule, serving, domainOf, holders: new Map(nodes.map((node) => [node.peer, node])) };
 }
 
 /** Whether a holder counts, and can be given something, as it did before. */

@@ -18,6 +18,8 @@ export interface BringAwayDeps {
   isPaused: () => boolean;
   /** No holder takes any of the files that are left. */
   isStuck: () => boolean;
+  /** How many of the changes that are left have no allowed holder. */
+  unplaceable?: () => number;
   clock: Clock;
   logger: Logger;
 }
@@ -39,7 +41,7 @@ export async function bringAway(
   const releases = [ledger.onChange(() => wakeup.wake()), holders.onChange(() => wakeup.wake())];
   const canGo = ({ changes }: { changes: number }) =>
     !deps.isPaused() &&
-    (changes > 0 || !deps.isStuck()) &&
+    (changes > (deps.unplaceable?.() ?? 0) || !deps.isStuck()) &&
     holders.list().some((holder) => holder.serving && canReach(holder));
   try {
     let left = replication.onlyHere();

@@ -25,6 +25,8 @@ export interface ForeignSegmentsDeps {
   leases: LeaseSource;
   ledger: Pick<Ledger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'>;
   lane: SegmentLane;
+  /** Whether placement rules keep the account from the peer. */
+  withholds?: (account: string, peer: string) => Promise<boolean> | undefined;
   clock: Clock;
 }
 
@@ -143,6 +145,7 @@ export class ForeignSegments {
     const { ledger, lane, clock } = this.deps;
     const here = await this.describe(account);
     if (here === undefined || ledger.foreignConfirmation(account, peer) === here.digest) return;
+    if (await this.deps.withholds?.(account, peer)) return;
     const { storeId } = await within(clock, OFFER_MS, signal, (limit) => lane.offerAccount(peer, account, limit));
     await ledger.confirmForeign(account, peer, here, storeId);
   }

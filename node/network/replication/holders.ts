@@ -104,6 +104,22 @@ export function servingDomains(holders: Pick<Holders, 'domain' | 'list' | 'get'>
   };
 }
 
+/** The nodes of one institution as holders of its local-only data: each of them counts as a copy of its own. */
+export function nodesOf(institution: string | undefined, holders: readonly Holder[]): Holder[] {
+  return holders.filter(({ domain }) => domain === institution).map((holder) => ({ ...holder, domain: holder.peer }));
+}
+
+/** As `servingDomains`, for data that must stay inside an institution. */
+export function siblingDomains(
+  holders: Pick<Holders, 'domain' | 'list' | 'get'>,
+  institution = holders.domain,
+): DomainOf {
+  return (peer) => {
+    const holder = holderOf(holders, peer);
+    return holder && holder.domain === institution && whyNoHolder(holder, undefined) === undefined ? peer : undefined;
+  };
+}
+
 export interface LogPush {
   writer: string;
   /** Journal positions covered: `after` < position ≤ `through`. */

@@ -17,10 +17,11 @@ import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import { LIMITS } from '../../../protocol/wire/limits.js';
 import type { HeldLeases } from '../../accounts/held-leases.js';
+import type { SeparateLogs } from '../placement/separate-logs.js';
 import { DeferringLane } from './deferring-lane.js';
 import { ForeignSegments } from './foreign-segments.js';
 import { canReach, type Holders, holderOf, type LogLane, type LogPush, type SegmentLane } from './holders.js';
-import { paddedPush, SharedPushes } from './journal-push.js';
+import { nextPush, paddedPush, SharedPushes } from './journal-push.js';
 import type { Ledger } from './ledger.js';
 import { PartnerProgress } from './partner-progress.js';
 import { place, siblingsFor } from './placement.js';
@@ -44,6 +45,8 @@ const QUICK_MS = LIMITS.log.deadlineMs / 3;
 
 /** One round, with that share of what a round may carry. True when more may wait. */
 type Send = (width: number, signal: AbortSignal) => Promise<boolean>;
+
+type JournalSource = Pick<AccountLog, 'journal' | 'read'>;
 
 interface Worker {
   journal: Wakeup;
@@ -70,6 +73,7 @@ export class LogReplicator implements LogPartners, Part {
       ledger: Ledger;
       leases: Pick<HeldLeases, 'current' | 'onChange'>;
       lane: LogLane & SegmentLane;
+      separate?: SeparateLogs;
       holders: Holders;
       clock: Clock;
       random: Random;
@@ -79,8 +83,14 @@ export class LogReplicator implements LogPartners, Part {
   ) {
     this.background = new Background({ log: deps.logger });
     this.paused = options.paused;
-    this.foreign = new ForeignSegments(deps);
-    this.pushes = new SharedPushes({ log: deps.log, partners: () => this.workers.size });
+    const { separate, leases } = deps;
+    this.foreign = new ForeignSegments({
+      ...deps,
+      leases: { current: (account) => (separate?.has(account) ? undefined : leases.current(account)) },
+      withholds: (account, peer) => separate?.withholds(account, peer),
+    });
+    const log = separate?.without((account) => separate.isOutsideJournal(account)) ?? deps.log;
+    this.pushes = new SharedPushes({ log, partners: () => this.workers.size });
     this.toCount = new Wakeup(deps.clock);
     this.deferring = new DeferringLane({ ...deps, background: this.background, onResumed: (peer) => this.wake(peer) });
   }
@@ -100,6 +110,12 @@ export class LogReplicator implements LogPartners, Part {
         this.wake(holder);
       }),
     );
+    const { separate } = this.deps;
+    if (separate)
+      this.releases.push(
+        separate.onRulesChange(() => this.assign()),
+        separate.onProgress(() => this.progressed.tell()),
+      );
     this.background.run('count entries of others', (signal) => this.count(signal));
     this.assign();
   }
@@ -120,15 +136,16 @@ export class LogReplicator implements LogPartners, Part {
 
   /** Entries of other nodes, for accounts at home here, that fewer than `copies` other domains have. */
   foreignAtRisk(copies: number, domainOf: (peer: string) => string | undefined): number {
-    return this.foreign.atRisk(copies, domainOf);
+    return this.foreign.atRisk(copies, domainOf) + (this.deps.separate?.atRisk(copies, domainOf) ?? 0);
   }
 
   isForeignSafe(account: string, copies: number, domainOf: (peer: string) => string | undefined): boolean {
-    return this.foreign.isSafe(account, copies, domainOf);
+    const { separate } = this.deps;
+    return (separate?.has(account) ? separate : this.foreign).isSafe(account, copies, domainOf);
   }
 
   hasForeign(peer: string): boolean {
-    return this.foreign.areAt(peer);
+    return this.foreign.areAt(peer) && (this.deps.separate?.areAt(peer) ?? true);
   }
 
   partners(): string[] {
@@ -151,6 +168,17 @@ export class LogReplicator implements LogPartners, Part {
   followers(): string[] {
     if (this.paused) return [];
     return [...this.workers].flatMap(([peer, { progress }]) => (progress.hasCaughtUp ? [peer] : [])).sort();
+  }
+
+  progressOf(account: string, partners: readonly LogPartner[]): readonly LogPartner[] {
+    const { separate, holders } = this.deps;
+    if (!separate?.has(account)) return partners;
+    // The repository may have everything that is in the journal at all, so its position still counts.
+    const isRepository = ({ peer }: LogPartner) => holderOf(holders, peer)?.kind === 'repository';
+    return [
+      ...separate.progress(account),
+      ...(separate.isOutsideJournal(account) ? [] : partners.filter(isRepository)),
+    ];
   }
 
   onProgress(listener: () => void): () => void {
@@ -200,7 +228,7 @@ export class LogReplicator implements LogPartners, Part {
 
   /** Chooses the partners: the holders or the options are others. */
   assign(): void {
-    const holders = this.deps.holders.list();
+    const holders = this.deps.holders.list().filter(({ peer }) => this.deps.separate?.mayFollow(peer) ?? true);
     const repositories = holders.filter((holder) => holder.kind === 'repository' && canReach(holder));
     const { chosen } = place(
       {
@@ -327,7 +355,9 @@ export class LogReplicator implements LogPartners, Part {
       if (position >= last) continue;
       const push = await this.pushes.next(writer, position, width);
       if (push === undefined) continue;
-      const answer = await this.limited(signal, (limit) => progress.track(writer, this.push(peer, push, last, limit)));
+      const answer = await this.limited(signal, (limit) =>
+        progress.track(writer, this.pushAllowed(peer, push, last, width, limit)),
+      );
       await this.confirm(writer, peer, answer.position, answer.storeId);
       sent = true;
       isBehind ||= answer.position < last;
@@ -337,8 +367,35 @@ export class LogReplicator implements LogPartners, Part {
     return sent;
   }
 
-  private async push(peer: string, push: LogPush, last: number, signal: AbortSignal): ReturnType<LogLane['push']> {
-    const { lane, log } = this.deps;
+  /** Sends a push without the entries that the peer may not have. */
+  private async pushAllowed(peer: string, push: LogPush, last: number, width: number, signal: AbortSignal) {
+    const { separate, log } = this.deps;
+    if (separate === undefined) return this.push(peer, push, log, last, signal);
+    const rebuild = async (source: JournalSource) => {
+      const rebuilt = await nextPush(source, push.writer, push.after, width);
+      if (rebuilt === undefined) throw new Error('an account was erased while the journal was read');
+      return rebuilt;
+    };
+    const allowed = separate.without((account) => separate.withholds(account, peer));
+    const withheld = await Promise.all(push.runs.map(({ key }) => separate.withholds(key.account, peer)));
+    try {
+      return await this.push(peer, withheld.includes(true) ? await rebuild(allowed) : push, allowed, last, signal);
+    } catch (error) {
+      if (!isDomainError(error, 'log/gap') || !push.runs.some(({ key }) => separate.has(key.account))) throw error;
+      // The rules were widened, and the peer lacks entries that were withheld earlier.
+      const ordinary = separate.without((account) => separate.has(account) || separate.withholds(account, peer));
+      return this.push(peer, await rebuild(ordinary), ordinary, last, signal);
+    }
+  }
+
+  private async push(
+    peer: string,
+    push: LogPush,
+    log: JournalSource,
+    last: number,
+    signal: AbortSignal,
+  ): ReturnType<LogLane['push']> {
+    const { lane } = this.deps;
     try {
       return await this.deferring.push(peer, push, signal);
     } catch (error) {

@@ -9,12 +9,13 @@ import type { AccountView, DatasetRecord } from '../../../protocol/account/recor
 import { contentOf } from '../../../protocol/account/records.js';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
 import { type Clock, nextTurn, sleep } from '../../../protocol/runtime/clock.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
 import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
 import type { DomainOf } from './holder-sets.js';
-import { type Holders, holderOf, servingDomains } from './holders.js';
+import { type Holders, holderOf, servingDomains, siblingDomains } from './holders.js';
 import { type DurabilityCount, domainsOf, type Ledger } from './ledger.js';
 
 export { blobsNamedBy };
@@ -60,6 +61,7 @@ export class Replication implements Part {
       clock: Clock;
       logger: Logger;
       paused: () => boolean;
+      placement?: Pick<PlacementPolicy, 'hasLocalOnly' | 'isLocalOnly'>;
       /** Counts what other nodes wrote for accounts at home here. */
       foreignAtRisk: (copies: number, domainOf: DomainOf) => number;
       isForeignSafe: (account: string, copies: number, domainOf: DomainOf) => boolean;
@@ -146,20 +148,27 @@ export class Replication implements Part {
 
   /** The age of the oldest file that nobody else has; 0 when there is none. */
   lagMs(): number {
-    return this.deps.ledger.count(1, servingDomains(this.deps.holders)).atRisk.oldestAgeMs;
+    return this.deps.ledger.count(1, this.blobDomains()).atRisk.oldestAgeMs;
   }
 
   /** What would be missed if this node went now: nobody else has it. Cheap to ask again and again. */
   onlyHere(): { changes: number; objects: number; bytes: number } {
     const domainOf = servingDomains(this.deps.holders);
-    const { blobs, bytes } = this.deps.ledger.count(1, domainOf).atRisk;
+    const { blobs, bytes } = this.deps.ledger.count(1, this.blobDomains()).atRisk;
     return { changes: this.logAtRisk(1, domainOf), objects: blobs, bytes };
+  }
+
+  /** Siblings confirm only local-only files (placement/local-files.ts), and count for those. */
+  private blobDomains(): DomainOf {
+    const { holders, placement } = this.deps;
+    const [outside, inside] = [servingDomains(holders), siblingDomains(holders)];
+    return placement?.hasLocalOnly ? (peer) => outside(peer) ?? inside(peer) : outside;
   }
 
   private countFor(copies: number): DurabilityCount & { logAtRisk: number } {
     const { ledger, holders } = this.deps;
     const domainOf = servingDomains(holders);
-    return { ...ledger.count(copies, domainOf), logAtRisk: this.logAtRisk(copies, domainOf) };
+    return { ...ledger.count(copies, this.blobDomains()), logAtRisk: this.logAtRisk(copies, domainOf) };
   }
 
   private logAtRisk(copies: number, domainOf: DomainOf): number {
@@ -188,7 +197,7 @@ export class Replication implements Part {
     for (const { blob } of content.files) {
       const tracked = found.get(blob);
       const confirmed = new Map((tracked?.confirmations ?? []).map(({ peer, at }) => [peer, at]));
-      if (tracked === undefined || domainsOf(tracked, domainOf).size < copies) safe = false;
+      if (tracked === undefined || domainsOf(tracked, this.blobDomains()).size < copies) safe = false;
       common = common === undefined ? confirmed : new Map([...common].filter(([peer]) => confirmed.has(peer)));
     }
     if (content.linked) common?.clear();
@@ -209,6 +218,7 @@ export class Replication implements Part {
     const { log, ledger, isForeignSafe } = this.deps;
     const { copies } = this.options;
     if (!isForeignSafe(account, copies, domainOf)) return false;
+    if (this.deps.placement?.isLocalOnly(account)) return true;
     const current = log.writtenBy(applied);
     const needed = new Map(this.ownLast).set(current.writer, current.position);
     return [...needed].every(([writer, position]) => ledger.safeLogPosition(writer, copies, domainOf) >= position);

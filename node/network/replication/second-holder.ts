@@ -24,6 +24,8 @@ export interface LogPartner {
 export interface LogPartners {
   /** Empty while replication is paused or stopped. */
   progress(): LogPartner[];
+  /** The holders of an account that does not simply follow the journal, given the journal's. */
+  progressOf?(account: string, partners: readonly LogPartner[]): readonly LogPartner[];
   onProgress(listener: () => void): () => void;
 }
 
@@ -158,6 +160,8 @@ export class SecondHolder implements Part {
   }
 
   private permitted(account: string, partners: readonly LogPartner[]): LogPartner[] {
-    return partners.filter(({ peer }) => this.deps.mayPlace(account, peer));
+    return (this.partners?.progressOf?.(account, partners) ?? partners).filter(({ peer }) =>
+      this.deps.mayPlace(account, peer),
+    );
   }
 }

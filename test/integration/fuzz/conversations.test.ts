@@ -218,6 +218,7 @@ describe('a peer that says anything', () => {
     catalog: byCalls('catalog'),
     sharing: byCalls('sharing'),
     deletion: byCalls('deletion'),
+    placement: byCalls('placement'),
     detour: byCalls('detour'),
     lending: byCalls('lending'),
   };
@@ -245,6 +246,7 @@ describe('a peer that says anything', () => {
       'catalog',
       'sharing',
       'deletion',
+      'placement',
       'detour',
       'lending',
     ]);

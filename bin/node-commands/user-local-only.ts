@@ -1,0 +1,55 @@
+/** `galaxy-node user local-only`: keeps an account's data inside the institution, and lists the copies outside. */
+import { Argument, type Command } from 'commander';
+import type { PlacementReport } from '../../node/commands/user-placement.js';
+import type { OutsideHolder } from '../../node/network/placement/outside-copies.js';
+import { printable } from '../../protocol/runtime/errors.js';
+import { counted } from '../../protocol/runtime/text/amounts.js';
+import { columns } from '../cli/columns.js';
+import { type CommonFlags, dataFlags, printResult } from '../cli/options.js';
+import { runCommand } from '../cli/run.js';
+
+const STATE_TEXT: Record<OutsideHolder['state'], string> = {
+  erased: 'erased',
+  pending: 'being erased',
+  unreachable: 'may remain: it is out of reach, and erases them when it returns',
+  'older-version': 'may remain: it runs an older version, and erases them when it is upgraded',
+  left: 'may remain: it has left the network; ask its operator to delete its data folder',
+};
+
+export function addLocalOnlyCommand(
+  user: Command,
+  ask: (flags: CommonFlags, args: Record<string, unknown>) => Promise<unknown>,
+): void {
+  dataFlags(user.command('local-only'))
+    .description("Keep a user's data inside this institution, and erase its copies elsewhere.")
+    .argument('<user>', 'e-mail address or public name')
+    .addArgument(new Argument('[state]', 'without it, the present state is shown').choices(['on', 'off']))
+    .addHelpText('after', '\nExample:\n  $ galaxy-node user local-only ada@example.org on\n')
+    .action((login: string, state: string | undefined, flags: CommonFlags) =>
+      runCommand(async () => {
+        const report = (await ask(flags, { login, localOnly: state && state === 'on' })) as PlacementReport;
+        printResult(flags, report, () => reportText(printable(login), report));
+        return 0;
+      }, flags),
+    );
+}
+
+function reportText(login: string, { localOnly, explanation, outside }: PlacementReport): string[] {
+  const lines = [`${login} is ${localOnly ? '' : 'not '}local-only. She is told:`];
+  lines.push(...explanation.split(/(?<=\.) /).map((sentence) => `  ${printable(sentence)}`));
+  if (outside === null)
+    return [...lines, '', 'Another node lists the copies outside. Add "on" to check them from here.'];
+  if (outside.length === 0) return lines;
+  lines.push('', ...columns([['HOLDER', 'COPIES'], ...outside.map((holder) => [holder.name, holderText(holder)])]));
+  lines.push('', "The holders' earlier backups are not erased.");
+  if (outside.some(({ state }) => state !== 'erased'))
+    lines.push(`Check again with: galaxy-node user local-only ${login}`);
+  return lines;
+}
+
+function holderText({ state, sharedFiles, problem }: OutsideHolder): string {
+  if (state === 'pending' && problem !== null) return `${STATE_TEXT[state]}: ${problem}`;
+  const shared =
+    state === 'erased' && sharedFiles > 0 ? `, except ${counted(sharedFiles, 'file')} that other users have too` : '';
+  return STATE_TEXT[state] + shared;
+}

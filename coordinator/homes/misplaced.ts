@@ -1,0 +1,69 @@
+/** Moves accounts away from homes that placement rules forbid. Users who work at a node's own address never ask the gateway. */
+import type { PlacementPolicy } from '../../protocol/placement/policy.js';
+import { type Clock, sleep } from '../../protocol/runtime/clock.js';
+import { describeError } from '../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../protocol/runtime/logging/logger.js';
+import { Wakeup } from '../../protocol/runtime/waiting/wakeup.js';
+import type { Directory } from '../directory/directory.js';
+import type { Registry } from '../members/registry.js';
+import type { Homes } from './homes.js';
+
+const RETRY_MS = 30_000;
+/** Each move makes a node read a whole log. */
+const PAUSE_MS = 200;
+
+export interface MisplacedDeps {
+  placement: Pick<PlacementPolicy, 'rules' | 'isUnused'>;
+  directory: Pick<Directory, 'homedAt' | 'byId'>;
+  registry: Pick<Registry, 'list'>;
+  homes: Pick<Homes, 'resolve' | 'whyMisplaced'>;
+  clock: Clock;
+  log: Logger;
+}
+
+export class Misplaced implements Part {
+  private readonly background: Background;
+  private release: (() => void) | undefined;
+
+  constructor(private readonly deps: MisplacedDeps) {
+    this.background = new Background(deps);
+  }
+
+  async start(): Promise<void> {
+    const { placement, clock, log } = this.deps;
+    const wakeup = new Wakeup(clock);
+    this.release = placement.rules.onChange(() => wakeup.wake());
+    this.background.run('move accounts to allowed homes', async (signal) => {
+      while (!signal.aborted) {
+        const isDone = await this.moveAll(signal).catch((error: unknown) => {
+          if (!signal.aborted)
+            log.warn({ reason: describeError(error) }, 'misplaced accounts were not moved; it is retried');
+          return false;
+        });
+        await wakeup.wait(signal, isDone ? undefined : RETRY_MS);
+      }
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.release?.();
+    await this.background.stop();
+  }
+
+  private async moveAll(signal: AbortSignal): Promise<boolean> {
+    const { placement, registry, directory, homes, clock } = this.deps;
+    if (placement.isUnused) return true;
+    let isDone = true;
+    for (const { record } of registry.list()) {
+      for await (const id of directory.homedAt(record.peerId)) {
+        signal.throwIfAborted();
+        const account = await directory.byId(id);
+        if (account === undefined || homes.whyMisplaced(account) === undefined) continue;
+        if ((await homes.resolve(account)).account.home === account.home) isDone = false;
+        else await sleep(clock, PAUSE_MS, signal);
+      }
+    }
+    return isDone;
+  }
+}

@@ -1,0 +1,132 @@
+/** Builds the services that apply placement rules at a member. Part of the composition root, beside member.ts. */
+import { type BlobOwner, placementCalls } from '../../protocol/calls/placement.js';
+import { BlobRules } from '../../protocol/placement/blob-rules.js';
+import { Eviction } from '../../protocol/placement/eviction.js';
+import { RuleExchange } from '../../protocol/placement/exchange.js';
+import { isDomainError } from '../../protocol/runtime/errors.js';
+import type { Part } from '../../protocol/runtime/lifecycle.js';
+import { deleteRows, rowsOf } from '../../protocol/runtime/store/delete-rows.js';
+import { within } from '../../protocol/runtime/waiting/deadline.js';
+import { call } from '../../protocol/wire/rpc.js';
+import { NODE_NAMESPACE } from '../namespaces.js';
+import { LocalFiles } from '../network/placement/local-files.js';
+import { OutsideCopies } from '../network/placement/outside-copies.js';
+import { OwnRule } from '../network/placement/own-rule.js';
+import { SeparateLogs, type SeparateLogsDeps } from '../network/placement/separate-logs.js';
+import type { BlobReplicator } from '../network/replication/blob-replicator.js';
+import type { Network } from '../peers/network.js';
+import type { JoinedDeps } from './member-peers.js';
+
+const ASK_OWNERS_MS = 10_000;
+
+/** The services that are built later. They must not be called during construction. */
+interface Later {
+  blobReplicator(): BlobReplicator;
+  repositoryStore(): string | undefined;
+  logPartners(): number;
+}
+
+export type MemberPlacement = ReturnType<typeof createPlacement>;
+
+export function createPlacement(deps: JoinedDeps & Pick<SeparateLogsDeps, 'leases'>, network: Network, later: Later) {
+  const { core, ledger, record } = deps;
+  const { options, live, store, log, placement: policy } = core;
+  const { clock, logger } = core.runtime;
+  const { host, members, peers, lanes } = network;
+  policy.use({ members, statusOf: (peer) => peers.status(peer) });
+  const storeOf = (peer: string) =>
+    peer === record.coordinator ? later.repositoryStore() : peers.status(peer)?.storeId;
+  const blobRules = new BlobRules({ policy, store, askOwners: (blobs) => askOwners(network, blobs) });
+  const eviction = createEviction(deps, blobRules);
+  const exchange = new RuleExchange({ host, rules: policy.rules, answers: eviction.answers(), clock, log: logger });
+  const ownRule = new OwnRule(
+    { rules: policy.rules, signer: core.key, clock, logger },
+    live.follow(() => ({
+      maySendTo: options['replication.maySendTo'],
+      mayHoldFrom: options['replication.mayHoldFrom'],
+      hosts: options['hosting.institutions'],
+    })),
+  );
+  live.onChange(['replication.maySendTo', 'replication.mayHoldFrom', 'hosting.institutions'], () => ownRule.publish());
+  const isPaused = () => later.blobReplicator().isPaused();
+  const separate = new SeparateLogs(
+    { policy, store, log, leases: deps.leases, lane: lanes, holders: peers, storeOf, isPaused, clock, logger },
+    live.follow(() => ({ partners: later.logPartners(), maySendTo: options['replication.maySendTo'] })),
+  );
+  const onReviewed = (blobs: string[]) => later.blobReplicator().changed(blobs);
+  const localFiles = new LocalFiles({ blobRules, store, log, ledger, onReviewed, clock, logger });
+  const outsideCopies = createOutsideCopies(deps, network, exchange, storeOf);
+  const beforeNetwork: [string, Part][] = [
+    ['own placement rule', ownRule],
+    ['eviction', eviction],
+    ['exchange of placement rules', exchange],
+  ];
+  const afterNetwork: [string, Part][] = [
+    ['separate logs', separate],
+    ['local-only files', localFiles],
+    ['outside copies', outsideCopies],
+  ];
+  return { policy, blobRules, exchange, separate, outsideCopies, beforeNetwork, afterNetwork };
+}
+
+async function askOwners({ host, members }: Network, blobs: string[]): Promise<BlobOwner[][]> {
+  const ask = (signal: AbortSignal) => call(host, members.coordinator, placementCalls.owners, { blobs }, signal);
+  try {
+    return (await within(host.clock, ASK_OWNERS_MS, undefined, ask)).owners;
+  } catch (error) {
+    // An older coordinator will never answer, and a drain must not wait for it.
+    if (isDomainError(error, 'host/not-supported')) return [];
+    throw error;
+  }
+}
+
+function createEviction({ core, domain }: JoinedDeps, blobRules: BlobRules): Eviction {
+  const { store, log, blobs, evicted, guests } = core;
+  const { jobs, judges, usage } = domain;
+  const node = {
+    whyBusy: (account: string) => {
+      if (guests.current(account) !== undefined) return 'this node still serves the account';
+      return jobs.running().some((job) => job.account === account) ? 'a job of the account still runs here' : undefined;
+    },
+    isNeeded: (blob: string) => judges.isNeeded(blob),
+    release: (some: readonly string[]) => judges.release(some),
+    forget: async (account: string) => {
+      await deleteRows(store, NODE_NAMESPACE.changes, rowsOf(account));
+      await deleteRows(store, NODE_NAMESPACE.unmerged, rowsOf(account));
+    },
+  };
+  return new Eviction({ blobRules, evicted, store, log: () => log, blobs: () => blobs, usage, node });
+}
+
+function createOutsideCopies(
+  { core }: JoinedDeps,
+  { host, members, peers, lanes }: Network,
+  exchange: RuleExchange,
+  storeOf: (peer: string) => string | undefined,
+): OutsideCopies {
+  return new OutsideCopies({
+    policy: core.placement,
+    store: core.store,
+    log: core.log,
+    holders: peers,
+    everybody: () => [members.coordinator, ...[...members.list(), ...members.revoked()].map(({ peerId }) => peerId)],
+    describe: (peer) => ({
+      name: members.institutionOf(peer) ?? peers.nameOf(peer),
+      hasLeft: members.revocationOf(peer) !== undefined || peers.status(peer)?.state === 'drained',
+      storeId: storeOf(peer),
+    }),
+    lane: lanes,
+    fetchFrom: (peer, blob, signal) =>
+      lanes.fetch(blob, signal, undefined, undefined, [{ peer, addresses: peers.status(peer)?.addresses ?? [] }]),
+    evictFiles: async (peer, account, blobs, signal) => {
+      await exchange.tell(peer, signal);
+      return call(host, peer, placementCalls.evictFiles, { account, blobs }, signal);
+    },
+    evictLog: async (peer, account, vector, signal) => {
+      await exchange.tell(peer, signal);
+      return call(host, peer, placementCalls.evictLog, { account, vector }, signal);
+    },
+    clock: core.runtime.clock,
+    logger: core.runtime.logger,
+  });
+}

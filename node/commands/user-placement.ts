@@ -1,0 +1,121 @@
+/** `galaxy-node user local-only` and its routes: shows and changes where an account's data may be. */
+import { z } from 'zod';
+import { placementErrors } from '../../protocol/calls/placement.js';
+import type { PlacementPolicy } from '../../protocol/placement/policy.js';
+import type { Clock } from '../../protocol/runtime/clock.js';
+import { Turns } from '../../protocol/runtime/waiting/turns.js';
+import type { Signer } from '../../protocol/trust/identity.js';
+import { isUpgradedVersion } from '../../protocol/wire/versions.js';
+import type { Accounts } from '../accounts/accounts.js';
+import type { Notifications } from '../accounts/notifications/notifications.js';
+import type { Current, Neighbours } from '../network/neighbours.js';
+import type { OutsideHolder } from '../network/placement/outside-copies.js';
+import { commandErrors, parseArguments } from './users.js';
+
+export interface PlacementReport {
+  id: string;
+  institution: string | null;
+  localOnly: boolean;
+  /** The other institutions that may hold her data. Null: all. */
+  maySendTo: readonly string[] | null;
+  /** What this means, for the user. */
+  explanation: string;
+  /** Other serving nodes of this node's institution that may hold her data. */
+  siblings: number;
+  /** Who may have had copies when the account became local-only. Null if another node keeps that list. */
+  outside: OutsideHolder[] | null;
+}
+
+export interface UserPlacementDeps {
+  policy: PlacementPolicy;
+  signer: Signer;
+  accounts: Pick<Accounts, 'heldByLogin' | 'byLogin' | 'isHome'>;
+  isOwnUser(account: string): boolean;
+  notifications: Pick<Notifications, 'send'>;
+  neighbours: Current<Pick<Neighbours, 'outsideCopies' | 'facts'>>;
+  clock: Clock;
+}
+
+const commandArgs = z.object({ login: z.string().max(320), localOnly: z.boolean().optional() });
+
+export class UserPlacement {
+  private readonly turns = new Turns();
+
+  constructor(private readonly deps: UserPlacementDeps) {}
+
+  readonly command = async (args: Record<string, unknown>): Promise<PlacementReport> => {
+    const { accounts } = this.deps;
+    const { login, localOnly } = parseArguments(commandArgs, args);
+    const account = (await accounts.heldByLogin(login)) ?? (await accounts.byLogin(login))?.account;
+    if (account === undefined) throw commandErrors('no-user', { login });
+    return localOnly === undefined ? this.report(account) : this.set(account, localOnly, login);
+  };
+
+  async report(account: string): Promise<PlacementReport> {
+    const { policy, neighbours } = this.deps;
+    await policy.learn(account);
+    const { institution = null, isLocalOnly: localOnly, maySendTo } = policy.factsOf(account);
+    const own = policy.institutionOfPeer(policy.self);
+    const holders = neighbours.now.facts()?.holders ?? [];
+    const siblings = holders.filter(
+      ({ peer, domain, serving }) => serving && domain === own && policy.mayPlace(account, peer),
+    ).length;
+    const facts = { id: account, institution, localOnly, maySendTo: localOnly ? [] : maySendTo, siblings };
+    const listed =
+      policy.ruleOf(account)?.signer === policy.self ? (neighbours.now.outsideCopies?.list(account) ?? []) : null;
+    return { ...facts, explanation: explain(facts), outside: localOnly ? listed : [] };
+  }
+
+  /**
+   * Setting local-only again repeats the erasure from this node.
+   * Errors: `command/user-elsewhere`, `placement/not-own-user`, `placement/older-coordinator`.
+   */
+  set(account: string, isLocalOnly: boolean, login = account): Promise<PlacementReport> {
+    const { policy, signer, accounts, neighbours, notifications, clock } = this.deps;
+    return this.turns.take(account, async () => {
+      if (!accounts.isHome(account)) throw commandErrors('user-elsewhere', { login });
+      if (!this.deps.isOwnUser(account)) throw placementErrors('not-own-user', { login });
+      const wasLocalOnly = policy.isLocalOnly(account);
+      if (isLocalOnly) {
+        const network = neighbours.now.facts();
+        if (network && !isUpgradedVersion(network.coordinatorVersion)) throw placementErrors('older-coordinator');
+        await neighbours.now.outsideCopies?.begin(account);
+      }
+      if (isLocalOnly || wasLocalOnly) await policy.rules.issue(signer, { account, isLocalOnly }, clock.now());
+      const report = await this.report(account);
+      if (isLocalOnly !== wasLocalOnly) {
+        const content = {
+          subject: `Your account is ${isLocalOnly ? 'now' : 'no longer'} local-only`,
+          message: report.explanation,
+        };
+        await notifications.send(account, { source: 'admin', variant: 'urgent', category: 'message', content });
+      }
+      return report;
+    });
+  }
+}
+
+function explain({
+  institution,
+  localOnly,
+  maySendTo,
+  siblings,
+}: Omit<PlacementReport, 'explanation' | 'outside'>): string {
+  const own = institution ?? 'your institution';
+  if (localOnly) {
+    return [
+      `Your histories and files stay at ${own}. No other institution gets them, and neither does the network's repository.`,
+      siblings === 0
+        ? 'No other node has a copy: if this one loses its disk, only a backup can restore your data.'
+        : `Only the other nodes of ${own} keep copies.`,
+      `While no node of ${own} runs, you have to wait.`,
+      "Use your node's own address, because the network's address does not pass your requests on.",
+      'Only administrators and other local-only users of your institution can open what you share.',
+      "The network's coordinator still knows your name and address, and checks your password.",
+    ].join(' ');
+  }
+  if (institution === null) return 'No placement rule restricts your data.';
+  if (maySendTo === null) return "Your data may be copied to the network's repository and to any of its institutions.";
+  const places = [...new Set([own, ...maySendTo])].join(', ');
+  return `Your data may be at ${places} and in the network's repository. While none of their nodes runs, you have to wait.`;
+}

@@ -1,0 +1,41 @@
+/** Explains how placement rules keep a drain from ending. */
+import type { BlobRule, BlobRules } from '../../../protocol/placement/blob-rules.js';
+import { counted } from '../../../protocol/runtime/text/amounts.js';
+import { type Holders, servingHolders } from '../replication/holders.js';
+
+export function whyTooFewHolders(rule: BlobRule | undefined, holders: Holders, copies: number): string | undefined {
+  if (rule === undefined) return undefined;
+  const isAllowed = ({ peer }: { peer: string }) => rule.whyNot(peer) === undefined;
+  if (rule.localTo !== undefined) {
+    if (servingHolders({ list: () => holders.list() }).some(isAllowed)) return undefined;
+    return `local-only data needs another serving node of ${rule.localTo}`;
+  }
+  const serving = servingHolders(holders);
+  const allowed = new Set(serving.filter(isAllowed).map(({ domain }) => domain)).size;
+  const refused = serving.find((holder) => !isAllowed(holder));
+  if (allowed >= copies || refused === undefined) return undefined;
+  return `placement rules allow ${allowed} of ${copies} copies, because ${rule.whyNot(refused.peer)}`;
+}
+
+/** For `drain --dry-run`: each obstacle, with the number of accounts that it concerns. */
+export async function placementObstacles(
+  { blobRules, holders }: { blobRules?: BlobRules | undefined; holders: Holders },
+  accounts: { all: AsyncIterable<string>; isHome(account: string): boolean },
+  copies: number,
+): Promise<string[]> {
+  if (blobRules === undefined || blobRules.policy.isUnused) return [];
+  const { policy } = blobRules;
+  const nodes = servingHolders({ list: () => holders.list() }).filter(({ kind }) => kind === 'node');
+  const obstacles = new Map<string, number>();
+  for await (const account of accounts.all) {
+    await policy.learn(account);
+    const refusals = accounts.isHome(account) ? nodes.map(({ peer }) => policy.whyNotHome(account, peer)) : [];
+    const noHome =
+      refusals.length > 0 && refusals.every(Boolean)
+        ? `no other node may be the home, because ${refusals[0]}`
+        : undefined;
+    const reason = noHome ?? whyTooFewHolders(blobRules.ruleFor([{ account }]), holders, copies);
+    if (reason !== undefined) obstacles.set(reason, (obstacles.get(reason) ?? 0) + 1);
+  }
+  return Array.from(obstacles, ([reason, count]) => `for ${counted(count, 'account')}, ${reason}`);
+}

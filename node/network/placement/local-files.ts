@@ -1,0 +1,107 @@
+/**
+ * Keeps the ledger true for the files of local-only accounts. Only siblings count for such a file, and only other
+ * institutions for any other. A file changes sides when its account does, or when another user stores the same bytes.
+ */
+import { filesInLog } from '../../../protocol/erasure/log-rows.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { BlobRules } from '../../../protocol/placement/blob-rules.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { Store } from '../../../protocol/runtime/store/store.js';
+import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { Ledger } from '../replication/ledger.js';
+import { blobsNamedBy } from '../replication/replication.js';
+
+const RETRY_MS = 5000;
+const BLOBS_AT_ONCE = 500;
+
+export interface LocalFilesDeps {
+  blobRules: BlobRules;
+  store: Store;
+  log: Pick<AccountLog, 'onApplied'>;
+  ledger: Pick<Ledger, 'find' | 'lapse' | 'onChange'>;
+  /** These blobs may have other possible holders now. */
+  onReviewed(blobs: string[]): void;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class LocalFiles implements Part {
+  /** The serial of the rule under which each account's files were last reviewed. */
+  private readonly reviewed = new Map<string, number | undefined>();
+  private readonly waiting = new Set<string>();
+  private readonly background: Background;
+  private readonly wakeup: Wakeup;
+  private readonly releases: (() => void)[] = [];
+
+  constructor(private readonly deps: LocalFilesDeps) {
+    this.background = new Background({ log: deps.logger });
+    this.wakeup = new Wakeup(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    const { blobRules, log, ledger, logger } = this.deps;
+    const { policy } = blobRules;
+    this.releases.push(
+      policy.rules.onChange(() => this.wakeup.wake()),
+      ledger.onChange(({ blobs }) => blobs.length > 0 && policy.hasLocalOnly && this.add(blobs)),
+      log.onApplied(({ entries }) => {
+        if (policy.hasLocalOnly) this.add(entries.flatMap((entry) => blobsNamedBy(entry).map(({ blob }) => blob)));
+      }),
+    );
+    this.background.run('review the copies of local-only files', async (signal) => {
+      while (!signal.aborted) {
+        try {
+          await this.reviewAll(signal);
+          await this.wakeup.wait(signal);
+        } catch (error) {
+          logger.warn({ err: error }, 'the copies of local-only files could not be reviewed; it is retried');
+          this.reviewed.clear();
+          await this.wakeup.wait(signal, RETRY_MS);
+        }
+      }
+    });
+  }
+
+  async stop(): Promise<void> {
+    for (const release of this.releases.splice(0)) release();
+    await this.background.stop();
+  }
+
+  private add(blobs: readonly string[]): void {
+    for (const blob of blobs) this.waiting.add(blob);
+    this.wakeup.wake();
+  }
+
+  private async reviewAll(signal: AbortSignal): Promise<void> {
+    const { policy } = this.deps.blobRules;
+    for (const account of policy.rules.accounts.keys()) {
+      await policy.learn(account);
+      const serial = policy.ruleOf(account)?.serial;
+      if (this.reviewed.get(account) === serial) continue;
+      for await (const blob of filesInLog(this.deps.store, account)) this.waiting.add(blob);
+      this.reviewed.set(account, serial);
+    }
+    const blobs = [...this.waiting];
+    this.waiting.clear();
+    while (blobs.length > 0 && !signal.aborted) await this.review(blobs.splice(0, BLOBS_AT_ONCE));
+  }
+
+  private async review(blobs: string[]): Promise<void> {
+    const { blobRules, ledger, onReviewed } = this.deps;
+    const { policy } = blobRules;
+    const own = policy.institutionOfPeer(policy.self);
+    const tracked = await ledger.find(blobs);
+    const stale = new Map<string, string[]>();
+    for (const [blob, { localTo }] of await blobRules.of([...tracked.keys()])) {
+      for (const { peer } of tracked.get(blob)?.confirmations ?? []) {
+        const institution = policy.institutionOfPeer(peer);
+        const counts = localTo === undefined ? institution !== own : institution === localTo;
+        if (!counts) stale.set(peer, [...(stale.get(peer) ?? []), blob]);
+      }
+    }
+    for (const [peer, some] of stale) await ledger.lapse(peer, undefined, some);
+    onReviewed([...tracked.keys()]);
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * Removes the copies that exist outside the institution when an account becomes local-only. The node that signed the rule
+ * asks every other member and the repository, because any of them may have cached a shared item. It first fetches whatever
+ * it lacks itself. A holder counts as clean once a later visit has found nothing, since a transfer may have been under way.
+ */
+import { z } from 'zod';
+import { BLOBS_PAGE_MAX } from '../../../protocol/calls/placement.js';
+import { filesInLog } from '../../../protocol/erasure/log-rows.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { pauseAfter } from '../../../protocol/runtime/waiting/backoff.js';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { Limit } from '../../../protocol/runtime/waiting/limit.js';
+import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import type { LogCourier } from '../homes/gathering.js';
+import { type BlobLane, canReach, type Holders, holderOf } from '../replication/holders.js';
+
+const NS = 'placement.outside';
+const RETRY = { firstMs: 2000, mostMs: 60_000 };
+const HOLDERS_AT_ONCE = 4;
+/** One visit may have to fetch all files of an account. */
+const VISIT_MS = 24 * 3_600_000;
+
+/** One row for each account and each peer that was a member when the account became local-only. */
+const row = z.object({ isClean: z.boolean(), storeId: z.string().optional(), sharedFiles: z.number() });
+type Row = z.output<typeof row> & { problem?: string; wasVisited?: boolean };
+
+export interface OutsideHolder {
+  peerId: string;
+  name: string;
+  state: 'erased' | 'pending' | 'unreachable' | 'older-version' | 'left';
+  /** Files that stay there, because another account has the same bytes. */
+  sharedFiles: number;
+  problem: string | null;
+}
+
+export interface OutsideCopiesDeps {
+  policy: PlacementPolicy;
+  store: Store;
+  log: Pick<AccountLog, 'vector' | 'needs'>;
+  holders: Holders;
+  /** All members that there ever were, and the repository. */
+  everybody(): string[];
+  describe(peer: string): { name: string; hasLeft: boolean; storeId: string | undefined };
+  lane: Pick<BlobLane, 'have'> & Pick<LogCourier, 'pull'>;
+  fetchFrom(peer: string, blob: string, signal: AbortSignal): Promise<void>;
+  evictFiles(peer: string, account: string, blobs: string[], signal: AbortSignal): Promise<{ shared: number }>;
+  evictLog(peer: string, account: string, vector: Record<string, number>, signal: AbortSignal): Promise<unknown>;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class OutsideCopies implements Part {
+  private readonly accounts = new Map<string, Map<string, Row>>();
+  private readonly background: Background;
+  private readonly wakeup: Wakeup;
+  private readonly releases: (() => void)[] = [];
+  private rounds = 0;
+  private isIdle = false;
+
+  constructor(private readonly deps: OutsideCopiesDeps) {
+    this.background = new Background({ log: deps.logger });
+    this.wakeup = new Wakeup(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    const { store, holders, policy } = this.deps;
+    for await (const [key, bytes] of store.iterate(NS)) {
+      const [account = '', peer = ''] = key.split('/');
+      this.accounts.set(account, (this.accounts.get(account) ?? new Map()).set(peer, row.parse(readJson(bytes))));
+    }
+    this.releases.push(
+      holders.onChange(() => this.isIdle && this.wake()),
+      policy.rules.onChange(() => this.wake()),
+    );
+    this.background.run('erase the outside copies of local-only accounts', async (signal) => {
+      while (!signal.aborted) {
+        this.isIdle = false;
+        for (const account of this.accounts.keys()) await this.visitAll(account, signal);
+        this.isIdle = [...this.accounts.keys()].every((account) => this.due(account).length === 0);
+        await this.wakeup.wait(signal, this.isIdle ? undefined : pauseAfter(this.rounds++, RETRY));
+      }
+    });
+  }
+
+  async stop(): Promise<void> {
+    for (const release of this.releases.splice(0)) release();
+    await this.background.stop();
+  }
+
+  /** Records who may have copies. It is called before the rule is signed, so that a crash cannot skip the erasure. */
+  async begin(account: string): Promise<void> {
+    const { store, policy, holders, everybody } = this.deps;
+    const isOutside = (peer: string) => policy.institutionOfPeer(peer) !== holders.domain;
+    const rows = new Map(
+      everybody()
+        .filter(isOutside)
+        .map((peer) => [peer, { isClean: false, sharedFiles: 0 }]),
+    );
+    await store.commit(
+      [...rows].map(([peer, one]) => ({ ns: NS, key: `${account}/${peer}`, value: JSON.stringify(one) })),
+    );
+    this.accounts.set(account, rows);
+    this.wake();
+  }
+
+  list(account: string): OutsideHolder[] {
+    return Array.from(this.accounts.get(account) ?? [], ([peerId, one]) => ({
+      peerId,
+      name: this.deps.describe(peerId).name,
+      state: this.stateOf(peerId, one),
+      sharedFiles: one.sharedFiles,
+      problem: one.problem ?? null,
+    }));
+  }
+
+  private wake(): void {
+    this.rounds = 0;
+    if (this.accounts.size > 0) this.wakeup.wake();
+  }
+
+  private stateOf(peer: string, known: Row): OutsideHolder['state'] {
+    const { hasLeft, storeId = known.storeId } = this.deps.describe(peer);
+    // A holder that was restored from a backup has another store, and may have its copies back.
+    if (known.isClean && storeId === known.storeId) return 'erased';
+    if (hasLeft) return 'left';
+    const holder = holderOf(this.deps.holders, peer);
+    if (holder === undefined || !canReach(holder)) return 'unreachable';
+    return this.deps.policy.knowsRules(peer) ? 'pending' : 'older-version';
+  }
+
+  private due(account: string): [string, Row][] {
+    if (!this.deps.policy.isLocalHere(account)) return [];
+    return [...(this.accounts.get(account) ?? [])].filter(([peer, one]) => this.stateOf(peer, one) === 'pending');
+  }
+
+  private async visitAll(account: string, signal: AbortSignal): Promise<void> {
+    const limit = new Limit(HOLDERS_AT_ONCE);
+    const visit = async (peer: string, known: Row) => {
+      try {
+        await within(this.deps.clock, VISIT_MS, signal, (deadline) => this.visit(account, peer, known, deadline));
+      } catch (error) {
+        known.problem = describeError(error);
+      }
+    };
+    await Promise.all(this.due(account).map(([peer, known]) => limit.run(() => visit(peer, known))));
+  }
+
+  private async visit(account: string, peer: string, known: Row, signal: AbortSignal): Promise<void> {
+    const { store, log, lane, fetchFrom, evictFiles, evictLog } = this.deps;
+    const { storeId } = this.deps.describe(peer);
+    await lane.pull(peer, account, signal);
+    const vector = Object.entries(await log.vector(account)).map(([name, { seq }]) => [name, seq] as const);
+    const named = new Set<string>();
+    for await (const blob of filesInLog(store, account)) named.add(blob);
+    let [heldFiles, sharedFiles] = [0, 0];
+    for (const files = [...named]; files.length > 0; ) {
+      const page = files.splice(0, BLOBS_PAGE_MAX);
+      const { held } = await lane.have(peer, page, signal);
+      for (const blob of held)
+        if ((await log.needs.of(blob)).neededBy.has(account)) await fetchFrom(peer, blob, signal);
+      heldFiles += held.length;
+      sharedFiles += (await evictFiles(peer, account, page, signal)).shared;
+    }
+    await evictLog(peer, account, Object.fromEntries(vector), signal);
+    if (this.accounts.get(account)?.get(peer) !== known) return;
+    const next = { isClean: known.wasVisited === true && heldFiles === sharedFiles, storeId, sharedFiles };
+    await store.commit([{ ns: NS, key: `${account}/${peer}`, value: JSON.stringify(next) }]);
+    Object.assign(known, next, { wasVisited: true, problem: undefined });
+  }
+}

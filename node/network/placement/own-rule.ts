@@ -1,0 +1,48 @@
+/** Keeps this node's signed placement rule equal to its options. A node that never restricted anything signs none. */
+import type { NodeRule, PlacementRules } from '../../../protocol/placement/rules.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import type { Signer } from '../../../protocol/trust/identity.js';
+
+export class OwnRule implements Part {
+  private readonly background: Background;
+  private release: (() => void) | undefined;
+  private hasCorrected = false;
+
+  constructor(
+    private readonly deps: { rules: PlacementRules; signer: Signer; clock: Clock; logger: Logger },
+    private readonly options: Omit<NodeRule, 'serial'>,
+  ) {
+    this.background = new Background({ log: deps.logger });
+  }
+
+  async start(): Promise<void> {
+    await this.publish();
+    // After a restore, peers may know a later rule of this node. It is corrected only once, or two clones would never stop.
+    this.release = this.deps.rules.onChange(() => {
+      if (this.hasCorrected || this.isPublished()) return;
+      this.hasCorrected = true;
+      this.background.run('sign the placement rule again', () => this.publish());
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.release?.();
+    await this.background.stop();
+  }
+
+  async publish(): Promise<void> {
+    const { rules, signer, clock } = this.deps;
+    if (!this.isPublished()) await rules.issue(signer, listsOf(this.options), clock.now());
+  }
+
+  private isPublished(): boolean {
+    const signed = this.deps.rules.nodes.get(this.deps.signer.peerId);
+    return JSON.stringify(listsOf(signed)) === JSON.stringify(listsOf(this.options));
+  }
+}
+
+function listsOf({ maySendTo = null, mayHoldFrom = null, hosts = null }: Partial<NodeRule> = {}) {
+  return { maySendTo, mayHoldFrom, hosts };
+}

@@ -1,0 +1,51 @@
+/** What keeps a node from going back to 0.2.0, which would send its whole journal to any log partner. */
+import { LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
+import { journalRow, segmentRow } from '../../../protocol/log/rows.js';
+import { EVICTED_NAMESPACE } from '../../../protocol/placement/eviction.js';
+import { latestRule, PlacementRules } from '../../../protocol/placement/rules.js';
+import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { counted } from '../../../protocol/runtime/text/amounts.js';
+import { checkSegmentLease } from '../../../protocol/trust/guest-lease.js';
+import { readNetworkRecord } from '../network-record.js';
+
+export async function placementObstacles(store: Store): Promise<string[]> {
+  const rules = await PlacementRules.open(store);
+  if (rules.revision === 0) return [];
+  const coordinator = (await readNetworkRecord(store))?.coordinator;
+  const [localOnly, hosted] = [new Set<string>(), new Set<string>()];
+  for await (const [name, bytes] of store.iterate(LOG_NAMESPACE.segment)) {
+    const { account = '', writer = '' } = parseSegmentKey(name) ?? {};
+    if (latestRule(rules.accounts.get(account) ?? [])?.isLocalOnly) localOnly.add(account);
+    if ((await store.get(LOG_NAMESPACE.writer, writer)) === undefined) continue;
+    const { node, lease } = segmentRow.parse(readJson(bytes));
+    const { origin = node } = checkSegmentLease(lease, { coordinator }).lease;
+    if (origin !== node && rules.nodes.get(origin)?.maySendTo) hosted.add(account);
+  }
+  const obstacles: string[] = [];
+  if (localOnly.size > 0) {
+    obstacles.push(
+      `it holds ${counted(localOnly.size, 'local-only account')}, which the older version would copy elsewhere (see \`galaxy-node user local-only\`)`,
+    );
+  }
+  if (hosted.size > 0) {
+    obstacles.push(
+      `it has hosted ${counted(hosted.size, 'user')} whose replication.maySendTo the older version would ignore (drain this node instead)`,
+    );
+  }
+  if (await hasEvictedEntries(store)) {
+    obstacles.push(
+      'it has erased entries of a local-only account, so the older version could not send its journal (drain this node instead)',
+    );
+  }
+  return obstacles;
+}
+
+async function hasEvictedEntries(store: Store): Promise<boolean> {
+  const evicted = new Set<string>();
+  for await (const [account] of store.iterate(EVICTED_NAMESPACE)) evicted.add(account);
+  if (evicted.size === 0) return false;
+  for await (const [, bytes] of store.iterate(LOG_NAMESPACE.journal)) {
+    if (evicted.has(journalRow.parse(readJson(bytes)).account)) return true;
+  }
+  return false;
+}

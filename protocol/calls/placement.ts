@@ -1,0 +1,81 @@
+/** `/galaxy/placement/1`: placement rules, and erasing the outside copies of local-only accounts. See docs/protocol/placement.md. */
+import { z } from 'zod';
+import { defineErrors } from '../runtime/errors.js';
+import { TOKEN_CHARS_MAX } from '../trust/signed.js';
+import { defineCall } from '../wire/rpc.js';
+import { entityId, hex64, peerId } from './shapes.js';
+
+export const placementErrors = defineErrors('placement', {
+  forbidden: {
+    kind: 'forbidden',
+    say: 'Placement rules do not allow this: {reason}.',
+    mend: "Use a node that the rules allow, or ask an administrator of the owner's institution.",
+  },
+  'not-proxied': {
+    kind: 'forbidden',
+    say: 'This account is local-only, so its requests may not pass through a server outside its institution.',
+    mend: "Use the node's own address, which its administrator can tell you.",
+  },
+  'not-own-user': {
+    kind: 'forbidden',
+    say: '{login} signed up at another institution, which alone decides where her data may be; nothing was changed.',
+    mend: 'Ask an administrator of that institution.',
+  },
+  'older-coordinator': {
+    kind: 'conflict',
+    say: 'The coordinator is not known to run a version that respects local-only accounts; nothing was changed.',
+    mend: 'Upgrade it to 0.3.0 or later, and wait until this node has registered with it.',
+  },
+  'not-yet': {
+    kind: 'unavailable',
+    say: 'The copies cannot be erased yet: {reason}.',
+    mend: 'It is retried automatically.',
+  },
+  'too-many-rules': {
+    kind: 'too-large',
+    say: 'The placement rules of the network exceed 64 MiB; no rule was added.',
+    mend: "Ask the network's operator which member issues so many.",
+  },
+});
+
+const protocol = 'placement';
+export const RULES_PAGE_MAX = 500;
+export const BLOBS_PAGE_MAX = 500;
+/** Owners with different rules that are named for one blob. */
+export const OWNERS_PER_BLOB_MAX = 16;
+
+const blobs = z.array(z.string().regex(/^bafkr4i[a-z2-7]{52}$/)).max(BLOBS_PAGE_MAX);
+const count = z.number().int().nonnegative();
+const owner = z.object({ account: entityId, origin: peerId.optional() });
+export type BlobOwner = z.output<typeof owner>;
+
+export const placementCalls = {
+  /** Stores signed rules. The digest covers all rules that the callee then has. */
+  rules: defineCall({
+    protocol,
+    name: 'rules',
+    request: z.object({ tokens: z.array(z.string().max(TOKEN_CHARS_MAX)).max(RULES_PAGE_MAX) }),
+    response: z.object({ digest: hex64 }),
+  }),
+  /** The accounts that name each blob. Only the repository answers. */
+  owners: defineCall({
+    protocol,
+    name: 'owners',
+    request: z.object({ blobs }),
+    response: z.object({ owners: z.array(z.array(owner).max(OWNERS_PER_BLOB_MAX)).max(BLOBS_PAGE_MAX) }),
+  }),
+  /** Erases files of a local-only account. `shared` counts those that stay because another account has them too. */
+  evictFiles: defineCall({
+    protocol,
+    name: 'evictFiles',
+    request: z.object({ account: entityId, blobs }),
+    response: z.object({ shared: count }),
+  }),
+  /** Erases its log, if the caller's `vector` covers it. Errors of both: `placement/forbidden`, `placement/not-yet`. */
+  evictLog: defineCall({
+    protocol,
+    name: 'evictLog',
+    request: z.object({ account: entityId, vector: z.record(z.string().max(80), count) }),
+    response: z.object({}),
+  }),
+} as const;

@@ -1,0 +1,153 @@
+/**
+ * Erases what a holder outside the institution has of a local-only account. The holder acts only when that institution
+ * asks, because the holder's copy may be the last one until the institution has fetched it.
+ */
+import { z } from 'zod';
+import type { BlobStore } from '../blobs/blob.js';
+import { placementCalls, placementErrors } from '../calls/placement.js';
+import { deleteLog } from '../erasure/log-rows.js';
+import type { AccountLog } from '../log/account-log.js';
+import { NOTES_NAMESPACE } from '../ops/usage/notes.js';
+import type { Usage } from '../ops/usage/usage.js';
+import { deleteRows, rowsOf } from '../runtime/store/delete-rows.js';
+import { readJson, type Store } from '../runtime/store/store.js';
+import { Turns } from '../runtime/waiting/turns.js';
+import { answer } from '../wire/rpc.js';
+import type { BlobRules } from './blob-rules.js';
+import type { PlacementPolicy } from './policy.js';
+
+export const EVICTED_NAMESPACE = 'placement.evicted';
+
+/** `serial` is that of the rule under which the log was erased, and `times` counts how often a log was there to erase. */
+const mark = z.object({ serial: z.number(), isFinished: z.boolean(), times: z.number() });
+type Mark = z.output<typeof mark>;
+
+/** The accounts whose log this holder has erased. The log treats them as absent while they stay local-only. */
+export class EvictedLogs {
+  readonly marks = new Map<string, Mark>();
+
+  private constructor(
+    private readonly store: Store,
+    private readonly policy: Pick<PlacementPolicy, 'ruleOf'>,
+  ) {}
+
+  static async open(store: Store, policy: Pick<PlacementPolicy, 'ruleOf'>): Promise<EvictedLogs> {
+    const evicted = new EvictedLogs(store, policy);
+    for await (const [account, bytes] of store.iterate(EVICTED_NAMESPACE))
+      evicted.marks.set(account, mark.parse(readJson(bytes)));
+    return evicted;
+  }
+
+  has(account: string): boolean {
+    const found = this.marks.get(account);
+    return found !== undefined && (!found.isFinished || found.serial === this.policy.ruleOf(account)?.serial);
+  }
+
+  /** The usage tables are rebuilt when this number changes. */
+  get count(): number {
+    return [...this.marks.values()].reduce((sum, { times }) => sum + times, 0);
+  }
+
+  async set(account: string, next: Mark): Promise<void> {
+    await this.store.commit([{ ns: EVICTED_NAMESPACE, key: account, value: JSON.stringify(next) }]);
+    this.marks.set(account, next);
+  }
+}
+
+export interface EvictionDeps {
+  blobRules: BlobRules;
+  evicted: EvictedLogs;
+  store: Store;
+  log: () => Pick<AccountLog, 'vector' | 'unload'>;
+  blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;
+  usage: Pick<Usage, 'refresh'>;
+  /** What only a node has to consider. */
+  node?: {
+    whyBusy(account: string): string | undefined;
+    isNeeded(blob: string): Promise<boolean>;
+    release(blobs: readonly string[]): Promise<void>;
+    forget(account: string): Promise<void>;
+  };
+}
+
+export class Eviction {
+  private readonly turns = new Turns();
+  /** Small files have their bytes in the store too, until it is compacted. */
+  private needsCompaction = false;
+
+  constructor(private readonly deps: EvictionDeps) {}
+
+  /** Finishes what a crash has interrupted. */
+  async start(): Promise<void> {
+    for (const [account, found] of this.deps.evicted.marks) if (!found.isFinished) await this.finish(account, found);
+  }
+
+  answers() {
+    return [
+      answer(placementCalls.evictFiles, ({ account, blobs }, { peer }) =>
+        this.ifAllowed(account, peer, async () => ({ shared: await this.evictFiles(account, blobs) })),
+      ),
+      answer(placementCalls.evictLog, async ({ account, vector }, { peer }) => {
+        await this.ifAllowed(account, peer, (serial) => this.evictLog(account, vector, serial));
+        return {};
+      }),
+    ];
+  }
+
+  private ifAllowed<T>(account: string, peer: string, work: (serial: number) => Promise<T>): Promise<T> {
+    const { policy } = this.deps.blobRules;
+    return this.turns.take(account, async () => {
+      await policy.require(account, peer);
+      const rule = policy.ruleOf(account);
+      if (!rule?.isLocalOnly || policy.mayPlace(account, policy.self)) {
+        throw placementErrors('forbidden', { reason: 'this holder may keep the account' });
+      }
+      const reason = this.deps.node?.whyBusy(account);
+      if (reason !== undefined) throw placementErrors('not-yet', { reason });
+      return work(rule.serial);
+    });
+  }
+
+  private async evictFiles(account: string, ids: string[]): Promise<number> {
+    const { blobRules, node } = this.deps;
+    const blobs = this.deps.blobs();
+    const isOther = (owner: { account: string }) => owner.account !== account;
+    const owners = await blobRules.allOwners(ids);
+    const unshared = ids.filter((_, index) => !owners[index]?.some(isOther));
+    await node?.release(unshared);
+    for (const blob of unshared) {
+      const mayGo = async () => !(await blobRules.localOwners(blob)).some(isOther) && !(await node?.isNeeded(blob));
+      if (!(await mayGo())) continue;
+      this.needsCompaction ||= blobs.has(blob);
+      const isGone =
+        (!blobs.has(blob) || (await blobs.remove(blob, mayGo))) && ((await blobs.removeRemnants?.(blob)) ?? true);
+      if (!isGone) throw placementErrors('not-yet', { reason: 'a file is in use' });
+    }
+    return ids.filter((blob) => blobs.has(blob)).length;
+  }
+
+  private async evictLog(account: string, theirs: Record<string, number>, serial: number): Promise<void> {
+    const { evicted, log } = this.deps;
+    const segments = Object.entries(await log().vector(account));
+    if (segments.some(([name, { seq }]) => (theirs[name] ?? 0) < seq)) {
+      throw placementErrors('not-yet', { reason: 'this holder has entries that the institution lacks' });
+    }
+    const { times = 0, isFinished = true } = evicted.marks.get(account) ?? {};
+    const hasLog = segments.length > 0;
+    const next = { serial, times: times + Number(hasLog), isFinished: isFinished && !hasLog && !this.needsCompaction };
+    await evicted.set(account, next);
+    if (!next.isFinished) await this.finish(account, next);
+  }
+
+  private async finish(account: string, begun: Mark): Promise<void> {
+    const { store, log, usage, node, evicted } = this.deps;
+    await log().unload?.(account);
+    await node?.forget(account);
+    await deleteLog(store, account);
+    await usage.refresh();
+    await deleteRows(store, NOTES_NAMESPACE, rowsOf(account));
+    this.needsCompaction = false;
+    await store.compact?.([]);
+    await evicted.set(account, { ...begun, isFinished: true });
+  }
+}

@@ -1,0 +1,128 @@
+/**
+ * Spreads the placement rules: each process sends what it knows to every peer that connects, and what is new to all that are
+ * connected. A restored coordinator thus gets the rules back from any member. Without rules, nothing is sent.
+ */
+import { placementCalls, RULES_PAGE_MAX } from '../calls/placement.js';
+import { type Clock, sleep } from '../runtime/clock.js';
+import { describeError, isDomainError } from '../runtime/errors.js';
+import { Background, type Part } from '../runtime/lifecycle.js';
+import type { Logger } from '../runtime/logging/logger.js';
+import type { Host } from '../runtime/p2p/host.js';
+import { pauseAfter } from '../runtime/waiting/backoff.js';
+import { orAborted } from '../runtime/waiting/deadline.js';
+import { Turns } from '../runtime/waiting/turns.js';
+import { LIMITS } from '../wire/limits.js';
+import { answer, call, serveCalls } from '../wire/rpc.js';
+import type { PlacementRules } from './rules.js';
+
+const RETRY = { firstMs: 250, mostMs: 30_000 };
+
+export interface RuleExchangeDeps {
+  host: Pick<Host, 'handle' | 'openStream' | 'onPeer' | 'connectedPeers' | 'isConnected'>;
+  rules: PlacementRules;
+  /** The other calls of the protocol that this process answers. */
+  answers: Parameters<typeof serveCalls>[2];
+  clock: Clock;
+  log: Logger;
+}
+
+export class RuleExchange implements Part {
+  /** The revision that each peer has received on its present connection. */
+  private readonly sent = new Map<string, number>();
+  private readonly updating = new Set<string>();
+  private readonly turns = new Turns();
+  private readonly background: Background;
+  private readonly releases: (() => void)[] = [];
+
+  constructor(private readonly deps: RuleExchangeDeps) {
+    this.background = new Background(deps);
+  }
+
+  async start(): Promise<void> {
+    const { host, rules, answers } = this.deps;
+    const take = answer(placementCalls.rules, async ({ tokens }) => {
+      await rules.merge(tokens);
+      return { digest: rules.digest };
+    });
+    await serveCalls(this.deps, 'placement', [take, ...answers]);
+    this.releases.push(
+      rules.onChange(() => {
+        for (const peer of host.connectedPeers()) this.update(peer);
+      }),
+      host.onPeer(({ peer, connected }) => {
+        this.sent.delete(peer);
+        if (connected) this.update(peer);
+      }),
+    );
+  }
+
+  async stop(): Promise<void> {
+    for (const release of this.releases.splice(0)) release();
+    await this.background.stop();
+  }
+
+  /** The peer may have restarted with another version or an older store, without its connection being seen to close. */
+  resend(peer: string): void {
+    this.sent.delete(peer);
+    this.update(peer);
+  }
+
+  /** Resolves when the peer has stored the rules, or is too old to know them. Senders call it so that rules arrive before data. */
+  async tell(peer: string, signal: AbortSignal): Promise<void> {
+    if (!this.isCurrent(peer))
+      await orAborted(
+        this.turns.take(peer, () => this.send(peer, signal)),
+        signal,
+      );
+  }
+
+  private isCurrent(peer: string): boolean {
+    return (this.sent.get(peer) ?? 0) === this.deps.rules.revision;
+  }
+
+  private update(peer: string): void {
+    const { host, clock, log } = this.deps;
+    if (this.isCurrent(peer) || this.updating.has(peer)) return;
+    this.updating.add(peer);
+    this.background.run('send placement rules', async (signal) => {
+      for (let failures = 0; !signal.aborted && host.isConnected(peer) && !this.isCurrent(peer); ) {
+        await this.tell(peer, signal).catch((error: unknown) => {
+          log.debug({ peer, reason: describeError(error) }, 'placement rules could not be sent yet');
+          return sleep(clock, pauseAfter(failures++, RETRY), signal).catch(() => {});
+        });
+      }
+      this.updating.delete(peer);
+    });
+  }
+
+  private async send(peer: string, signal: AbortSignal): Promise<void> {
+    if (this.isCurrent(peer)) return;
+    const { host, rules } = this.deps;
+    const { revision, digest } = rules;
+    const since = this.sent.get(peer);
+    const pages = pagesOf(rules.tokensSince(since ?? 0));
+    try {
+      // A peer that connects usually has everything, which an empty page shows.
+      for (const tokens of since === undefined && pages.length > 1 ? [[], ...pages] : pages) {
+        if ((await call(host, peer, placementCalls.rules, { tokens }, signal)).digest === digest) break;
+      }
+    } catch (error) {
+      if (!isDomainError(error, 'host/not-supported')) throw error;
+    }
+    if (this.sent.get(peer) === since) this.sent.set(peer, revision);
+  }
+}
+
+function pagesOf(tokens: readonly string[]): string[][] {
+  const pages: string[][] = [];
+  let chars = Number.POSITIVE_INFINITY;
+  for (const token of tokens) {
+    if (chars > LIMITS.placement.messageBytesMax / 8 || pages.at(-1)?.length === RULES_PAGE_MAX) {
+      pages.push([]);
+      chars = 0;
+    }
+    pages.at(-1)?.push(token);
+    chars += token.length;
+  }
+  return pages;
+}

@@ -1,0 +1,129 @@
+/**
+ * The placement rules that members have signed: each node's options, and which accounts are local-only. Every member and the
+ * coordinator store all of them, so they hold while their author is down and after it has left. Merging is order-free.
+ * Whether a signer may speak for an account is decided in policy.ts, because a rule can arrive before the member list.
+ */
+import { hash } from 'node:crypto';
+import { z } from 'zod';
+import { placementErrors } from '../calls/placement.js';
+import { entityId, time } from '../calls/shapes.js';
+import type { Store } from '../runtime/store/store.js';
+import { Limit } from '../runtime/waiting/limit.js';
+import { Listeners } from '../runtime/waiting/listeners.js';
+import type { Signer } from '../trust/identity.js';
+import { openToken, signToken } from '../trust/signed.js';
+
+const NS = 'placement.rule';
+const KIND = 'placement';
+const RULE_CHARS_MAX = 64 * 2 ** 20;
+
+const institutions = z.array(z.string()).readonly().nullable();
+const nodeRule = z.object({ maySendTo: institutions, mayHoldFrom: institutions, hosts: institutions, serial: time });
+const accountRule = z.object({ account: entityId, isLocalOnly: z.boolean(), serial: time });
+const rule = z.union([accountRule, nodeRule]);
+
+export type NodeRule = z.output<typeof nodeRule>;
+export type AccountRule = z.output<typeof accountRule>;
+
+interface SignedRule {
+  key: string;
+  token: string;
+  signer: string;
+  payload: NodeRule | AccountRule;
+}
+
+export class PlacementRules {
+  /** By the node's PeerId. */
+  readonly nodes = new Map<string, NodeRule>();
+  /** By account, then by signer. */
+  readonly accounts = new Map<string, Map<string, AccountRule>>();
+  /** Counts the rules that this process has taken in. It is 0 in a network that uses none. */
+  revision = 0;
+  private readonly signed = new Map<string, SignedRule & { revision: number }>();
+  private readonly tokens = new Set<string>();
+  private readonly listeners = new Listeners();
+  private readonly writing = new Limit(1);
+  private chars = 0;
+  private cachedDigest: string | undefined;
+
+  private constructor(private readonly store: Pick<Store, 'commit'>) {}
+
+  static async open(store: Pick<Store, 'iterate' | 'commit'>): Promise<PlacementRules> {
+    const rules = new PlacementRules(store);
+    for await (const [, bytes] of store.iterate(NS)) rules.put(openRule(Buffer.from(bytes).toString('utf8')));
+    return rules;
+  }
+
+  /** Equal at two peers that know the same rules. */
+  get digest(): string {
+    this.cachedDigest ??= hash('sha256', [...this.tokens].sort().join());
+    return this.cachedDigest;
+  }
+
+  tokensSince(revision: number): string[] {
+    return [...this.signed.values()].filter((one) => one.revision > revision).map(({ token }) => token);
+  }
+
+  /** The serial is the time unless a known rule has a later one, so a wrong clock cannot make a rule permanent. */
+  issue(signer: Signer, content: Omit<NodeRule, 'serial'> | Omit<AccountRule, 'serial'>, now: number): Promise<void> {
+    return this.writing.run(() => {
+      const earlier =
+        'account' in content
+          ? [...(this.accounts.get(content.account)?.values() ?? [])]
+          : [this.nodes.get(signer.peerId)];
+      const serial = Math.max(Math.floor(now), ...earlier.map((one) => (one?.serial ?? 0) + 1));
+      return this.save([signToken(signer, KIND, { ...content, serial })]);
+    });
+  }
+
+  /** Errors: those of `openToken`, `placement/too-many-rules`. */
+  merge(tokens: readonly string[]): Promise<void> {
+    return this.writing.run(() => this.save(tokens));
+  }
+
+  onChange(listener: () => void): () => void {
+    return this.listeners.add(listener);
+  }
+
+  private async save(tokens: readonly string[]): Promise<void> {
+    const fresh = new Map<string, SignedRule>();
+    for (const one of tokens.filter((token) => !this.tokens.has(token)).map(openRule)) {
+      if (supersedes(one, fresh.get(one.key) ?? this.signed.get(one.key))) fresh.set(one.key, one);
+    }
+    if (fresh.size === 0) return;
+    if (this.chars > RULE_CHARS_MAX) throw placementErrors('too-many-rules');
+    await this.store.commit([...fresh].map(([key, { token }]) => ({ ns: NS, key, value: token })));
+    for (const one of fresh.values()) this.put(one);
+    this.listeners.tell();
+  }
+
+  private put(one: SignedRule): void {
+    const { key, token, signer, payload } = one;
+    const replaced = this.signed.get(key)?.token ?? '';
+    this.tokens.delete(replaced);
+    this.tokens.add(token);
+    this.chars += token.length - replaced.length;
+    this.signed.set(key, { ...one, revision: ++this.revision });
+    this.cachedDigest = undefined;
+    if (!('account' in payload)) this.nodes.set(signer, payload);
+    else this.accounts.set(payload.account, new Map(this.accounts.get(payload.account)).set(signer, payload));
+  }
+}
+
+/** The latest of an account's rules, with its signer. Of two with the same serial, the stricter one wins. */
+export function latestRule(rules: Iterable<[string, AccountRule]>): (AccountRule & { signer: string }) | undefined {
+  return Array.from(rules, ([signer, one]) => ({ ...one, signer })).sort(
+    (a, b) => b.serial - a.serial || Number(b.isLocalOnly) - Number(a.isLocalOnly),
+  )[0];
+}
+
+export function openRule(token: string): SignedRule {
+  const { payload, signer } = openToken(token, KIND, rule);
+  return { key: `${signer}/${'account' in payload ? payload.account : ''}`, token, signer, payload };
+}
+
+function supersedes(one: SignedRule, other: SignedRule | undefined): boolean {
+  if (other === undefined) return true;
+  const difference = one.payload.serial - other.payload.serial;
+  return difference === 0 ? one.token > other.token : difference > 0;
+}

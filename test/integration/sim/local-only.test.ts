@@ -1,0 +1,173 @@
+import { describe, expect, it } from 'vitest';
+import { placementObstacles as coordinatorObstacles } from '../../../coordinator/homes/placement-undo.js';
+import { placementObstacles } from '../../../node/network/placement/undo.js';
+import { historyOf, playScript, type Scene, type Script } from '../../sim/mends/scene.js';
+import {
+  holdersOfFile,
+  holdersOfLog,
+  localOnly,
+  REPOSITORY,
+  requestsOf,
+  storeFile,
+} from '../../support/placement-scene.js';
+
+/** Delft is a second node of Uppsala. */
+const INSIDE = ['Delft', 'Uppsala'];
+const play = (script: Script['play'], more: Partial<Script> = {}) =>
+  playScript({ nodes: 4, setups: { Delft: { institution: 'Uppsala' } }, play: script, ...more });
+
+async function localUser(scene: Scene) {
+  const home = scene.node('Uppsala');
+  const anna = await scene.user('anna', home);
+  await localOnly(scene, home, anna, true);
+  const file = await storeFile(scene, anna, 'genome of a patient\n');
+  await scene.world.pass(10_000);
+  return { home, anna, file };
+}
+
+describe('a local-only account', () => {
+  it('is copied to siblings only, counts them, and goes on at one after a crash', () =>
+    play(
+      async (scene) => {
+        const { home, anna, file } = await localUser(scene);
+        expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([INSIDE, INSIDE]);
+        expect(home.isAllSafe).toBe(true);
+        const sibling = scene.node('Delft');
+        expect(await scene.world.until(sibling.services.domain.judges.isNeeded(file.blob))).toBe(true);
+        const request = await requestsOf(scene, anna);
+        const { body } = await request('POST', '/api/histories', home, { name: 'last' });
+        home.kill();
+        await scene.world.pass(15_000);
+        expect((await scene.result(anna, file.dataset)).text).toBe('genome of a patient\n');
+        expect((await request('GET', `/api/histories/${(body as { id: string }).id}`, sibling)).status).toBe(200);
+        expect(await holdersOfLog(scene, anna)).toEqual(['Delft']);
+        await scene.restart(home);
+        await localOnly(scene, sibling, anna, false);
+      },
+      {
+        hasWeb: true,
+        setups: { Uppsala: { options: { 'replication.copies': 1 } }, Delft: { institution: 'Uppsala' } },
+      },
+    ));
+
+  it("has its outside copies fetched and erased, except other users' files, and can be released again", () =>
+    play(async (scene) => {
+      const { world } = scene;
+      const [home, host, absent] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
+      const [anna, bob] = [await scene.user('anna', home), await scene.user('bob', host)];
+      await scene.rehome(anna, host);
+      const file = await storeFile(scene, anna, 'stored at the host\n');
+      const common = await storeFile(scene, anna, 'common\n');
+      await storeFile(scene, bob, 'common\n');
+      await expect(localOnly(scene, host, anna, true)).rejects.toMatchObject({ code: 'placement/not-own-user' });
+      await world.until(world.coordinator.running.rehome({ login: 'anna' }, home.key.peerId));
+      await scene.untilAt(anna, home);
+      await world.until(absent.stop());
+      await localOnly(scene, home, anna, true);
+      await world.pass(30_000);
+      expect((await localOnly(scene, home, anna)).outside).toMatchObject([
+        { name: 'the main repository', state: 'erased', sharedFiles: 1 },
+        { name: 'Freiburg', state: 'erased', sharedFiles: 1 },
+        { name: 'Lyon', state: 'unreachable' },
+      ]);
+      await scene.restart(home);
+      await scene.restart(absent);
+      await world.pass(30_000);
+      expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([INSIDE, INSIDE]);
+      expect(holdersOfFile(scene, common)).toContain(REPOSITORY);
+      expect(await world.until(placementObstacles(host.services.core.store))).toEqual([
+        expect.stringContaining('its journal'),
+      ]);
+
+      await localOnly(scene, home, anna, false);
+      await world.pass(10_000);
+      await scene.untilSafe(anna, home);
+      expect(holdersOfFile(scene, file)).toContain(REPOSITORY);
+      await scene.rehome(anna, host);
+    }));
+
+  it('lets a node drain only when a sibling has the data', () =>
+    play(async (scene) => {
+      const { world } = scene;
+      const { home, anna, file } = await localUser(scene);
+      const sibling = scene.node('Delft');
+      await world.until(sibling.stop());
+      const later = await storeFile(scene, anna, 'stored while the sibling is off\n');
+      await world.pass(20_000);
+      const plan = await world.until(home.ask(async ({ neighbours }) => neighbours.now.leaving?.plan(undefined)));
+      expect(plan).toMatchObject({ possible: false, reasons: [expect.stringContaining('local-only')] });
+      await scene.drain(home, async () => {
+        await world.pass(120_000);
+        expect(world.coordinator.parts.registry.get(home.key.peerId)?.record.state).toBe('draining');
+        await scene.restart(sibling);
+      });
+      expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file), holdersOfFile(scene, later)]).toEqual([
+        ['Delft'],
+        ['Delft'],
+        ['Delft'],
+      ]);
+      await localOnly(scene, sibling, anna, false);
+    }));
+
+  it('keeps a sibling from getting a receipt while it has the only reachable copy', () =>
+    play(async (scene) => {
+      const { world } = scene;
+      const { home, anna, file } = await localUser(scene);
+      const sibling = scene.node('Delft');
+      await world.until(home.stop());
+      await scene.drain(sibling, async () => {
+        await world.pass(120_000);
+        expect(world.coordinator.parts.registry.get(sibling.key.peerId)?.record.state).toBe('draining');
+        await scene.restart(home);
+      });
+      expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([['Uppsala'], ['Uppsala']]);
+      await localOnly(scene, home, anna, false);
+    }));
+
+  it('is explained to its user, is not proxied or shared, and blocks the way back to 0.2.0', () =>
+    play(
+      async (scene) => {
+        const { world } = scene;
+        const { home, anna, file } = await localUser(scene);
+        const bob = await scene.user('bob', home);
+        const [hers, his] = [await requestsOf(scene, anna), await requestsOf(scene, bob)];
+        const told = /stay at Uppsala.*No other node has a copy/;
+        expect((await hers('GET', '/api/node/placement', home)).body).toMatchObject({
+          localOnly: true,
+          explanation: expect.stringMatching(told),
+        });
+        expect(JSON.stringify((await hers('GET', '/api/notifications', home)).body)).toMatch(told);
+        expect(await hers('GET', '/api/histories')).toMatchObject({
+          status: 403,
+          body: { err_msg: expect.stringContaining('local-only') },
+        });
+        await hers('PUT', `/api/histories/${historyOf(anna)}/publish`, home, {});
+        expect((await his('GET', `/api/datasets/${file.dataset}`)).status).toBe(403);
+        expect((await his('POST', '/api/histories', home, { history_id: historyOf(anna) })).status).toBe(403);
+        const obstacles = () =>
+          world.until(
+            Promise.all([
+              placementObstacles(home.services.core.store),
+              coordinatorObstacles(world.coordinator.parts.store),
+            ]),
+          );
+        expect(await obstacles()).toEqual([
+          [expect.stringContaining('1 local-only')],
+          [expect.stringContaining('1 local-only')],
+        ]);
+
+        // Another user's file is copied as usual, although she has the same bytes.
+        await storeFile(scene, bob, 'genome of a patient\n');
+        expect(holdersOfFile(scene, file)).toContain(REPOSITORY);
+
+        const path = `/api/users/${anna.account}/placement`;
+        expect((await hers('PUT', path, home, { localOnly: false })).status).toBe(403);
+        await world.until(home.parts.accounts.grantAdmin(bob.account ?? ''));
+        expect((await his('PUT', path, home, { localOnly: 'no' })).status).toBe(400);
+        expect((await his('PUT', path, home, { localOnly: false })).body).toMatchObject({ localOnly: false });
+        await world.pass(1000);
+        expect(await obstacles()).toEqual([[], []]);
+      },
+      { nodes: 3, setups: {}, hasWeb: true },
+    ));
+});

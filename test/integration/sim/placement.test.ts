@@ -1,0 +1,177 @@
+import { describe, expect, it } from 'vitest';
+import { historyOf, playScript, type Scene, type Script } from '../../sim/mends/scene.js';
+import { holdersOfFile, holdersOfLog, REPOSITORY, requestsOf, storeFile } from '../../support/placement-scene.js';
+
+/** Porto and Tartu are allowed. Freiburg, Lyon and Delft are nearer to Porto, and would be chosen without the rule. */
+const RESTRICTED = { Uppsala: { options: { 'replication.maySendTo': ['Porto', 'Tartu'] } } };
+const FORBIDDEN = ['Freiburg', 'Lyon', 'Delft'];
+
+async function anna(scene: Scene) {
+  const user = await scene.user('anna', scene.node('Uppsala'));
+  const files = [await storeFile(scene, user, 'reads of anna\n')];
+  /** She reads her first file and stores another. Returns the forbidden nodes that then have anything of hers. */
+  const workAndFindLeaks = async () => {
+    expect((await scene.result(user, files[0]?.dataset ?? '')).text).toBe('reads of anna\n');
+    files.push(await storeFile(scene, user, `file ${files.length} of anna\n`));
+    const holders = [...(await holdersOfLog(scene, user)), ...files.flatMap((file) => holdersOfFile(scene, file))];
+    return holders.filter((name) => FORBIDDEN.includes(name));
+  };
+  return { user, files, workAndFindLeaks };
+}
+
+const play = (script: Script['play'], more: Partial<Script> = {}) =>
+  playScript({ nodes: 5, setups: RESTRICTED, play: script, ...more });
+
+describe('replication.maySendTo', () => {
+  it('binds every later home after a drain and a crash, and the copies that they place', () =>
+    play(
+      async (scene) => {
+        const { user, workAndFindLeaks } = await anna(scene);
+        await scene.drain(scene.node('Uppsala'));
+        expect(await workAndFindLeaks()).toEqual([]);
+        const host = scene.node(scene.homeOf(user)?.name ?? '');
+        await scene.untilSafe(user, host);
+        expect(await holdersOfLog(scene, user)).toEqual(['Porto', 'Tartu', REPOSITORY]);
+        // The host's own users are still copied to its log partners.
+        const bob = await scene.user('bob', host);
+        await storeFile(scene, bob, 'reads of bob\n');
+        await scene.untilSafe(bob, host);
+        host.kill();
+        await scene.world.pass(15_000);
+        expect(await workAndFindLeaks()).toEqual([]);
+        await scene.restart(host);
+      },
+      { nodes: 6 },
+    ));
+
+  it('makes the user wait and tells her why, also at a coordinator that was restored from before the rule', () =>
+    play(
+      async (scene) => {
+        const { world } = scene;
+        const [uppsala, porto] = [scene.node('Uppsala'), scene.node('Porto')];
+        const user = await scene.user('anna', uppsala);
+        const request = await requestsOf(scene, user);
+        const backup = world.coordinator.backUp();
+        uppsala.options['replication.maySendTo'] = ['Porto'];
+        await scene.restart(uppsala);
+        await world.pass(5000);
+        await world.until(porto.terminate());
+        await world.until(uppsala.terminate());
+        scene.putBack(world.coordinator, backup);
+        await scene.restart(world.coordinator);
+        await world.pass(120_000);
+        expect(await request('GET', '/api/histories')).toMatchObject({
+          status: 503,
+          body: { err_msg: expect.stringMatching(/No node that may hold your data.*Uppsala does not allow/) },
+        });
+        await scene.restart(uppsala);
+        await scene.restart(porto);
+        await world.pass(10_000);
+        expect((await request('GET', '/api/histories')).status).toBe(200);
+      },
+      { setups: {}, hasWeb: true },
+    ));
+
+  it("refuses an operator's move, a preferred node and the reading of shared data at a forbidden node", () =>
+    play(
+      async (scene) => {
+        const { user, files, workAndFindLeaks } = await anna(scene);
+        const lyon = scene.node('Lyon');
+        const request = await requestsOf(scene, user);
+        await expect(scene.rehome(user, lyon)).rejects.toMatchObject({ code: 'placement/forbidden' });
+        expect((await request('PUT', '/api/node/preferred', undefined, { node: lyon.key.peerId })).status).toBe(403);
+        await request('PUT', `/api/histories/${historyOf(user)}/publish`, undefined, {});
+        const readAt = async (name: string) => {
+          const read = await requestsOf(scene, await scene.user(`reader-${name.toLowerCase()}`, scene.node(name)));
+          return (await read('GET', `/api/datasets/${files[0]?.dataset}`)).status;
+        };
+        expect(await readAt('Porto')).toBe(200);
+        expect(await readAt('Lyon')).toBeGreaterThanOrEqual(403);
+        const fetching = lyon.ask(({ neighbours }) =>
+          neighbours.now.bringBlob(files[0]?.blob ?? '', new AbortController().signal),
+        );
+        await expect(scene.world.until(fetching)).rejects.toThrow();
+        expect(await workAndFindLeaks()).toEqual([]);
+      },
+      { hasWeb: true },
+    ));
+
+  it('binds a holder that drains, also if it has the files without their log', () =>
+    play(
+      async (scene) => {
+        const user = await scene.user('anna', scene.node('Uppsala'));
+        const files = [];
+        for (let number = 0; number < 16; number++) files.push(await storeFile(scene, user, `file ${number}\n`));
+        const withLog = await holdersOfLog(scene, user);
+        const leaver = files.flatMap((file) => holdersOfFile(scene, file)).find((name) => !withLog.includes(name));
+        await scene.world.until(scene.node('Uppsala').stop());
+        await scene.drain(scene.node(leaver ?? 'a holder without the log'));
+        expect(files.flatMap((file) => holdersOfFile(scene, file)).filter((name) => FORBIDDEN.includes(name))).toEqual(
+          [],
+        );
+        await scene.restart(scene.node('Uppsala'));
+      },
+      { nodes: 7, setups: { Uppsala: { options: { 'replication.maySendTo': ['Porto', 'Tartu', 'Ghent'] } } } },
+    ));
+
+  it('counts no copy that was withheld, and sends it when the rule is lifted', () =>
+    play(async (scene) => {
+      const [uppsala, porto] = [scene.node('Uppsala'), scene.node('Porto')];
+      const { user, workAndFindLeaks } = await anna(scene);
+      await scene.world.until(uppsala.terminate());
+      expect(await workAndFindLeaks()).toEqual([]);
+      expect(porto.parts.replication.status().logAtRisk).toBeGreaterThan(0);
+      await scene.rehome(user, porto);
+      uppsala.options['replication.maySendTo'] = null;
+      await scene.restart(uppsala);
+      await scene.world.pass(5000);
+      expect(await workAndFindLeaks()).not.toEqual([]);
+      await scene.until('all is safe', () => porto.isAllSafe);
+    }));
+});
+
+describe('a host', () => {
+  const setups = {
+    Freiburg: { options: { 'hosting.institutions': [] } },
+    Lyon: { options: { 'hosting.quotaBytes': 5000 } },
+    Delft: { options: { 'replication.mayHoldFrom': ['Lyon'] } },
+  };
+
+  it('takes only the users that it names, limits their quota, and gives them up when it changes its mind', () =>
+    play(
+      async (scene) => {
+        const [uppsala, lyon] = [scene.node('Uppsala'), scene.node('Lyon')];
+        const { user, workAndFindLeaks } = await anna(scene);
+        const own = await scene.user('luc', lyon);
+        await scene.world.until(uppsala.terminate());
+        expect(await workAndFindLeaks()).not.toContain('Delft');
+        expect(scene.homeOf(user)?.name).toBe('Lyon');
+        const limits = [user, own].map(({ account = '' }) => lyon.parts.accounts.usage.limitFor(account, 'registered'));
+        expect(limits).toEqual([5000, undefined]);
+        await scene.rehome(user, lyon);
+        await scene.restart(uppsala);
+        lyon.options['hosting.institutions'] = ['Delft'];
+        await scene.restart(lyon);
+        await scene.untilAt(user, uppsala);
+      },
+      { nodes: 4, setups },
+    ));
+
+  it('does not stand in for a user whom it does not host', () =>
+    play(
+      async (scene) => {
+        const { world } = scene;
+        const { user } = await anna(scene);
+        const gone = [world.coordinator, scene.node('Uppsala'), scene.node('Lyon')];
+        expect(await holdersOfLog(scene, user)).toContain('Freiburg');
+        for (const machine of gone) machine.kill();
+        await world.pass(60_000);
+        const way = scene
+          .node('Freiburg')
+          .ask(async ({ neighbours }) => neighbours.now.detour?.guide.wayTo({ account: user.account ?? '' }, 'anna'));
+        await expect(world.until(way)).rejects.toThrow('hosting.institutions');
+        for (const machine of gone) await scene.restart(machine);
+      },
+      { nodes: 4, setups },
+    ));
+});

@@ -1,0 +1,60 @@
+/** Looks at where a user's data is in a simulated network. */
+import type { PlacementReport } from '../../node/commands/user-placement.js';
+import { contentOf } from '../../protocol/account/records.js';
+import type { Scene } from '../sim/mends/scene.js';
+import type { NodeMachine } from '../sim/node-machine.js';
+import type { User } from '../sim/user.js';
+
+export const REPOSITORY = 'repository';
+
+function holders({ world }: Scene) {
+  const nodes = world.nodes
+    .filter((node) => node.isServing)
+    .map(({ name, parts }) => ({ name, log: parts.log, blobs: parts.blobs }));
+  const { accounts, blobs } = world.coordinator.parts.repository;
+  return [...nodes, { name: REPOSITORY, log: accounts, blobs }];
+}
+
+/** The running holders that have any of her entries, by name. */
+export async function holdersOfLog(scene: Scene, { account = '' }: User): Promise<string[]> {
+  const names: string[] = [];
+  for (const { name, log } of holders(scene)) {
+    if (Object.keys(await scene.world.until(log.vector(account))).length > 0) names.push(name);
+  }
+  return names.sort();
+}
+
+export function holdersOfFile(scene: Scene, { blob }: { blob: string }): string[] {
+  return holders(scene)
+    .flatMap(({ name, blobs }) => (blobs.has(blob) ? [name] : []))
+    .sort();
+}
+
+/** Uploads a file, and gives replication some seconds. */
+export async function storeFile(scene: Scene, user: User, text: string): Promise<{ dataset: string; blob: string }> {
+  const dataset = await scene.dataset(user, text);
+  const view = await scene.world.until(user.ask('looks at her upload', ({ log }, account) => log.view(account)));
+  const record = view.get('dataset', dataset);
+  const blob = record && contentOf(view, record)?.files[0]?.blob;
+  if (blob === undefined) throw new Error('the upload has no file');
+  await scene.world.pass(3000);
+  return { dataset, blob };
+}
+
+export async function localOnly(
+  { world }: Scene,
+  node: NodeMachine,
+  user: User,
+  isOn?: boolean,
+): Promise<PlacementReport> {
+  return (await world.until(node.command('user-local-only', { login: user.name, localOnly: isOn }))) as PlacementReport;
+}
+
+/** Returns a function that sends her requests to a node, or else to the network's address. */
+export async function requestsOf({ world, web }: Scene, user: User) {
+  if (web === undefined) throw new Error('this script needs hasWeb');
+  const key = await world.until(user.ask('makes an API key', ({ accounts }, account) => accounts.keys.create(account)));
+  await world.pass(1000);
+  return (method: string, path: string, at?: NodeMachine, body?: object) =>
+    world.until(web.call(method, path, { key, at, body }));
+}
