@@ -25,8 +25,8 @@ beforeAll(async () => {
     ['north', { name: 'North', at: '59,17', address: '127.0.1.61' }],
     ['south', { name: 'South', at: '48,7', address: '127.0.1.62' }],
   ] as const) {
-    // South has nothing of what is made at North until somebody there asks for it.
-    await network.startNode(id, place, id === 'north' ? ['--set', 'replication.maySendTo=[]'] : []);
+    // The only copy goes to the repository, so South has no file of North until somebody there asks for it.
+    await network.startNode(id, place, id === 'north' ? ['--set', 'replication.copies=1'] : []);
     await network.join(id);
   }
 });

@@ -120,6 +120,22 @@ it('slots are lent and borrowed from the moment at which both nodes say so, and 
     },
   }));
 
+it('a host changes the quota of its guests, and whom it hosts', () =>
+  playScript({
+    nodes: 2,
+    async play(scene) {
+      const { set } = handsOf(scene);
+      const [home, host] = [scene.node('Uppsala'), scene.node('Freiburg')];
+      const anna = await scene.user('anna', home);
+      await scene.rehome(anna, host);
+      await set('hosting.quotaBytes', 10, host);
+      const room = host.ask(({ accounts }) => accounts.usage.requireRoom(anna.account ?? '', 11));
+      await expect(scene.world.until(room)).rejects.toMatchObject({ code: 'accounts/over-quota' });
+      await set('hosting.institutions', [], host);
+      await scene.untilAt(anna, home);
+    },
+  }));
+
 it('how long a node is waited for, and what its leaving means', () =>
   playScript({
     nodes: 3,
