@@ -7,6 +7,7 @@ import type { Draft, JsonObject, JsonValue } from '../../../protocol/account/ent
 import { type AccountView, contentOf, hidOf, type JobRecord, metadataOf } from '../../../protocol/account/records.js';
 import { type Level, levelDrafts, rowDrafts } from '../../data/collections/collection-drafts.js';
 import { copyDraft } from '../../data/datasets/copies.js';
+import { resultDigest } from '../handover/ranked-outcome.js';
 import { foundId } from '../outputs/found.js';
 import { checkIdentifiers, type Element, impossible, type Leaf, type Made } from './elements.js';
 
@@ -80,6 +81,7 @@ function outcomeDraft({ id, skipped }: JobRecord, outputs: Record<string, Conten
     ...by,
     id,
     state: skipped ? 'skipped' : 'ok',
+    ...(skipped ? {} : { result: resultDigest({ outputs }) }),
     exitCode: 0,
     commandLine: '',
     stdout: '',

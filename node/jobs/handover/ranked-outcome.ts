@@ -51,7 +51,7 @@ function isSameRun(a: Outcome, b: Outcome): boolean {
   return a.executor === b.executor && a.attempt === b.attempt && a.endedAt === b.endedAt;
 }
 
-function resultDigest({ outputs, found }: Outcome): string {
+export function resultDigest({ outputs, found }: Pick<Outcome, 'outputs' | 'found'>): string {
   const hash = createHash('sha256').update(found?.blob ?? '');
   for (const name of Object.keys(outputs).sort()) hash.update(`\0${name}\0${bytesOf(outputs[name])}`);
   return hash.digest('hex').slice(0, 16);

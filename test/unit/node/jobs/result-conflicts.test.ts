@@ -187,6 +187,26 @@ describe('a later job', () => {
     expect((await jobOf(here)).inputs.input).toEqual([{ kind: 'dataset', id: output }]);
   });
 
+  it('shows the result of an operation that it read, when both nodes did that operation', async () => {
+    const [{ job, output }, id] = [await former.submit('draw'), nextId()];
+    await write(former, list(id, [output]));
+    const state = { input: { src: 'hdca', id }, which: { which_dataset: 'first' } };
+    const inputs = { input: [{ kind: 'collection' as const, id }] };
+    const [made] = await former.jobs.submit(ANNA, [
+      { ...submission('', { outputs: ['output'] }), tool: '__EXTRACT_DATASET__', state, inputs },
+    ]);
+    const extracted = made?.outputs.output ?? '';
+    await merge();
+    await home.jobs.across.adopt(ANNA);
+    await end(former, job, 'first');
+    await end(home, job, 'second');
+    for (const world of [former, home]) await world.ended(made?.job ?? '');
+    const later = await reader(former, 'dataset', extracted, { [extracted]: 'first' });
+    await merge();
+    expect((await jobOf(made?.job ?? '')).outcomeRivals).toHaveLength(1);
+    expect([await textOf(await correctedInput(later)), await textOf(extracted)]).toEqual(['first', 'second']);
+  });
+
   it('shows a list with the elements that it read', async () => {
     const [a, b, id] = [await former.submit('draw'), await former.submit('draw'), nextId()];
     await write(former, list(id, [a.output, b.output]));
