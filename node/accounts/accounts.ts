@@ -115,7 +115,7 @@ export class Accounts implements Part {
     this.usage = new Usage({ ...deps, quotas: this.quotas });
     this.visitors = new Visitors({
       ...deps,
-      clock: new CautiousClock(deps.clock),
+      expiryClock: new CautiousClock(deps.clock),
       log: deps.log ?? silentLogger,
       ...(deps.visitors ?? {
         ...{ mayCome: () => false, mayStay: () => false, onCome: () => {} },

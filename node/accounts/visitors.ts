@@ -48,6 +48,8 @@ export interface VisitorsDeps {
   leases: LeaseSource;
   ids: { next(): string };
   clock: Clock;
+  /** Decides what has expired; see CautiousClock. It may lag, so times of use come from `clock`. */
+  expiryClock?: Pick<Clock, 'now'>;
   log: Logger;
   /** Whether somebody new may come now, and whether those who are here may stay. */
   mayCome: () => boolean;
@@ -209,7 +211,7 @@ export class Visitors implements Part {
   /** Who has made nothing is forgotten after an hour; what others made is purged when their cookie has ended. */
   async forgetOld(): Promise<void> {
     this.moveAll();
-    const now = this.deps.clock.now();
+    const now = (this.deps.expiryClock ?? this.deps.clock).now();
     for (const [account, { seenAt, goesTo }] of [...this.rows]) {
       if (goesTo !== undefined || now - seenAt < HOUR_MS) continue;
       const hasMade = await this.hasMade(account);
@@ -313,7 +315,7 @@ export class Visitors implements Part {
   private async seen(account: string): Promise<void> {
     const known = this.rows.get(account);
     const now = this.deps.clock.now();
-    if (known !== undefined && now - known.seenAt < HOUR_MS / 2) return;
+    if (known !== undefined && Math.abs(now - known.seenAt) < HOUR_MS / 2) return;
     // Back after she was forgotten: she had made nothing.
     const seen: Row = { ...known, seenAt: now };
     this.rows.set(account, seen);

@@ -129,7 +129,8 @@ export function createHistoryServices(core: NodeCore, deps: HistoryServicesDeps)
     'uploads',
     new Uploads(
       {
-        clock: new CautiousClock(clock),
+        clock,
+        expiryClock: new CautiousClock(clock),
         random,
         log: logger,
         carrying: {

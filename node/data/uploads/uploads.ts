@@ -27,6 +27,8 @@ import { type Carrying, MovingUploads } from './moving-uploads.js';
 
 export interface UploadsDeps {
   clock: Clock;
+  /** Decides what has expired; see CautiousClock. It may lag, so times of use come from `clock`. */
+  expiryClock?: Pick<Clock, 'now'>;
   random: Random;
   log: Logger;
   /** Free bytes of the disk that holds the folder; a test may fill it. */
@@ -452,7 +454,7 @@ export class Uploads implements Part {
       [this.incoming, KEEP_DAYS],
       [this.claimed, KEEP_CLAIMED_DAYS],
     ] as const) {
-      const oldest = this.deps.clock.now() - days * DAY_MS;
+      const oldest = (this.deps.expiryClock ?? this.deps.clock).now() - days * DAY_MS;
       for (const name of await readdir(folder)) {
         const path = join(folder, name);
         const info = await stat(path).catch(() => undefined);

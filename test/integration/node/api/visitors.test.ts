@@ -137,7 +137,40 @@ describe('a visitor', () => {
   });
 });
 
+/** Both clocks advance, because a step of the wall clock alone expires nothing. */
+async function aMonthLater(work: () => Promise<void>): Promise<void> {
+  const spies = (['now', 'monotonic'] as const).map((name) => {
+    const later = systemClock[name]() + 31 * 24 * 3_600_000;
+    return vi.spyOn(systemClock, name).mockReturnValue(later);
+  });
+  try {
+    await work();
+  } finally {
+    for (const spy of spies) spy.mockRestore();
+  }
+}
+
 describe('after a month', () => {
+  it('a visitor who comes just after a slow clock was corrected keeps her data', async () => {
+    const { api } = await withVisitor();
+    const { accounts, log } = api.core;
+    const monotonic = systemClock.monotonic.bind(systemClock);
+    let passedMs = 0;
+    const spies = [
+      vi.spyOn(systemClock, 'now').mockImplementation(() => Date.now() + 31 * 24 * 3_600_000 + passedMs),
+      vi.spyOn(systemClock, 'monotonic').mockImplementation(() => monotonic() + passedMs),
+    ];
+    try {
+      const late = browser(api);
+      await late.paste((await late.get('/history/current_history_json')).body.id, 'new\n');
+      for (passedMs of [0, 2 * 3_600_000]) await accounts.visitors.forgetOld();
+      const view = await log.view(accounts.sessions.open(late.cookie())?.account ?? '');
+      expect([...view.list('dataset')]).toMatchObject([{ purged: false }]);
+    } finally {
+      for (const spy of spies) spy.mockRestore();
+    }
+  });
+
   it('what a visitor made is gone, and not what somebody has who signed up, whatever a crash left of her visit', async () => {
     const { api, visitor, history } = await withVisitor();
     const { visitors } = api.core.accounts;
@@ -149,9 +182,7 @@ describe('after a month', () => {
     const accounts = [accountOf(visitor), accountOf(gone)];
     vi.spyOn(visitors, 'signedUp').mockRejectedValueOnce(new Error('the disk is full'));
     await visitor.post('/user/create', { ...signUp, ...visitor.form() });
-    const later = Date.now() + 31 * 24 * 3_600_000;
-    const clock = vi.spyOn(systemClock, 'now').mockReturnValue(later);
-    await visitors.forgetOld().finally(() => clock.mockRestore());
+    await aMonthLater(() => visitors.forgetOld());
     const views = await Promise.all(accounts.map((account) => api.core.log.view(account)));
     expect(views.map((view) => [...view.list('dataset')].map(({ purged }) => purged))).toEqual([[false], [true]]);
   });
@@ -164,8 +195,7 @@ describe('after a month', () => {
     await log.append(account, () => ids.map((id, index) => datasetCreated(id, index + 1, { history: history.id })));
     const batches: string[][] = [];
     log.onApplied(({ entries }) => batches.push(entries.map(({ type }) => type)));
-    const clock = vi.spyOn(systemClock, 'now').mockReturnValue(Date.now() + 31 * 24 * 3_600_000);
-    await accounts.visitors.forgetOld().finally(() => clock.mockRestore());
+    await aMonthLater(() => accounts.visitors.forgetOld());
     expect(batches[0]?.[0]).toBe('account.updated');
     expect(Math.max(...batches.map(({ length }) => length))).toBe(STEPS_PER_TURN + 1);
     expect([...(await log.view(account)).list('dataset')].filter(({ purged }) => purged)).toHaveLength(ids.length);
