@@ -123,6 +123,8 @@ class FileBlobStore implements BlobStore {
   readonly verify?: Integrity['verify'];
   readonly siblings?: Siblings;
   readonly takeFromSibling?: (id: BlobId, signal: AbortSignal, onComing?: OnComing) => Promise<boolean>;
+  /** New bytes wait for these, since a quarantine that is under way would move their file aside. */
+  private readonly quarantining = new Map<BlobId, Promise<void>>();
   private stopped = false;
   private readonly running = new Set<Promise<unknown>>();
 
@@ -149,6 +151,8 @@ class FileBlobStore implements BlobStore {
       const integrity = new Integrity(this, deps.clock);
       this.verify = (...given) => integrity.verify(...given);
       deps.shelf.onAdded(({ blob }) => integrity.remember(blob));
+      deps.shelf.checkExisting = (id) =>
+        this.quarantining.get(id) ?? (this.has(id) ? integrity.verify(id, 'job') : undefined);
     }
     if (options.shared !== undefined) {
       const siblings = new Siblings(
@@ -254,7 +258,10 @@ class FileBlobStore implements BlobStore {
   }
 
   quarantine(id: BlobId, reason: string): Promise<void> {
-    return this.track(this.quarantineNow(id, reason));
+    const work =
+      this.quarantining.get(id) ?? this.quarantineNow(id, reason).finally(() => this.quarantining.delete(id));
+    this.quarantining.set(id, work);
+    return this.track(work);
   }
 
   reinstate(id: BlobId): Promise<Reinstated> {

@@ -35,6 +35,11 @@ export async function matchesId(
   return manifestId(encodeManifest(size, hashes.bytes())) === blob;
 }
 
+/** Whether work may read the blob's file now. If not, the blob has to be fetched. */
+export async function hasIntact(blobs: Pick<BlobStore, 'has' | 'verify'>, blob: BlobId): Promise<boolean> {
+  return (await blobs.verify?.(blob, 'job')) ?? blobs.has(blob);
+}
+
 export class Integrity {
   /** The state of each large file when it was last hashed, oldest first. */
   private readonly hashed = new Map<BlobId, { stamp: string | undefined; at: number }>();

@@ -59,6 +59,8 @@ type Waiting = (Placement | SmallPlacement) & {
 };
 
 export class Shelf {
+  /** Quarantines a damaged file of the blob, so that new bytes are never discarded in its favour. */
+  checkExisting: ((id: BlobId) => Promise<unknown> | undefined) | undefined;
   private waiting: Waiting[] = [];
   private flushing: Promise<void> | undefined;
   private readonly placing = new Map<BlobId, Promise<void>>();
@@ -114,6 +116,8 @@ export class Shelf {
   /** False: the blob was there already, and stays; a file was left where it is. */
   async place(placement: Placement | SmallPlacement): Promise<boolean> {
     const { index, keeping } = this.deps;
+    const checking = this.checkExisting?.(placement.blob);
+    if (checking !== undefined) await checking;
     while (true) {
       const other = this.placing.get(placement.blob);
       if (other !== undefined) await other.catch(() => {});

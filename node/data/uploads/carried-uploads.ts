@@ -14,6 +14,7 @@ import type { FileStore } from '@tus/file-store';
 import { Upload } from '@tus/server';
 import { draftOf, type EntryPayload } from '../../../protocol/account/entries.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { hasIntact } from '../../../protocol/blobs/integrity.js';
 import { manifestId } from '../../../protocol/blobs/manifest.js';
 import { hashFile } from '../../../protocol/blobs/recover.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
@@ -24,7 +25,7 @@ type CarriedFile = NonNullable<EntryPayload<'upload.carried'>['file']>;
 
 export interface CarriedUploadsDeps {
   log: Pick<AccountLog, 'view' | 'append'>;
-  blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'size'>;
+  blobs: Pick<BlobStore, 'adopt' | 'has' | 'path' | 'size' | 'verify'>;
   /** Rejects when no holder can be reached now. */
   bringBlob: (account: string, blob: string, signal: AbortSignal) => Promise<void>;
   clock: Clock;
@@ -129,7 +130,7 @@ export class CarriedUploads {
       const upload = new Upload({ id, offset: 0, metadata, ...(size === undefined ? {} : { size }) });
       if (blob === undefined) await store.create(upload);
       else {
-        if (!blobs.has(blob)) await bringBlob(account, blob, signal);
+        if (!(await hasIntact(blobs, blob))) await bringBlob(account, blob, signal);
         await copyWritable(blobs.path(blob), `${path}${ASIDE}`);
         await store.configstore.set(id, upload);
         await rename(`${path}${ASIDE}`, path);

@@ -6,6 +6,7 @@
 import { type Inspected, mainFile } from '../../../protocol/account/entries.js';
 import type { AccountView, DatasetRecord, JobRecord } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { hasIntact } from '../../../protocol/blobs/integrity.js';
 import type { AccountLog, LeaseSource } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { describeError } from '../../../protocol/runtime/errors.js';
@@ -25,7 +26,7 @@ import { skippedResult, withNulls, withOutputChanges } from './step-effects.js';
 export interface OperatorDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   leases: Pick<LeaseSource, 'current'>;
-  blobs: Pick<BlobStore, 'has' | 'path' | 'put'>;
+  blobs: Pick<BlobStore, 'has' | 'path' | 'put' | 'verify'>;
   /** Reads the metadata of a dataset whose datatype a workflow step changes. */
   datatypes?: LooksDeps['datatypes'];
   links: Pick<LinkedFiles, 'path'>;
@@ -48,10 +49,16 @@ export class Operator {
   async check(view: AccountView, tool: string, job: Asking): Promise<void> {
     const operation = operationOf(tool);
     if (operation === undefined) return;
-    const hasBlob = (blob: string) => this.deps.blobs.has(blob);
+    const needed = new Set<string>();
+    const hasBlob = (blob: string) => {
+      needed.add(blob);
+      return this.deps.blobs.has(blob);
+    };
     const facts = { peerId: this.executor, hasBlob, isPaused: () => false };
     const ready = operationReadiness(view, job, operation, facts);
     if (ready.is === 'failed') throw impossible(ready.reason.replace(/\.$/, ''));
+    // The job fetches a damaged file again, and is checked then.
+    for (const blob of needed) if (!(await hasIntact(this.deps.blobs, blob))) return;
     if (ready.is === 'ready') checkMade(operation.make(await this.inputs(view, job, operation)));
   }
 

@@ -4,6 +4,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import type { AccountView, CollectionRecord, DatasetRecord, HistoryRecord } from '../../../protocol/account/records.js';
 import { contentOf, hidOf, isVisitor } from '../../../protocol/account/records.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { errnoOf } from '../../../protocol/blobs/disk.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
 import { findPlace, NESTING_MAX, type Place, placesIn, populationOf } from '../../data/collections/places.js';
@@ -221,15 +222,15 @@ function leavesOf(tree: readonly ToolElement[]): ToolCollection['elements'] {
 
 /** Undefined: the bytes are elsewhere, or are no text. */
 function firstLines(blobs: Pick<BlobStore, 'path'>, blob: string): string[] | undefined {
-  let path: string;
+  let file: number;
   try {
-    path = blobs.path(blob);
+    file = openSync(blobs.path(blob), 'r');
   } catch (error) {
-    if (!isDomainError(error)) throw error;
+    // A file that has vanished is fetched again before its job starts.
+    if (!isDomainError(error) && errnoOf(error) !== 'ENOENT') throw error;
     return undefined;
   }
   const buffer = Buffer.alloc(LINES_BYTES_MAX);
-  const file = openSync(path, 'r');
   let length = 0;
   try {
     for (let count = -1; count !== 0 && length < buffer.length; length += count) {

@@ -45,7 +45,7 @@ export interface StepRunDeps {
   log: Pick<AccountLog, 'append' | 'view'>;
   jobs: Pick<JobService, 'submit'>;
   toolbox: Pick<Toolbox, 'tool' | 'ofUser' | 'expand' | 'outputPlan'>;
-  blobs: Pick<BlobStore, 'path' | 'has' | 'read' | 'put'>;
+  blobs: Pick<BlobStore, 'path' | 'has' | 'read' | 'put' | 'verify'>;
   /** Without these two, a step takes the installed version of its tool, and fails if there is none. */
   needs?: PinnedNeeds;
   capabilities?: Capabilities;

@@ -4,6 +4,7 @@ import { posix } from 'node:path';
 import { mainFile } from '../../../protocol/account/entries.js';
 import type { JsonObject, JsonValue } from '../../../protocol/account/entry.js';
 import type { BlobStore } from '../../../protocol/blobs/blob.js';
+import { hasIntact } from '../../../protocol/blobs/integrity.js';
 import { VALUE_TYPE } from '../../data/datasets/value-content.js';
 import { extensionOf } from '../../toolbox/dataset-facts.js';
 import { isObject, parseJson } from '../../toolbox/parameters/data-reference.js';
@@ -21,7 +22,7 @@ export class StepValues {
 
   constructor(
     private readonly context: ToolContext,
-    private readonly blobs: Pick<BlobStore, 'has' | 'read'>,
+    private readonly blobs: Pick<BlobStore, 'has' | 'read' | 'verify'>,
     private readonly bringBlob: (blob: string) => Promise<void>,
   ) {}
 
@@ -35,7 +36,7 @@ export class StepValues {
       throw invocationErrors('cannot-run', { reason });
     }
     if (!this.cache.has(file.id)) {
-      if (!this.blobs.has(file.id)) await this.bringBlob(file.id);
+      if (!(await hasIntact(this.blobs, file.id))) await this.bringBlob(file.id);
       const chunks: Uint8Array[] = [];
       for await (const chunk of this.blobs.read(file.id)) chunks.push(chunk);
       this.cache.set(file.id, Buffer.concat(chunks).toString('utf8').trimEnd());

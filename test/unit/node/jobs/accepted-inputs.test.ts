@@ -3,6 +3,8 @@ import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { DatasetFiles } from '../../../../node/data/datasets/dataset-files.js';
+import { toolContext } from '../../../../node/jobs/submit/tool-context.js';
+import { StepValues } from '../../../../node/workflows/invocations/step-values.js';
 import { draftOf } from '../../../../protocol/account/entries.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
@@ -67,6 +69,12 @@ describe.each([
     expect(readFileSync(world.blobs.path(blob)).equals(bytes)).toBe(true);
   });
 
+  it('is replaced when the same bytes are uploaded or computed again', async () => {
+    const { world, blob, bytes, bringBlob: put } = await damaged(size, damage, false);
+    await Promise.all([put(), put()]);
+    expect(readFileSync(world.blobs.path(blob)).equals(bytes)).toBe(true);
+  });
+
   it('is fetched again for a download', async () => {
     const { world, blob, bytes, bringBlob } = await damaged(size, damage);
     const files = new DatasetFiles({ clock: systemClock, blobs: world.blobs, bringBlob });
@@ -82,4 +90,20 @@ it('a job whose damaged input has no other holder waits, says why, and runs when
   expect(world.fake.given).toEqual([]);
   await bringBlob();
   await world.fake.until(1);
+});
+
+const contextOf = async (world: World) =>
+  toolContext(await world.view(), HISTORY, { blobs: world.blobs, tables: { table: () => undefined } });
+
+it.each([flipByte, rmSync])(
+  'a damaged file is fetched again for a parameter of a workflow step (%#)',
+  async (damage) => {
+    const { world, id, bringBlob } = await damaged(8, damage);
+    expect(await new StepValues(await contextOf(world), world.blobs, bringBlob).read(id)).toBe('ACGTACGT');
+  },
+);
+
+it('a missing file counts as being elsewhere when a submission looks at its lines', async () => {
+  const { world, id } = await damaged(8, rmSync);
+  expect((await contextOf(world)).lines?.(id)).toBeUndefined();
 });
