@@ -97,7 +97,7 @@ const PROTOCOL: Record<string, string[]> = {
   log: ['runtime', 'wire', 'trust', 'entry', 'account'],
   blobs: ['runtime', 'wire'],
   deletion: ['runtime', 'wire', 'blobs', 'calls'],
-  placement: ['erasure', 'ops', 'calls', 'log', 'blobs', 'trust', 'wire', 'runtime'],
+  placement: ['erasure', 'usage', 'calls', 'log', 'blobs', 'trust', 'wire', 'runtime'],
   erasure: ['runtime', 'trust', 'entry', 'log', 'blobs', 'calls', 'deletion', 'backup', 'usage'],
   monitor: ['runtime', 'blobs', 'deletion', 'backup'],
   backup: ['runtime', 'wire', 'blobs'],
