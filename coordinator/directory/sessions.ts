@@ -33,6 +33,8 @@ const session = z.object({
   account: entityIdSchema,
   issuedAt: z.number(),
   expiresAt: z.number(),
+  /** The account's `sessionsAfter` at sign-in. It orders the session against a revocation, whatever the clock said. */
+  cutoff: z.number().optional(),
   /** The user signed in with a password. It is passed on to tickets, because her home may not accept passwords. */
   byPassword: z.boolean().optional(),
 });
@@ -61,19 +63,20 @@ export class Sessions {
     await this.spent.start();
   }
 
-  /** `notBefore` is the account's `sessionsAfter`, which a wrong clock may have set to the future. */
-  issueHandOff(account: string, byPassword?: boolean, notBefore = 0): string {
-    return this.issue(HAND_OFF, account, HAND_OFF_LIFE_MS, byPassword, notBefore);
+  /** `cutoff` is the account's `sessionsAfter`. */
+  issueHandOff(account: string, byPassword?: boolean, cutoff?: number): string {
+    return this.issue(HAND_OFF, account, HAND_OFF_LIFE_MS, byPassword, cutoff);
   }
 
   /** The network cookie for a hand-off, once. Errors: `gateway/bad-token`, `gateway/too-many-sign-ins`. */
   async acceptHandOff(token: string): Promise<{ cookie: string; maxAgeSeconds: number; account: string }> {
     const handOff = this.open(token, this.handOffs);
-    if (handOff === undefined || (await this.accountOf(handOff)) === undefined) throw gatewayErrors('bad-token');
+    const account = handOff && (await this.accountOf(handOff));
+    if (handOff === undefined || account === undefined) throw gatewayErrors('bad-token');
     await this.spent.spend(handOff);
     const lifeMs = this.options.sessionDays * DAY_MS;
     return {
-      cookie: this.issue(NETWORK_SESSION, handOff.account, lifeMs, handOff.byPassword, handOff.issuedAt),
+      cookie: this.issue(NETWORK_SESSION, handOff.account, lifeMs, handOff.byPassword, account.sessionsAfter),
       maxAgeSeconds: Math.floor(lifeMs / 1000),
       account: handOff.account,
     };
@@ -98,14 +101,15 @@ export class Sessions {
     account: string,
     lifeMs: number,
     byPassword: boolean | undefined,
-    notBefore: number,
+    cutoff: number | undefined,
   ): string {
     const now = this.deps.clock.now();
     const id = randomHex(this.deps.random, 16);
     return signToken(this.deps.signer, kind, {
       id,
       account,
-      issuedAt: Math.max(now, notBefore),
+      issuedAt: now,
+      cutoff,
       expiresAt: now + lifeMs,
       byPassword,
     } satisfies Session);
@@ -122,6 +126,6 @@ export class Sessions {
 
   private async accountOf(found: Session): Promise<Account | undefined> {
     const account = await this.deps.directory.byId(found.account);
-    return account !== undefined && found.issuedAt >= account.sessionsAfter ? account : undefined;
+    return account !== undefined && (found.cutoff ?? found.issuedAt) >= account.sessionsAfter ? account : undefined;
   }
 }

@@ -305,6 +305,17 @@ describe('sessions at the network address', () => {
     expect(await sessions.account(second)).toBeUndefined();
   });
 
+  it('end with a changed password, although they began under a fast clock', async () => {
+    const directory = await directoryOn(store);
+    await directory.claim(claim(1), 'a');
+    const sessions = new Sessions({ store, clock, random: systemRandom, signer: key, directory }, { sessionDays: 1 });
+    clock.jump(3_600_000);
+    const { cookie } = await sessions.acceptHandOff(sessions.issueHandOff(id(1)));
+    clock.jump(-3_600_000);
+    await directory.update(id(1), { passwordHash: 'other' });
+    expect(await sessions.account(cookie)).toBeUndefined();
+  });
+
   it('remember used hand-offs for as long as they could be used again, and no longer', async () => {
     const directory = await directoryOn(store);
     await directory.claim(claim(1), 'a');
