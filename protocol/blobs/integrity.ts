@@ -2,12 +2,14 @@
  * Checks a blob's file just before it is used. The scrub finds damage only within weeks, and a tool that opens a damaged
  * file by its path would end with a wrong result.
  */
+
 import { statSync } from 'node:fs';
 import { blake3 } from '../runtime/blake3.js';
 import type { Clock } from '../runtime/clock.js';
 import { isDomainError } from '../runtime/errors.js';
 import type { BlobId, BlobStore, BlobUser } from './blob.js';
 import { chunksOf } from './chunker.js';
+import { errnoOf } from './disk.js';
 import { encodeManifest, manifestId } from './manifest.js';
 import { HashList } from './recover.js';
 
@@ -79,14 +81,21 @@ export class Integrity {
   }
 
   private async hash(blob: BlobId, stamp: string, signal: AbortSignal | undefined): Promise<boolean> {
-    const matches = () => matchesId(this.blobs, blob, () => signal?.throwIfAborted());
+    let reason = 'its bytes do not match its name any more';
+    const matches = () =>
+      matchesId(this.blobs, blob, () => signal?.throwIfAborted()).catch((error: unknown) => {
+        if (errnoOf(error) !== 'EIO') throw error;
+        // Quarantine keeps the file. The scrub puts it back if nobody else has it and it can be read again.
+        reason = 'the disk cannot read it';
+        return false;
+      });
     try {
       // One bad reading may be a fault of memory or a cable, and this copy may be the last.
       if ((await matches()) || (await matches())) {
         this.remember(blob, stamp);
         return true;
       }
-      await this.blobs.quarantine(blob, 'its bytes do not match its name any more');
+      await this.blobs.quarantine(blob, reason);
     } catch (error) {
       if (!isDomainError(error, 'blobs/not-found') && !isDomainError(error, 'blobs/damaged')) throw error;
     }

@@ -83,6 +83,16 @@ describe.each([
   });
 });
 
+it('an input that the disk cannot read is fetched again', async () => {
+  const { world, id } = await damaged(40_000, () => {});
+  const read = vi.spyOn(world.blobs, 'read').mockImplementation(() => {
+    throw Object.assign(new Error('i/o error'), { code: 'EIO' });
+  });
+  world.blobs.onAdded(() => read.mockRestore());
+  const { job } = await world.submit('cat $in', { input: id });
+  expect(await Promise.race([world.fake.until(1), world.ended(job)])).toBeUndefined();
+});
+
 it('a job whose damaged input has no other holder waits, says why, and runs when the file is back', async () => {
   const { world, id, bringBlob } = await damaged(40_000, flipByte, false);
   const { job } = await world.submit('cat $in', { input: id });
