@@ -17,6 +17,7 @@ export function createSharedReads(
   { network, detours, member }: { network: Network; detours: DetourCalls; member(node: number): string | undefined },
 ) {
   const { host, registration, directory, detection, peers: holders, lanes: courier } = network;
+  const { placement } = core;
   const { clock, logger } = core.runtime;
   const base = { self: core.key.peerId, coordinator, registration, directory, holders, courier, clock, logger };
   const calls = new SharingCalls({ host, coordinator, accountLog: core.log, clock, log: logger });
@@ -29,12 +30,17 @@ export function createSharedReads(
     log: core.log,
     search: askMembers,
     whereabouts,
-    followersOf,
+    followersOf: (home, account) => {
+      // A follower receives nothing of an account that it may not hold, and other institutions know nothing of a local-only one.
+      const announced = followersOf(home) ?? (placement.isLocalOnly(account) ? [] : undefined);
+      return announced?.filter((peer) => placement.mayPlace(account, peer));
+    },
     extent: (account, signal) => calls.extent(account, signal),
   });
   const otherHomes = new OtherHomes({
     ...base,
     leases: core.guests,
+    placement,
     directory: new OwnerSearch({ ...base, followersOf, member, ask: calls.owners.bind(calls) }),
     check: (id) => (isInstitutionLog(id) ? core.institutions.refresh(id).then(() => true) : copies.check(id)),
     named: async (login) => (await askMembers({ login })).words[0]?.lease.account,

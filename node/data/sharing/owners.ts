@@ -36,8 +36,10 @@ export interface AtOtherHomes {
   refresh(account: string, freshMs?: number): Promise<void>;
   refreshSharedWith(account: string): Promise<void>;
   refreshPublished(): Promise<void>;
-  /** As `refresh`, but the copy must be current afterwards. Error: `sharing/unconfirmed`. */
+  /** As `refresh`, but the copy must be current afterwards. Errors: `sharing/unconfirmed`, `placement/forbidden`. */
   confirm?(account: string): Promise<void>;
+  /** Whether placement rules keep the account's log from this node. */
+  isForbidden?(account: string): boolean;
   /** Refreshes the accounts, and returns those whose copies are current. */
   currentAmong?(accounts: readonly string[]): Promise<Set<string>>;
   /** The accounts that show something to an account or to `EVERYBODY`. Undefined when nobody responds. */
@@ -119,7 +121,8 @@ export class Owners {
     const current = await others.currentAmong([...new Set([...known, ...(named ?? [])])]);
     const all = await this.listedHere(kind, whom);
     const listed = all.filter(({ account }) => current.has(account));
-    const isInDoubt = named === undefined || listed.length < all.length;
+    const isInDoubt =
+      named === undefined || all.some(({ account }) => !current.has(account) && !others.isForbidden?.(account));
     if (isInDoubt && listed.length === 0 && !isPart) throw sharingErrors('unconfirmed');
     return listed;
   }

@@ -5,8 +5,10 @@
  * Rejected: passing the request on to the owner's home, which would have to believe this node who is asking, and could not
  * answer while it is away.
  */
+
 import { EVERYBODY } from '../../../protocol/account/kind.js';
 import type { LeaseSource } from '../../../protocol/log/account-log.js';
+import type { PlacementPolicy } from '../../../protocol/placement/policy.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
 import { Recent } from '../../../protocol/runtime/recent.js';
 import { waitAtMost, within } from '../../../protocol/runtime/waiting/deadline.js';
@@ -29,6 +31,7 @@ export interface OtherHomesDeps {
   check?: (account: string) => Promise<boolean>;
   /** Asks the members who has a public name. */
   named?: (username: string) => Promise<string | undefined>;
+  placement?: Pick<PlacementPolicy, 'learn' | 'mayPlace' | 'require'>;
   clock: Clock;
 }
 
@@ -92,7 +95,13 @@ export class OtherHomes implements AtOtherHomes {
   }
 
   async confirm(account: string): Promise<void> {
-    if (!(await this.isCurrent(account, FRESH_MS))) throw sharingErrors('unconfirmed');
+    if (await this.isCurrent(account, FRESH_MS)) return;
+    await this.deps.placement?.require(account, this.deps.self);
+    throw sharingErrors('unconfirmed');
+  }
+
+  isForbidden(account: string): boolean {
+    return this.deps.placement?.mayPlace(account, this.deps.self) === false;
   }
 
   /** Homes that do not answer delay the result once, and not each of them. */
@@ -125,6 +134,8 @@ export class OtherHomes implements AtOtherHomes {
 
   private async isCurrent(account: string, freshMs: number): Promise<boolean> {
     if (this.isServedHere(account)) return true;
+    await this.deps.placement?.learn(account);
+    if (this.isForbidden(account)) return false;
     const now = this.deps.clock.monotonic();
     const known = this.checks.get(account);
     if (known && now - known.at < (known.isRunning && freshMs > 0 ? AGE_MAX_MS : freshMs)) return known.isCurrent;

@@ -154,3 +154,12 @@ it('a log partner that is cut off answers 503, and a home that hangs is not wait
     expect(await alone.ok('GET', 'workflows')).toEqual([]);
     for (const connect of reconnect) connect();
   }));
+
+it('a node that may no longer hold the log refuses its items, and lists none of them', () =>
+  play(async (scene) => {
+    const { home, readers, old } = await begin(scene);
+    const allowed = ['Freiburg', 'Lyon'];
+    await scene.world.until(home.command('option', { name: 'replication.maySendTo', value: allowed }));
+    await scene.world.pass(10_000);
+    for (const reader of readers) await expectShown(reader, old, allowed.includes(reader.at.name));
+  }));
