@@ -52,7 +52,7 @@ export class UserCopies {
   async storage(view: AccountView, dataset: DatasetRecord): Promise<{ name: string; description: string }> {
     const { identity, networkName } = this.deps;
     const network = networkName();
-    const name = network === undefined ? identity.name : `the network "${network}"`;
+    const name = network === undefined ? identity.name : `${network} (network)`;
     return { name, description: await this.describe(view, dataset) };
   }
 

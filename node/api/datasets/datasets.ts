@@ -75,7 +75,7 @@ const CHECKSUM_WAIT_MS = 2_000;
 
 type Uses = 'histories' | 'libraries' | 'checksums' | 'jobs' | 'datasets' | 'collections' | 'datatypes' | 'toolbox';
 
-export const datasetRoutes: Routes<Uses | 'userCopies'> = (app, deps) => {
+export const datasetRoutes: Routes<Uses | 'userCopies' | 'accounts'> = (app, deps) => {
   const { histories, libraries, datasets, collections, datatypes } = deps;
   const rows = new RowReader();
 
@@ -152,7 +152,10 @@ export const datasetRoutes: Routes<Uses | 'userCopies'> = (app, deps) => {
 
   app.get('/api/datasets/:id/storage', async (request) => {
     const { view, facts: dataset } = await facts(request);
-    return storageDetails(dataset, await deps.userCopies?.storage(view, dataset.record));
+    // The client shows the reader's own quota, or else says that there is none.
+    const hasQuota =
+      request.caller.view !== undefined && deps.accounts.usage.limitOf(request.caller.view) !== undefined;
+    return storageDetails(dataset, await deps.userCopies?.storage(view, dataset.record), hasQuota);
   });
 
   app.get('/api/datasets/:id/metrics', async (request) => {

@@ -14,7 +14,7 @@ const CHAIN_MAX = 100;
 
 const UNCOUNTED = { name: 'this Galaxy', description: 'The copies of this dataset were not counted.' };
 
-export function storageDetails(facts: DatasetFacts, copies = UNCOUNTED): StorageDetails {
+export function storageDetails(facts: DatasetFacts, copies = UNCOUNTED, hasQuota = false): StorageDetails {
   const linked = facts.content?.linked;
   return {
     ...(linked ? storageOfLink(linked) : { object_store_id: 'blobs', ...copies }),
@@ -30,7 +30,7 @@ export function storageDetails(facts: DatasetFacts, copies = UNCOUNTED): Storage
     shareable: true,
     relocatable: false,
     private: false,
-    quota: { source: null, enabled: false },
+    quota: { source: null, enabled: hasQuota },
     badges: [],
   };
 }
