@@ -27,7 +27,7 @@ export function addUserAdminCommands(user: Command, ask: Ask): void {
     }, flags);
 
   dataFlags(user.command('list'))
-    .description('The users at home on this node, and what each keeps; the largest first.')
+    .description('The users of this institution, the guests on this node, and what each keeps; the largest first.')
     .argument('[search]', 'only those whose address or name holds this')
     .option('--all', 'also those that were deleted')
     .addHelpText('after', '\nExample:\n  $ galaxy-node user list\n')
@@ -122,7 +122,8 @@ export function addUserAdminCommands(user: Command, ask: Ask): void {
 }
 
 function listText({ users, total }: Answer<'user-list'>): string[] {
-  if (total === 0) return ['No such user is at home on this node. `galaxy-node user create` makes one.'];
+  if (total === 0)
+    return ['No such user is at home on this node or belongs to its institution. `galaxy-node user create` makes one.'];
   const rows = users.map((user) => [
     ...[user.email, user.username, stateText(user), niceSize(user.bytes), quotaText(user.quotaBytes)],
     ...[String(user.histories), String(user.openJobs)],

@@ -134,6 +134,7 @@ async function serveCalls(core: CoordinatorCore, networkUrl: () => string): Prom
   const logs = () => repository.accounts;
   await serveDirectory({
     host,
+    members,
     directory,
     registry,
     homes,

@@ -3,6 +3,7 @@
 import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
 import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
+import { libraryObstacles } from '../../protocol/log/library-obstacles.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
 import { dropDemands } from '../homes/demands.js';
@@ -10,7 +11,7 @@ import { placementObstacles } from '../homes/placement-undo.js';
 import type { CoordinatorOptions } from '../options.js';
 
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
-const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [placementObstacles];
+const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [placementObstacles, libraryObstacles];
 
 const checkInstitutionLogs: Step = {
   doing: "checking the institutions' logs",

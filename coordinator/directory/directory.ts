@@ -349,6 +349,14 @@ export class Directory {
     for await (const [key] of this.deps.store.iterate(NAMESPACES.homes, range)) yield key.slice(peer.length + 1);
   }
 
+  /** All accounts in order of id, after one of them. */
+  async *accounts(after = ''): AsyncIterable<Account> {
+    for await (const [id, bytes] of this.deps.store.iterate(NAMESPACES.accounts, { gt: after })) {
+      const account = this.deps.isErased?.(id) ? undefined : parseAccount(bytes);
+      if (account !== undefined) yield account;
+    }
+  }
+
   homeOf(account: string): string | undefined {
     return this.home.get(account);
   }

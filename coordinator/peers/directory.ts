@@ -3,6 +3,7 @@
 import { EVERYBODY } from '../../protocol/account/kind.js';
 import { type RecordKind, SHOWN_KINDS } from '../../protocol/account/records.js';
 import {
+  ACCOUNTS_PER_CALL,
   type DirectoryAccountMessage,
   directoryCalls,
   LEASES_PAGE_MAX,
@@ -14,6 +15,8 @@ import { ownersListedFor } from '../../protocol/log/shareable.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
+import { institutionOfAccount } from '../../protocol/trust/institution.js';
+import type { MemberList } from '../../protocol/trust/members.js';
 import { answer, serveCalls } from '../../protocol/wire/rpc.js';
 import { type Account, type Directory, preferredElsewhere, preferredHome } from '../directory/directory.js';
 import type { Sessions } from '../directory/sessions.js';
@@ -23,10 +26,13 @@ import type { Registry } from '../members/registry.js';
 import type { Missing } from '../repository/heads.js';
 import type { Reminders } from '../repository/reminders.js';
 
+const ACCOUNTS_SCANNED_MAX = 10_000;
+
 export interface DirectoryDoorDeps {
   host: Pick<Host, 'handle'>;
   directory: Directory;
   registry: Pick<Registry, 'get'>;
+  members?: Pick<MemberList, 'byNumber' | 'institutionOf'>;
   homes: Homes;
   sessions: Sessions;
   signIn: SignIn;
@@ -133,6 +139,29 @@ export async function serveDirectory(deps: DirectoryDoorDeps): Promise<void> {
       // Libraries first: they are few, and many use them.
       owners: await ownersShowing(deps.logs(), EVERYBODY, ['library', ...SHOWN_KINDS]),
     })),
+    answer(directoryCalls.libraryLogs, async ({ libraries }) => {
+      const logs = new Set<string>();
+      for (const library of libraries) {
+        for await (const { account } of deps.logs().listedFor(library, 'libraryLink')) {
+          if (logs.add(account).size === ACCOUNTS_PER_CALL) return { logs: [...logs] };
+        }
+      }
+      return { logs: [...logs] };
+    }),
+    answer(directoryCalls.remoteUsers, async ({ after }, { peer }) => {
+      const { members } = deps;
+      const institution = members?.institutionOf(peer);
+      if (members === undefined || institution === undefined) throw directoryErrors('away');
+      const accounts: string[] = [];
+      let looked = 0;
+      for await (const one of directory.accounts(after)) {
+        if (one.home !== peer && institutionOfAccount(one, members) === institution) accounts.push(one.account);
+        looked += 1;
+        if (accounts.length === ACCOUNTS_PER_CALL || looked === ACCOUNTS_SCANNED_MAX)
+          return { accounts, next: one.account };
+      }
+      return { accounts };
+    }),
     answer(directoryCalls.waiting, async ({ account }, { peer }) => {
       await homed(account, peer);
       return { waiting: await deps.waiting(account, peer) };

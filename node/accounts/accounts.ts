@@ -21,6 +21,7 @@ import type { Store } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
 import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 import { checkEmail, checkPassword, checkUsername } from './account-rules.js';
+import { RemoteUsers, type RemoteUsersDeps } from './administration/remote-users.js';
 import { Admins } from './admins.js';
 import { Admission, type AdmissionDeps, isUnverified } from './admission/admission.js';
 import type { AddressSource, AdmissionRules } from './admission/policy.js';
@@ -57,6 +58,7 @@ export interface AccountsDeps extends Pick<AdmissionDeps, 'audit' | 'isOwnUser'>
   trust?: () => SessionIssuers;
   /** Whether people may work here without an account of their own. Left out: no. */
   visitors?: Pick<VisitorsDeps, 'mayCome' | 'mayStay' | 'onCome' | 'elsewhere'>;
+  userHomes?: RemoteUsersDeps['userHomes'];
   isErased?: (account: string) => boolean;
   /** If absent, roles, groups and quotas are rows of the store. */
   rights?: RightsStore;
@@ -97,6 +99,7 @@ export class Accounts implements Part {
   readonly usage: Usage;
   readonly visitors: Visitors;
   readonly homed: HomedAccounts;
+  readonly remote: RemoteUsers;
   private readonly logins: Logins;
   private unsubscribe: (() => void) | undefined;
 
@@ -126,6 +129,7 @@ export class Accounts implements Part {
     });
     this.logins = new Logins(deps, options.passwordHashing);
     this.homed = new HomedAccounts(deps);
+    this.remote = new RemoteUsers(deps);
     this.identities = new Identities(deps);
     this.keys = new AccountKeys({ ...deps, mustBeHere: (account) => this.mustBeHere(account) });
   }
@@ -198,6 +202,8 @@ export class Accounts implements Part {
       await this.ensureCreated(found, 'user');
       if ((await this.record(found.account)).deleted) throw accountErrors('deleted');
     }
+    // An administrator gets a session here too, so this node's rules for passwords apply to her.
+    if (!here && this.isAdmin(found.account)) this.admission.require({ action: 'use-password' }, found.account);
     return { account: found.account, home: found.home, here, ...(handOff === undefined ? {} : { handOff }) };
   }
 
@@ -225,8 +231,8 @@ export class Accounts implements Part {
 
   /** Whether she still administers this node, and is still signed in herself. */
   private async mayAct({ account, session: id, issuedAt, cutoff }: NonNullable<Session['actor']>): Promise<boolean> {
-    if (!this.isAdmin(account) || !this.isHome(account)) return false;
-    const view = await this.deps.accountLog.view(account);
+    if (!this.isAdmin(account)) return false;
+    const view = await (this.isHome(account) ? this.deps.accountLog : this.remote).view(account);
     return view.get('account', account)?.deleted !== true && !isRevoked({ account, id, issuedAt, cutoff }, view);
   }
 
@@ -407,6 +413,14 @@ export class Accounts implements Part {
     return redacted((await this.viewOf(account)).get('account', account) as AccountRecord);
   }
 
+  /** As `viewOf` and `record`, but also for a user of this institution who is at home elsewhere. */
+  async administered(account: string): Promise<{ view: AccountView; record: AccountRecord }> {
+    const view = await ((await this.remote.has(account)) ? this.remote.view(account) : this.viewOf(account));
+    const record = view.get('account', account);
+    if (record === undefined) throw accountErrors('not-found', { id: account });
+    return { view, record: redacted(record) };
+  }
+
   byLogin(login: string): Promise<DirectoryAccount | undefined> {
     return this.deps.directory.find(login);
   }
@@ -460,10 +474,10 @@ export class Accounts implements Part {
     return this.homed.views(sought);
   }
 
-  /** Accounts at home here, oldest first, at most 1000. */
+  /** The institution's users and the others at home here, oldest first, at most 1000. */
   async list(filter: { deleted: boolean; email?: string; name?: string; any?: string }): Promise<AccountRecord[]> {
     const found: AccountRecord[] = [];
-    for await (const user of this.homed.users()) {
+    for await (const user of this.homed.users(await this.remote.fetchAll())) {
       const record = redacted(user.record);
       if ((record.deleted ?? false) !== filter.deleted || !matches(record, filter)) continue;
       found.push(record);
@@ -482,7 +496,8 @@ export class Accounts implements Part {
 
   /** Errors: `accounts/unverified-admin`, because anybody can register the address of a future administrator. */
   async grantAdmin(account: string): Promise<void> {
-    const record = (await this.deps.accountLog.view(account)).get('account', account);
+    const source = (await this.remote.has(account)) ? this.remote : this.deps.accountLog;
+    const record = (await source.view(account)).get('account', account);
     if (record && isUnverified(record)) throw accountErrors('unverified-admin', { email: record.email });
     await this.admins.grant(account);
   }

@@ -138,6 +138,26 @@ export const accountErrors = defineErrors('accounts', {
   },
   'name-taken': { kind: 'conflict', say: 'There is a {kind} with the name "{name}" already.', mend: 'Choose another.' },
   'too-many': { kind: 'conflict', say: 'There are {max} of the kind {kind} already.', mend: 'Remove some first.' },
+  'other-institution': {
+    kind: 'forbidden',
+    say: 'This user belongs to another institution; nothing was changed.',
+    mend: 'Ask an administrator of that institution.',
+  },
+  unconfirmed: {
+    kind: 'unavailable',
+    say: 'This account is at home on another node, and no node that holds its log responds.',
+    mend: 'Try again later. The master key and the command line still administer this node.',
+  },
+  'home-silent': {
+    kind: 'unavailable',
+    say: "The user's home node did not confirm the change.",
+    mend: 'Check the account and try again, or bring it to this node with `galaxy-coordinator rehome`.',
+  },
+  'older-home': {
+    kind: 'conflict',
+    say: 'The user is at home at {home}, whose version takes no changes from other nodes; nothing was changed.',
+    mend: 'Upgrade that node, or bring the account to this node with `galaxy-coordinator rehome`.',
+  },
   elsewhere: {
     kind: 'unavailable',
     say: 'This account is at home on another node at the moment.',

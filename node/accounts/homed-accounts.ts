@@ -28,9 +28,11 @@ export class HomedAccounts {
     private readonly deps: { accountLog: Pick<AccountLog, 'census' | 'view' | 'ownerOf'>; leases: LeaseSource },
   ) {}
 
-  /** Everybody but visitors, oldest first. */
-  async *users(): AsyncIterable<{ record: AccountRecord; tally: Tally | undefined }> {
-    for await (const counted of this.counted()) {
+  /** Everybody but visitors, oldest first. `includes` adds accounts that are at home elsewhere. */
+  async *users(
+    includes?: (account: string) => boolean,
+  ): AsyncIterable<{ record: AccountRecord; tally: Tally | undefined }> {
+    for await (const counted of this.counted(includes)) {
       const record = await this.deps.accountLog.census.recordOf(counted);
       if (record !== undefined && !isVisitor(record)) yield { record, tally: counted.tally };
     }
@@ -63,8 +65,10 @@ export class HomedAccounts {
     if (!isPurged(view)) yield view;
   }
 
-  private async *counted(): AsyncIterable<Counted> {
-    for await (const counted of this.deps.accountLog.census.all()) if (this.isHome(counted.account)) yield counted;
+  private async *counted(includes?: (account: string) => boolean): AsyncIterable<Counted> {
+    for await (const counted of this.deps.accountLog.census.all()) {
+      if (this.isHome(counted.account) || includes?.(counted.account)) yield counted;
+    }
   }
 
   private isHome(account: string): boolean {

@@ -1,4 +1,4 @@
-/** Who uses what: one row for each user at home here, for the administrator's commands and page. */
+/** Who uses what: one row for each user of the institution or at home here, for the administrator's commands and page. */
 import { type AccountRecord, type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { Accounts } from './accounts.js';
 
@@ -32,9 +32,11 @@ export function summaryOf(accounts: Source, view: AccountView): UserSummary | un
 }
 
 /** The largest first. It reads two rows of every account, so it is for a person's question and not for a poll. */
-export async function userSummaries(accounts: Source & Pick<Accounts, 'homed'>): Promise<UserSummary[]> {
+export async function userSummaries(
+  accounts: Source & Pick<Accounts, 'homed'> & Partial<Pick<Accounts, 'remote'>>,
+): Promise<UserSummary[]> {
   const users: UserSummary[] = [];
-  for await (const { record, tally } of accounts.homed.users()) {
+  for await (const { record, tally } of accounts.homed.users(await accounts.remote?.fetchAll())) {
     const user =
       tally?.bytes === undefined
         ? summaryOf(accounts, await accounts.homed.view(record.id))

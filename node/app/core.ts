@@ -388,6 +388,7 @@ function createAccounts(
           elsewhere: () => neighbours.now.accountCalls,
         },
         trust: sessionTrust,
+        userHomes: () => neighbours.now.userHomes,
         audit,
         isOwnUser,
         hostedQuota: (account) => (isOwnUser(account) ? null : options['hosting.quotaBytes']),

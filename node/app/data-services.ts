@@ -5,6 +5,8 @@ import { Scrub } from '../../protocol/blobs/scrub.js';
 import { Deletion } from '../../protocol/deletion/deletion.js';
 import { DAY_MS } from '../../protocol/deletion/verdict.js';
 import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
+import { Limit } from '../../protocol/runtime/waiting/limit.js';
+import { isInstitutionLog } from '../../protocol/trust/institution.js';
 import { Changes } from '../data/bulk/changes.js';
 import { Collections } from '../data/collections/collections.js';
 import type { LocalJobActivity } from '../data/datasets/activity.js';
@@ -12,6 +14,8 @@ import { Checksums } from '../data/datasets/checksums.js';
 import { Datasets } from '../data/datasets/datasets.js';
 import { LinkedFiles } from '../data/file-sources/linked-files.js';
 import { Histories } from '../data/histories/histories.js';
+import type { LibraryHost } from '../data/libraries/library-finder.js';
+import { LibraryKeeper } from '../data/libraries/library-keeper.js';
 import type { Community } from '../data/sharing/access.js';
 import { Uploads } from '../data/uploads/uploads.js';
 import { lookInThread } from '../formats/datatypes/look-thread.js';
@@ -88,11 +92,39 @@ export function createSharing(core: NodeCore) {
     ids,
     clock,
     community,
+    libraryHost: createLibraryHost(core),
     named: (username: string) => accounts.named(username),
     refreshRights: (owner: string) => core.institutions.refresh(owner),
     otherHomes: () => neighbours.now.otherHomes,
     elsewhere: () => neighbours.now.accountCalls,
   };
+}
+
+const LOG_FETCHES_AT_ONCE = 16;
+
+function createLibraryHost({ institutions, neighbours, accounts, placement }: NodeCore): LibraryHost {
+  const refresh = async (id: string, maxAgeMs?: number) => {
+    if (!isInstitutionLog(id)) await neighbours.now.otherHomes.refresh(id, maxAgeMs);
+    await institutions.refresh(id, isInstitutionLog(id) ? maxAgeMs : undefined);
+  };
+  return {
+    ownInstitution: () => institutions.id,
+    institutionOf: (account) => institutions.idOf(account),
+    isLocalOnly: (account) => placement.isLocalOnly(account),
+    isHome: (account) => accounts.isHome(account),
+    isUpgraded: () => neighbours.now.isUpgraded(),
+    linkedLogs: async (libraries, maxAgeMs) => neighbours.now.libraryLinks?.of(libraries, maxAgeMs) ?? [],
+    async refresh(logs, maxAgeMs) {
+      const limit = new Limit(LOG_FETCHES_AT_ONCE);
+      await Promise.all(logs.map((id) => limit.run(() => refresh(id, maxAgeMs))));
+    },
+  };
+}
+
+export function createLibraryKeeper(core: NodeCore, libraryHost: LibraryHost, isPaused: () => boolean): LibraryKeeper {
+  const { log, neighbours } = core;
+  const { clock, logger } = core.runtime;
+  return new LibraryKeeper({ log, libraryHost, isStandalone: () => neighbours.isAlone, isPaused, clock, logger });
 }
 
 interface HistoryServicesDeps {

@@ -5,6 +5,7 @@ import { Eraser, type ErasureHolder, untouchedCopiesOf } from '../../protocol/er
 import { addressInLog } from '../../protocol/erasure/log-rows.js';
 import { deleteRows, rowsOf } from '../../protocol/runtime/store/delete-rows.js';
 import { orAborted, within } from '../../protocol/runtime/waiting/deadline.js';
+import { actOnUser } from '../accounts/administration/user-actions.js';
 import { NAME_NAMESPACES } from '../accounts/local-directory.js';
 import { userEraseCommand } from '../commands/user-erase.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
@@ -63,6 +64,8 @@ export function createErasure(core: NodeCore, domain: Domain, isPaused: () => bo
     audit: core.audit,
     clock,
     isInDirectory: async (account) => (await neighbours.directory.byId(account)) !== undefined,
+    libraryHost: domain.libraryHost,
+    setDisabled: (account, disabled) => actOnUser({ accounts }, account, { type: 'disable', disabled }),
     refresh: (account) => neighbours.now.otherHomes.refresh(account, 0),
   });
   return { eraser, files, untouched, isPaused, command };

@@ -1,8 +1,14 @@
 /** Builds the parts that follow and keep institutions' logs at a member. Called by member-services.ts. */
+
+import { administerCall, type UserAction } from '../../protocol/calls/administration.js';
+import { institutionOfAccount, isInstitutionLog } from '../../protocol/trust/institution.js';
+import { call } from '../../protocol/wire/rpc.js';
 import { isUpgradedVersion } from '../../protocol/wire/versions.js';
+import { actForInstitution } from '../accounts/administration/user-actions.js';
 import { Custody, type CustodyDeps } from '../network/institutions/custody.js';
 import { InstitutionFollower } from '../network/institutions/follower.js';
 import { Roster } from '../network/institutions/roster.js';
+import { NetworkUserHomes, type NetworkUserHomesDeps } from '../network/institutions/user-homes.js';
 import type { HolderWatch } from '../network/replication/holder-watch.js';
 import type { Network } from '../peers/network.js';
 import type { JoinedDeps } from './member-peers.js';
@@ -56,4 +62,45 @@ export function createInstitutionParts(
     await institutions.refresh(id);
   };
   return { follower, custody, fetchRightsOf };
+}
+
+/** Builds both sides of administering a user at her home. `searchHome` works without the coordinator. */
+export function createAdministration(
+  { core, domain, record }: JoinedDeps,
+  { host, members, peers, directory, registration }: Network,
+  otherHomes: NetworkUserHomesDeps['otherHomes'],
+  searchHome: NetworkUserHomesDeps['locate'],
+) {
+  const { institutions, accounts, log } = core;
+  const institutionOf = async (account: string) => {
+    if (isInstitutionLog(account)) return undefined;
+    if (Object.keys(await log.vector(account)).length === 0) {
+      const listed = await directory.byId(account);
+      return listed && institutionOfAccount(listed, members);
+    }
+    await institutions.affiliations.learn(account);
+    return institutions.nameOf(account);
+  };
+  const administer = (peer: string, account: string, action: UserAction) =>
+    actForInstitution({ ...domain, accounts, institutionOf }, members.institutionOf(peer), account, action);
+  const userHomes = new NetworkUserHomes({
+    institution: record.name,
+    institutionOf,
+    hasNode: (name) => members.list().some((one) => one.name === name && peers.status(one.peerId)?.state !== 'drained'),
+    listedUsers: () => directory.remoteUsers(),
+    async *heldUsers() {
+      for await (const account of log.accounts()) if ((await institutionOf(account)) === record.name) yield account;
+    },
+    otherHomes,
+    async locate(account) {
+      if (!registration.registered) return searchHome(account);
+      const { home, serves } = await directory.locate(account);
+      return serves ? home : undefined;
+    },
+    call: (home, account, action) =>
+      home === host.peerId ? administer(home, account, action) : call(host, home, administerCall, { account, action }),
+    nameOf: (peer) => peers.nameOf(peer),
+    clock: core.runtime.clock,
+  });
+  return { userHomes, administer };
 }

@@ -36,7 +36,7 @@ import { Adoption } from './member-adoption.js';
 import { createBundles, type MemberBundles } from './member-bundles.js';
 import { createDetours, type JoinedDetours } from './member-failover.js';
 import { createFit, type Fit } from './member-fit.js';
-import { createInstitutionParts } from './member-institutions.js';
+import { createAdministration, createInstitutionParts } from './member-institutions.js';
 import { createLending } from './member-lending.js';
 import { DHT_BLOB_BYTES_MIN, type JoinedDeps, type NetworkListener } from './member-peers.js';
 import { createPlacement, type MemberPlacement } from './member-placement.js';
@@ -70,6 +70,7 @@ export class JoinedParts implements NetworkListener, Part {
   readonly absence: Absence;
   readonly jobCalls: JobCalls;
   readonly accountCalls: AccountCalls;
+  readonly administration: ReturnType<typeof createAdministration>;
   readonly otherHomes: OtherHomes;
   readonly inventories: Inventories;
   readonly placement: MemberPlacement;
@@ -258,7 +259,9 @@ export class JoinedParts implements NetworkListener, Part {
       clock,
       log: logger,
     });
+    this.administration = createAdministration(deps, network, this.otherHomes, (id) => this.detour.guide.homeOf(id));
     this.accountCalls = new AccountCalls({
+      administer: this.administration.administer,
       ...{ host, passwords, entrance, landings, courier: lanes, clock, log: logger },
       visitors: core.accounts.visitors,
       secondHolder: deps.secondHolder,

@@ -9,6 +9,7 @@ import type { Reachability } from '../../protocol/calls/join.js';
 import type { Part } from '../../protocol/runtime/lifecycle.js';
 import { within } from '../../protocol/runtime/waiting/deadline.js';
 import { LIMITS } from '../../protocol/wire/limits.js';
+import type { UserHomes } from '../accounts/administration/remote-users.js';
 import type { Directory } from '../accounts/directory.js';
 import type { Absence } from '../network/away/absence.js';
 import type { Bundles } from '../network/bundles/bundles.js';
@@ -21,6 +22,7 @@ import type { Homes } from '../network/homes/homes.js';
 import type { OtherHomes } from '../network/homes/other-homes.js';
 import { describeWaiting } from '../network/homes/waiting.js';
 import type { WaitingIds } from '../network/homes/waiting-ids.js';
+import { LibraryLinks } from '../network/institutions/library-links.js';
 import type { NetworkFigures, NetworkNeighbours, Preference } from '../network/neighbours.js';
 import type { NetworkFacts } from '../network/network-facts.js';
 import type { OutsideCopies } from '../network/placement/outside-copies.js';
@@ -54,6 +56,8 @@ export class Joined implements NetworkNeighbours, Part {
   readonly absence: Absence;
   readonly jobCalls: JobCalls;
   readonly accountCalls: AccountCalls;
+  readonly userHomes: UserHomes;
+  readonly libraryLinks: LibraryLinks;
   readonly otherHomes: OtherHomes;
 
   static async create(deps: JoinedDeps): Promise<Joined> {
@@ -78,6 +82,8 @@ export class Joined implements NetworkNeighbours, Part {
     this.absence = parts.absence;
     this.jobCalls = parts.jobCalls;
     this.accountCalls = parts.accountCalls;
+    this.userHomes = parts.administration.userHomes;
+    this.libraryLinks = new LibraryLinks({ directory: parts.network.directory, clock: deps.core.runtime.clock });
     this.otherHomes = parts.otherHomes;
   }
 

@@ -4,6 +4,7 @@ import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
 import { sharedPlaces } from '../../protocol/blobs/shared-folder.js';
 import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
+import { libraryObstacles } from '../../protocol/log/library-obstacles.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
@@ -44,7 +45,7 @@ async function unfinishedChanges(store: Store): Promise<string[]> {
 }
 
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
-const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [placementObstacles];
+const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [placementObstacles, libraryObstacles];
 
 const checkInstitutionLogs: Step = {
   doing: "checking the institutions' logs",

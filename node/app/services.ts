@@ -21,7 +21,13 @@ import { definitionOf } from '../workflows/versions.js';
 import { Workflows } from '../workflows/workflows.js';
 import { createAccountServices } from './account-services.js';
 import type { NodeCore } from './core.js';
-import { type BringBlob, createHistoryServices, createMaintenance, createSharing } from './data-services.js';
+import {
+  type BringBlob,
+  createHistoryServices,
+  createLibraryKeeper,
+  createMaintenance,
+  createSharing,
+} from './data-services.js';
 import { createJobManager, createJobServices } from './job-services.js';
 import { keepDomainLive } from './live-options.js';
 import { createToolServices } from './tool-services.js';
@@ -60,6 +66,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
   const maintenance = createMaintenance(core, { ledger, jobs, isDeletionPaused });
   const sharing = createSharing(core);
   const historyServices = createHistoryServices(core, { sharing, datatypes, activity, unwanted, bringBlob });
+  lifecycle.add('libraries', createLibraryKeeper(core, sharing.libraryHost, isDeletionPaused));
   const site = await createSiteServices(core);
   keepDomainLive(core, { jobs, mail, openId, toolbox, tours: site.tours });
 
@@ -101,6 +108,7 @@ export async function createDomain({ core, ledger, siteUrl, isDeletionPaused }: 
     genomeBuilds: new GenomeBuilds({ log, ids, clock, blobs, datasets: historyServices.datasets }),
     pages: new Pages(sharing),
     workflows: new Workflows(sharing),
+    libraryHost: sharing.libraryHost,
     libraries: new Libraries(sharing),
     savedVisualizations: new SavedVisualizations(sharing),
   };

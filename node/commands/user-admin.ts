@@ -3,7 +3,8 @@
 import { z } from 'zod';
 import { counted, niceSize } from '../../protocol/runtime/text/amounts.js';
 import type { Accounts } from '../accounts/accounts.js';
-import { type PurgeDeps, purgeUser } from '../accounts/purge-user.js';
+import { actOnUser } from '../accounts/administration/user-actions.js';
+import type { PurgeDeps } from '../accounts/purge-user.js';
 import { OWN_QUOTA_DESCRIPTION, ownQuotaName, parseAmount, type Quotas } from '../accounts/quotas.js';
 import { summaryOf, type UserSummary, userSummaries } from '../accounts/user-summary.js';
 import { jobCount } from '../data/datasets/job-queries.js';
@@ -45,19 +46,14 @@ const LISTED_MAX = 20_000;
 const DEFAULT_QUOTA = 'Default for users';
 
 export function userAdminCommands({ accounts, histories, mayHaveMoved = false }: UserAdminDeps): UserAdminCommands {
-  const summary = async (account: string) => summaryOf(accounts, await accounts.viewOf(account)) as UserSummary;
+  const summary = async (account: string) =>
+    summaryOf(accounts, (await accounts.administered(account)).view) as UserSummary;
 
-  /** The logs that are here come first, so that it works while the coordinator is away. */
-  const homed = async (name: string): Promise<string> => {
-    const account = (await accounts.heldByLogin(name)) ?? (await accounts.byLogin(name))?.account;
-    if (account === undefined) throw commandErrors('no-user', { login: name });
-    if (!accounts.isHome(account)) throw commandErrors('user-elsewhere', { login: name });
-    return account;
-  };
+  const find = (name: string) => administeredAccount(accounts, name);
 
   const writable = (args: unknown): Promise<string> => {
     if (mayHaveMoved) throw commandErrors('needs-running', { reason: 'the account may have moved to another node' });
-    return homed(parseArguments(z.object({ login }), args).login);
+    return find(parseArguments(z.object({ login }), args).login);
   };
 
   return {
@@ -71,10 +67,10 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
       return { users: users.slice(0, LISTED_MAX), total: users.length };
     },
     async 'user-show'(args) {
-      const account = await homed(parseArguments(z.object({ login }), args).login);
-      const view = await accounts.viewOf(account);
+      const account = await find(parseArguments(z.object({ login }), args).login);
+      const { view } = await accounts.administered(account);
       return {
-        ...(await summary(account)),
+        ...(summaryOf(accounts, view) as UserSummary),
         jobs: await jobCount(view),
         workflows: [...view.list('workflow')].filter(({ deleted }) => !deleted).length,
         ...accounts.roles.namesOf(account),
@@ -83,37 +79,40 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
     async 'user-revoke'(args) {
       const account = await writable(args);
       const { identities } = parseArguments(z.object({ identities: z.boolean().optional() }), args);
-      if (identities) await accounts.identities.unlink(account);
-      return { ...(await summary(account)), ...(await accounts.revokeAccess(account)) };
+      const revoked = await actOnUser({ accounts }, account, {
+        type: 'revoke-access',
+        identities: identities ?? false,
+      });
+      return { ...(await summary(account)), ...revoked };
     },
     async 'user-verify'(args) {
       const account = await writable(args);
-      await accounts.admission.setVerified(account);
+      await actOnUser({ accounts }, account, { type: 'verify' });
       return summary(account);
     },
     async 'user-disable'(args) {
       const asked = parseArguments(z.object({ login, disabled: z.boolean() }), args);
       const account = await writable(asked);
-      await accounts.setDeleted(account, asked.disabled);
+      await actOnUser({ accounts }, account, { type: 'disable', disabled: asked.disabled });
       return summary(account);
     },
     async 'user-delete'(args) {
       const asked = parseArguments(z.object({ login, yes: z.boolean() }), args);
       if (histories === undefined) throw commandErrors('needs-running', { reason: "the user's jobs have to be ended" });
-      const account = await homed(asked.login);
+      const account = await find(asked.login);
       const before = await summary(account);
       if (!asked.yes) {
         const kept = { histories: counted(before.histories, 'history', 'histories'), size: niceSize(before.bytes) };
         throw commandErrors('not-confirmed', { login: before.email, ...kept });
       }
-      await accounts.setDeleted(account, true);
+      await actOnUser({ accounts }, account, { type: 'disable', disabled: true });
       await accounts.revokeAdmin(account);
-      await purgeUser({ accounts, histories }, account);
+      await actOnUser({ accounts, histories }, account, { type: 'purge' });
       return summary(account);
     },
     async 'user-quota'(args) {
       const asked = parseArguments(z.object({ login, amount }), args);
-      const account = await homed(asked.login);
+      const account = await find(asked.login);
       if (asked.amount !== null) await setOwnQuota(accounts.quotas, await summary(account), asked.amount);
       return summary(account);
     },
@@ -130,6 +129,20 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
       return { quotaBytes: current()?.amount ?? null };
     },
   };
+}
+
+/** The logs that are held here come first, so that the commands work while the coordinator is down. */
+async function administeredAccount(accounts: Accounts, name: string): Promise<string> {
+  let held = await accounts.heldByLogin(name);
+  if (held !== undefined && (await accounts.remote.has(held))) {
+    // The name in an outdated copy may belong to somebody else by now.
+    await accounts.remote.view(held);
+    held = await accounts.heldByLogin(name);
+  }
+  const account = held ?? (await accounts.byLogin(name))?.account;
+  if (account === undefined) throw commandErrors('no-user', { login: name });
+  if (accounts.isHome(account) || (await accounts.remote.has(account))) return account;
+  throw commandErrors('user-elsewhere', { login: name });
 }
 
 /** It is a quota as Galaxy's admin pages know them. Its name holds the account's id, which never changes. */

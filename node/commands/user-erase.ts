@@ -1,20 +1,20 @@
 /** `galaxy-node user erase`: orders an erasure, or reports on one that was ordered before. See docs/ERASURE.md. */
 import { z } from 'zod';
-import type { Draft } from '../../protocol/account/entry.js';
 import type { AccountView } from '../../protocol/account/records.js';
 import type { HolderStatus } from '../../protocol/calls/erasure.js';
 import type { Tombstones } from '../../protocol/erasure/tombstones.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
 import { type Clock, sleep } from '../../protocol/runtime/clock.js';
 import type { ControlHandler } from '../../protocol/runtime/control.js';
-import { defineErrors } from '../../protocol/runtime/errors.js';
+import { defineErrors, isDomainError } from '../../protocol/runtime/errors.js';
 import { counted } from '../../protocol/runtime/text/amounts.js';
 import { Limit } from '../../protocol/runtime/waiting/limit.js';
 import { entityIdSchema } from '../../protocol/wire/ids.js';
 import type { Accounts } from '../accounts/accounts.js';
 import type { AuditLog } from '../accounts/audit-log.js';
 import { visitorsTakenAlongBy } from '../accounts/taking-along.js';
-import { libraryTransfer } from '../data/libraries/transfer.js';
+import type { LibraryHost } from '../data/libraries/library-finder.js';
+import { rescueLibraries } from '../data/libraries/rescue.js';
 import type { ErasureAuthority } from '../network/erasure/authority.js';
 import { commandErrors, parseArguments } from './users.js';
 
@@ -27,7 +27,7 @@ const eraseErrors = defineErrors('erase', {
   'has-libraries': {
     kind: 'conflict',
     say: '{login} owns {libraries}, which must get a new owner first; nothing was changed.',
-    mend: 'Add --libraries-to with the address of another active user who is at home on this node.',
+    mend: 'Add --libraries-to with the address of another active user of the institution who is at home on this node.',
   },
   'log-incomplete': {
     kind: 'unavailable',
@@ -45,7 +45,6 @@ const eraseArgs = z.object({
 });
 const WAIT_MS = 30_000;
 const POLL_MS = 500;
-const RECORDS_PER_APPEND = 200;
 
 export interface ErasureReport {
   id: string;
@@ -66,6 +65,9 @@ export interface UserEraseDeps {
   authorityFor: (account: string) => ErasureAuthority;
   /** Fetches the newest entries of an account that is at home elsewhere. */
   refresh: (account: string) => Promise<void>;
+  /** Disables or enables the account at its home. */
+  setDisabled?: (account: string, disabled: boolean) => Promise<unknown>;
+  libraryHost?: LibraryHost;
 }
 
 export function userEraseCommand(deps: UserEraseDeps): ControlHandler {
@@ -117,32 +119,49 @@ async function order(deps: UserEraseDeps, account: string, asked: z.output<typeo
   const view = await log.view(account);
   const libraries = [...view.list('library')].length;
   const heir = asked.librariesTo === undefined ? undefined : await findAccount(deps, asked.librariesTo);
+  // A library belongs to its curator's institution, whose roles its permissions name.
+  const isColleague = (user: string) =>
+    deps.libraryHost?.institutionOf(user) === deps.libraryHost?.institutionOf(account);
+  const isOrphan = deps.libraryHost?.institutionOf(account) !== deps.libraryHost?.ownInstitution();
   const canInherit =
-    heir !== undefined && heir !== account && accounts.isHome(heir) && !(await accounts.record(heir)).deleted;
+    heir !== undefined &&
+    heir !== account &&
+    accounts.isHome(heir) &&
+    (isColleague(heir) || isOrphan) &&
+    !(await accounts.record(heir)).deleted;
   if (libraries > 0 && !canInherit) {
     throw eraseErrors('has-libraries', { login: asked.login, libraries: counted(libraries, 'library', 'libraries') });
   }
   if (!asked.yes) throw eraseErrors('not-confirmed', { login: asked.login, account });
 
+  if (libraries > 0 || [...view.list('libraryLink')].length > 0) await saveLibraries(deps, view, heir);
   // Work that the user did before signing in is also in the log of an anonymous account.
   for await (const visitor of visitorsTakenAlongBy(log, view)) {
     if (accounts.isHome(visitor)) await authority.order(visitor);
-  }
-  // The libraries go last and from a fresh copy, because colleagues may still be adding to them.
-  if (canInherit) {
-    await deps.refresh(account);
-    await transferLibraries(log, await log.view(account), heir);
   }
   await authority.order(account);
   await deps.audit.record({ type: 'account', action: 'erased', owner: account, via: 'command' });
   return libraries;
 }
 
-async function transferLibraries(log: AccountLog, from: AccountView, to: string): Promise<void> {
-  const records: Draft[][] = [...libraryTransfer(from, to)];
-  while (records.length > 0) {
-    const drafts = records.splice(0, RECORDS_PER_APPEND).flat();
-    await log.append(to, () => drafts);
+/** Colleagues add nothing to the log of a disabled user, so only the uploads that already run have to be awaited. */
+async function saveLibraries(deps: UserEraseDeps, view: AccountView, heir: string | undefined): Promise<void> {
+  const { account } = view;
+  const deadline = deps.clock.monotonic() + WAIT_MS;
+  const wasDisabled = view.get('account', account)?.deleted ?? false;
+  await deps.setDisabled?.(account, true);
+  // The second pass takes what was submitted just before the user was disabled, and arrived during the first.
+  for (let passes = 0; passes < 2; ) {
+    try {
+      await sleep(deps.clock, POLL_MS);
+      await deps.refresh(account);
+      await rescueLibraries(deps, account, heir);
+      passes += 1;
+    } catch (error) {
+      if (isDomainError(error, 'libraries/not-ready') && deps.clock.monotonic() < deadline) continue;
+      await deps.setDisabled?.(account, wasDisabled);
+      throw error;
+    }
   }
 }
 

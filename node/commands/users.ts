@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import { check, sentenceOf } from '../../protocol/runtime/text/schema-words.js';
 import type { Accounts } from '../accounts/accounts.js';
+import { actAtHome } from '../accounts/administration/user-actions.js';
 import type { PasswordLinks } from '../accounts/auth/password-links.js';
 
 export const commandErrors = defineErrors('command', {
@@ -58,7 +59,8 @@ export interface UserCommands {
 }
 
 export function userCommands(
-  accounts: Pick<Accounts, 'byLogin' | 'signUp' | 'isAdmin' | 'grantAdmin' | 'changePassword'>,
+  accounts: Pick<Accounts, 'byLogin' | 'signUp' | 'isAdmin' | 'grantAdmin' | 'changePassword'> &
+    Partial<Pick<Accounts, 'remote'>>,
 ): UserCommands {
   return {
     async 'user-create'(args) {
@@ -76,7 +78,10 @@ export function userCommands(
       const { login, password } = parseArguments(passwdArgs, args);
       const found = await accounts.byLogin(login);
       if (found === undefined) throw commandErrors('no-user', { login });
-      await accounts.changePassword(found.account, { password });
+      const { remote } = accounts;
+      if (remote && (await remote.has(found.account))) {
+        await actAtHome(remote, found.account, { type: 'set-password', password });
+      } else await accounts.changePassword(found.account, { password });
       return { changed: true };
     },
   };
@@ -88,7 +93,7 @@ export interface LinkCommands {
 }
 
 export function linkCommands(
-  accounts: Pick<Accounts, 'byLogin'>,
+  accounts: Pick<Accounts, 'byLogin'> & Partial<Pick<Accounts, 'remote'>>,
   passwords: Pick<PasswordLinks, 'issue'>,
 ): LinkCommands {
   return {
@@ -96,6 +101,9 @@ export function linkCommands(
       const { login } = parseArguments(linkArgs, args);
       const found = await accounts.byLogin(login);
       if (found === undefined) throw commandErrors('no-user', { login });
+      const { remote } = accounts;
+      if (remote && (await remote.has(found.account)))
+        return actAtHome(remote, found.account, { type: 'password-link' });
       return passwords.issue(found.account);
     },
   };

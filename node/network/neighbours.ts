@@ -11,6 +11,7 @@ import type { Reachability } from '../../protocol/calls/join.js';
 import type { LeaseSource } from '../../protocol/log/account-log.js';
 import { defineErrors } from '../../protocol/runtime/errors.js';
 import type { HostFigures } from '../../protocol/runtime/p2p/host.js';
+import type { UserHomes } from '../accounts/administration/remote-users.js';
 import type { PasswordsElsewhere } from '../accounts/auth/password-links.js';
 import { CurrentDirectory } from '../accounts/current-directory.js';
 import type { Directory } from '../accounts/directory.js';
@@ -29,6 +30,7 @@ import type { ErasureAuthority } from './erasure/authority.js';
 import type { DetourLine } from './failover/detours.js';
 import { CurrentHomes, type HomeGate } from './homes/home-gate.js';
 import type { WaitingIds } from './homes/waiting-ids.js';
+import type { LibraryLinks } from './institutions/library-links.js';
 import type { NetworkFacts } from './network-facts.js';
 import type { OutsideCopies } from './placement/outside-copies.js';
 import type { SentCount } from './replication/blob-replicator.js';
@@ -89,6 +91,9 @@ export interface NetworkAccounts {
     LibrariesElsewhere;
   /** Finds the owner of an item at another home, and fetches that account's latest entries. */
   readonly otherHomes: AtOtherHomes;
+  /** These two are absent while the node stands alone. */
+  readonly userHomes?: UserHomes;
+  readonly libraryLinks?: Pick<LibraryLinks, 'of'>;
   /** Absent while the node stands alone. */
   readonly waitingIds?: Pick<WaitingIds, 'explain'>;
   /** Records the start of an account's request; call the result when it ends. `isWork` is false for a page's GET. */

@@ -2,6 +2,7 @@
 
 import type { LandingContent } from '../../protocol/account/kinds/landing.js';
 import { accountCalls, type RestrictionChange } from '../../protocol/calls/account.js';
+import { administerCall, type UserAction, type UserActionResult } from '../../protocol/calls/administration.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { Host } from '../../protocol/runtime/p2p/host.js';
@@ -26,6 +27,7 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
       landings: Pick<Landings, 'answer'>;
       copies?: Pick<CopyRestrictions, 'inLibrariesOf'>;
       secondHolder?: Pick<SecondHolder, 'wrap'> | undefined;
+      administer?: (peer: string, account: string, action: UserAction) => Promise<UserActionResult<UserAction>>;
       courier: Pick<LogCourier, 'pull'>;
       /** The PeerId of the member with this number. */
       member: (node: number) => string | undefined;
@@ -63,6 +65,10 @@ export class AccountCalls implements PasswordsElsewhere, EntranceElsewhere, Visi
       answer(accountCalls.landing, async (question) => {
         const content = await landings.answer(question);
         return content === undefined ? {} : { content };
+      }),
+      answer(administerCall, async ({ account, action }, { peer }) => {
+        if (this.deps.administer === undefined) throw accountErrors('elsewhere');
+        return this.deps.administer(peer, account, action);
       }),
       answer(accountCalls.restrictCopies, async ({ account, changes }) => {
         this.mustBeHome(account);

@@ -120,6 +120,20 @@ export class RemoteDirectory implements Directory {
     return (await this.ask(directoryCalls.published, {})).owners;
   }
 
+  async libraryLogs(libraries: string[]): Promise<string[]> {
+    return (await this.ask(directoryCalls.libraryLogs, { libraries })).logs;
+  }
+
+  /** The users of this node's institution who are at home elsewhere. */
+  async *remoteUsers(): AsyncIterable<string> {
+    for (let after: string | undefined; ; ) {
+      const { accounts, next } = await this.ask(directoryCalls.remoteUsers, { after });
+      yield* accounts;
+      if (next === undefined || next <= (after ?? '')) return;
+      after = next;
+    }
+  }
+
   /** What other nodes wrote for an account at home here that nobody else has yet. */
   async waiting(account: string): Promise<WaitingChanges[]> {
     const { waiting } = await this.ask(directoryCalls.waiting, { account });

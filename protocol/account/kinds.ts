@@ -15,6 +15,7 @@ import { job } from './kinds/job.js';
 import { jobNotice } from './kinds/job-notice.js';
 import { landing } from './kinds/landing.js';
 import { library, libraryFolder } from './kinds/library.js';
+import { libraryEdit, libraryLink } from './kinds/library-parts.js';
 import { notification } from './kinds/notification.js';
 import { page, pageRevision } from './kinds/page.js';
 import { group, institutionRole, quota } from './kinds/rights.js';
@@ -48,6 +49,8 @@ export const KINDS = {
   visualizationRevision,
   library,
   libraryFolder,
+  libraryLink,
+  libraryEdit,
   workflow,
   workflowVersion,
   invocation,

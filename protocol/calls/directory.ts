@@ -37,6 +37,9 @@ const found = z.object({ account: directoryAccount.nullable() });
 /** A token good for one minute and one use at `<networkUrl>/network/signed-in`, in the browser that signed in: see http.md. */
 const handOff = token;
 
+export const LIBRARIES_PER_CALL = 200;
+export const ACCOUNTS_PER_CALL = 2000;
+
 export const directoryCalls = {
   /** A new account with the caller as its home. Errors: `directory/email-taken`, `…/username-taken`, `…/account-exists`. */
   claim: defineCall({
@@ -185,6 +188,20 @@ export const directoryCalls = {
     name: 'published',
     request: z.object({}),
     response: z.object({ owners: z.array(entityId).max(OWNERS_MAX) }),
+  }),
+  /** The logs in the repository that hold parts of these libraries. */
+  libraryLogs: defineCall({
+    protocol,
+    name: 'libraryLogs',
+    request: z.object({ libraries: z.array(entityId).max(LIBRARIES_PER_CALL) }),
+    response: z.object({ logs: z.array(entityId).max(ACCOUNTS_PER_CALL) }),
+  }),
+  /** The users of the caller's institution who are at home on other nodes, in order of id. `next` continues the list. */
+  remoteUsers: defineCall({
+    protocol,
+    name: 'remoteUsers',
+    request: z.object({ after: entityId.optional() }),
+    response: z.object({ accounts: z.array(entityId).max(ACCOUNTS_PER_CALL), next: entityId.optional() }),
   }),
   /** What other nodes wrote for an account at home on the caller that has not come to the repository yet. */
   waiting: defineCall({

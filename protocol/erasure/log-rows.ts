@@ -1,4 +1,5 @@
 /** Reads and deletes the stored log of an erased account. It works on rows, so a damaged log can be erased too. */
+
 import type { StoredRecord } from '../account/patch.js';
 import { blobIdsIn } from '../log/blob-needs.js';
 import { below, LOG_NAMESPACE, recordKey } from '../log/namespaces.js';
@@ -73,6 +74,14 @@ async function indexTransferredLibraries(store: Store, erased: string): Promise<
       if (await store.get(records, key.replace(erased, account))) owners.add(account);
     }
   }
+  // The institution's log has taken over the user's contributions to other libraries.
+  for await (const [, bytes] of store.iterate(records, below(`${erased}/libraryLink`))) {
+    const library = String(readJson<StoredRecord>(bytes)?.last.library?.[1]);
+    for await (const [, account] of store.iterate(LOG_NAMESPACE.listed, below(`${library}/libraryLink`))) {
+      owners.add(Buffer.from(account).toString('latin1'));
+    }
+  }
+  owners.delete(erased);
   const ops: StoreOp[] = [];
   for (const owner of owners) {
     for await (const [key] of store.iterate(records, below(erased))) {

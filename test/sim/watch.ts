@@ -45,6 +45,11 @@ export class Watch {
     this.entries.set(segment, { what: `the entry ${row} of ${user}`, row });
   }
 
+  /** The account's entries may disappear. Its bytes are still watched. */
+  erased(account: string): void {
+    for (const [segment, { row }] of this.entries) if (row.startsWith(account)) this.entries.delete(segment);
+  }
+
   seen(what: string, dataset: string, blob: string): void {
     const kept = this.blobs.get(blob) ?? { what: `the bytes of ${what}`, datasets: new Set() };
     this.blobs.set(blob, kept);

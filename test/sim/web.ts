@@ -73,6 +73,30 @@ export class Web {
     return at === undefined ? send() : at.ask(send);
   }
 
+  /** A browser at a node's own address. It keeps cookies and follows no redirect. */
+  browser(at: NodeMachine, cookies = new Map<string, string>()) {
+    return (method: string, path: string, { body, referer = '' }: { body?: object; referer?: string } = {}) =>
+      at.ask(async () => {
+        const cookie = [...cookies].map((pair) => pair.join('=')).join('; ');
+        const headers = {
+          cookie,
+          referer,
+          'sec-fetch-site': 'same-origin',
+          ...(body && { 'content-type': 'application/json' }),
+        };
+        const response = await requestAt(
+          this.servers.get(at) as Server,
+          { method, path, headers },
+          body ? JSON.stringify(body) : '',
+        );
+        for (const line of response.headers['set-cookie'] ?? []) {
+          const [name = '', value = ''] = line.split(/[=;]/);
+          cookies.set(name, value);
+        }
+        return { status: response.statusCode, text: await text(response) };
+      });
+  }
+
   /** As a script does it at the network's address: once, with an API key. */
   async post(path: string, key: string, body: object): Promise<unknown> {
     const response = await this.call('POST', path, { key, body });

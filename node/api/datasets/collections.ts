@@ -206,12 +206,14 @@ export async function createLibraryCollection(
   for (const id of datasetsNamed(elements, 'hda')) await copy(id, caller.view);
   for (const id of datasetsNamed(elements, 'ldda')) {
     const { view } = await libraries.dataset(caller, id);
-    if (view.account === place.view.account) copies.set(id, id);
+    if (place.view.get('dataset', id)) copies.set(id, id);
     else await copy(id, view);
   }
   const named = described({ ...body, element_identifiers: elements }, copies);
   const wanted = { history: place.folder.id, ...named, copyElements: false, hideSource: false };
-  const facts = await collections.create(place.view.account, wanted);
+  const facts = await collections
+    .through(libraries.writer.adding(place.view, place.adder))
+    .create(place.view.account, wanted);
   return longCollection(collections, place.view, facts);
 }
 

@@ -106,15 +106,15 @@ export function sendZip(
   { datasets }: Pick<ApiDeps, 'datasets'>,
   reply: FastifyReply,
   view: AccountView,
-  files: readonly ArchivedDataset[],
+  files: readonly (ArchivedDataset & { view?: AccountView })[],
   name: string,
 ): unknown {
   const signal = closedSignal(reply);
   const members = files.map(
-    ({ id, path }): ZipMember => ({
+    ({ id, path, view: holder = view }): ZipMember => ({
       path,
-      size: datasets.get(view, id).size,
-      open: async () => (await datasets.open(view, id, { signal })).stream(),
+      size: datasets.get(holder, id).size,
+      open: async () => (await datasets.open(holder, id, { signal })).stream(),
     }),
   );
   reply.type('application/zip').header('content-disposition', attachment(`${name}.zip`));

@@ -15,6 +15,7 @@ import { type Random, randomHex } from '../../../protocol/runtime/random.js';
 import type { SignedIn } from '../../accounts/accounts.js';
 import type { WhenHere } from '../../accounts/auth/account-keys.js';
 import { type Session, VISITOR_LIFE_MS } from '../../accounts/auth/session.js';
+import { isAdministration, isDirect } from './administration.js';
 import type { ApiDeps, Caller } from './context.js';
 import { apiErrors } from './errors.js';
 import { forgetMoves, goesInCircles } from './moved.js';
@@ -82,12 +83,30 @@ export function installAuth(app: FastifyInstance, deps: AuthDeps, options: AuthO
     request.caller = ANONYMOUS;
     if (request.routeOptions.config?.public) return;
     const key = keyOf(request);
-    if (key !== undefined) request.caller = await callerByKey(deps, request, key, options);
-    else await callerBySession(deps, request, reply, options);
+    const gate = { origins: options.origins, whenHere: orAdministering(deps, request, options.whenHere) };
+    if (key !== undefined) request.caller = await callerByKey(deps, request, key, gate);
+    else await callerBySession(deps, request, reply, gate);
+    const { admin, account } = request.caller;
+    if (admin && account !== undefined && !deps.accounts.isHome(account)) request.caller.isAway = true;
     if (request.caller !== ANONYMOUS) await deps.accounts.refreshRights(request.caller.account);
     const links = deps.accounts.links.of(request.cookies[LINKS_COOKIE], scriptOf(request.caller));
     request.caller = { ...request.caller, request: request.id, ...(links ? { links } : {}) };
   });
+}
+
+/** Extends `whenHere`: an administrator whose home is elsewhere is authenticated against a current copy of her log. */
+function orAdministering({ accounts }: AuthDeps, request: FastifyRequest, whenHere?: WhenHere): WhenHere | undefined {
+  if (whenHere === undefined) return undefined;
+  return async (account) => {
+    try {
+      await whenHere(account);
+    } catch (error) {
+      if (!isDomainError(error, 'homes/moved') || !accounts.isAdmin(account) || !isAdministration(request)) throw error;
+      const key = keyOf(request);
+      const [isRevoked] = await Promise.all([key && accounts.remote.isKeyRevoked(key), accounts.remote.view(account)]);
+      if (isRevoked) throw apiErrors('bad-key');
+    }
+  };
 }
 
 /** Lets the caller read by id what a sharing link leads to, until the browser is closed or the user signs out. */
@@ -150,9 +169,10 @@ export async function requireUnrevoked(
   request: FastifyRequest,
   { accounts }: Pick<ApiDeps, 'accounts'>,
 ): Promise<void> {
-  const { via } = request.caller;
-  if (via === 'api-key' && !(await accounts.keys.accountOf(keyOf(request) ?? ''))) throw apiErrors('bad-key');
-  if (via === 'session' && !(await accounts.sessionOf(request.cookies[SESSION_COOKIE] ?? ''))) {
+  const { via, isAway, actingAdmin } = request.caller;
+  const whenHere = isAway || actingAdmin ? async () => {} : undefined;
+  if (via === 'api-key' && !(await accounts.keys.accountOf(keyOf(request) ?? '', whenHere))) throw apiErrors('bad-key');
+  if (via === 'session' && !(await accounts.sessionOf(request.cookies[SESSION_COOKIE] ?? '', whenHere))) {
     throw apiErrors('sign-in-needed');
   }
 }
@@ -223,7 +243,7 @@ export function setSessionCookie(
 
 /**
  * She has shown that the account is hers. What she made here as a visitor comes along, wherever it is at home; at another
- * node than this one she gets her session there.
+ * node than this one she gets her session there. An administrator also gets one here.
  */
 export async function letIn(
   request: FastifyRequest,
@@ -235,7 +255,10 @@ export async function letIn(
   // Not every route asks who calls.
   const before = sessions.open(request.cookies[SESSION_COOKIE] ?? '');
   if (before !== undefined) await visitors.signedIn(before, account);
-  if (here) setSessionCookie(request, reply, (await deps.accounts.openSession(account)).token, deps);
+  const administers = deps.accounts.isAdmin(account) && isDirect(request);
+  // The session must carry the account's latest cutoff.
+  if (administers && !here) await deps.accounts.remote.view(account);
+  if (here || administers) setSessionCookie(request, reply, (await deps.accounts.openSession(account)).token, deps);
 }
 
 export function clearSessionCookie(request: FastifyRequest, reply: FastifyReply, publicUrl: string | null): void {

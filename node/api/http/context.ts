@@ -109,6 +109,8 @@ export interface Caller {
   /** The caller's own things; loaded when `account` is set. */
   view: AccountView | undefined;
   admin: boolean;
+  /** The caller is an administrator whose home is another node, so `view` is a read-only copy. */
+  isAway?: true;
   /** An administrator acts as this account's owner. */
   isActing?: true;
   /** The administrator behind an impersonation or `run_as`. The master key has no account. */

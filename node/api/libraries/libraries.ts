@@ -24,14 +24,18 @@ export const libraryRoutes: Routes<'libraries' | ImportUses> = (app, deps) => {
     librarySummary(owned, rightsOf(libraries, caller, owned, owned.library), clock.now());
   const one = (request: FastifyRequest) => libraries.get(request.caller, entityIdParam(request.params));
 
-  // A library is stored in an account, and the master key has none: it uses that of the node's first administrator.
+  // The creator becomes the library's curator. The master key has no account, and acts for the node's first administrator.
   const creator = async (request: FastifyRequest) => {
     const caller = requireAdmin(request);
     for (const account of caller.account === undefined ? accounts.admins.list() : []) {
       if (!accounts.isHome(account) || (await accounts.record(account)).deleted) continue;
       return { ...caller, account, view: await accounts.servedViewOf(account) };
     }
-    return requireAccount(request);
+    const isAway =
+      caller.account === undefined ? accounts.admins.list().some((one) => !accounts.isHome(one)) : caller.isAway;
+    const institution = isAway ? libraries.institutionLog() : undefined;
+    if (institution === undefined) return requireAccount(request);
+    return { ...caller, account: institution, view: await accounts.homed.view(institution) };
   };
 
   app.get('/api/libraries', async (request) => {

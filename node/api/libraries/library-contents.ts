@@ -18,7 +18,7 @@ import { linking } from '../uploads/fetch-request.js';
 import type { ServerFile } from '../uploads/server-files.js';
 import { planLegacyUpload } from '../uploads/upload-form.js';
 import { resolveItems, submitUpload, type UploadUses } from '../uploads/uploads.js';
-import { classNameOf, requireModify } from './library-datasets.js';
+import { classNameOf, datasetEditor } from './library-datasets.js';
 import { copyBody, copyIntoLibrary, details, folderIdIn } from './library-folders.js';
 import { serverFiles } from './library-uploads.js';
 
@@ -80,6 +80,8 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
     // Galaxy goes by `folder_id` alone, so scripts also put the folder's id into the path.
     const named = folderIdIn((request.params as { library: string }).library);
     const { library, view } = await libraries.folder(sender, named).catch(() => libraries.get(sender, named));
+    // The master key acts as the curator, which it may do only in its own institution.
+    if (sender.account === undefined) libraries.require(sender, view, {}, 'add', 'add anything');
     const caller = { ...sender, account: sender.account ?? view.account, view: sender.view ?? view };
     const { fields, files } = await readForm(request, deps.uploads);
     try {
@@ -140,9 +142,8 @@ export const libraryContentsRoutes: Routes<Uses> = (app, deps) => {
     const caller = requireCaller(request);
     const wanted = { ...parse(deletion, request.query), ...parse(deletion, request.body) };
     const place = await libraries.dataset(caller, entityIdParam(request.params));
-    requireModify(libraries, caller, place);
     const purge = wanted.purged ?? wanted.purge ?? false;
-    const { id } = await datasets.delete(place.view.account, place.dataset.id, { purge });
+    const { id } = await datasetEditor(deps, caller, place).delete(place.view.account, place.dataset.id, { purge });
     return { id, deleted: true, ...(purge ? { purged: true } : {}) };
   });
 };
@@ -153,7 +154,7 @@ interface Request {
   files: Map<string, UploadedFile>;
 }
 
-/** Into the folder as if it were a history, in its owner's account. */
+/** Uploads into the folder as if it were a history. */
 async function uploadInto(
   deps: Pick<ApiDeps, Uses>,
   caller: Caller & { account: string },
@@ -176,7 +177,8 @@ async function uploadInto(
     one.history = folders[index];
     one.tags = [...tags, ...(body.tag_using_filenames ? [`name:${one.name.replace(/\.[^.]*$/, '')}`] : [])];
   }
-  const owner = { ...caller, account: place.view.account, view: place.view };
+  const view = await deps.libraries.writer.accountForUpload(place.view, caller.account);
+  const owner = { ...caller, account: view.account, view };
   return submitUpload(deps, owner, { history: place.folder.id, tool: 'upload1', items }, files);
 }
 

@@ -42,24 +42,24 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
   app.patch('/api/libraries/datasets/:id', async (request) => {
     const caller = requireCaller(request);
     const place = await one(request);
-    requireModify(libraries, caller, place);
+    const editor = datasetEditor(deps, caller, place);
     const { misc_info: info, file_ext: extension, genome_build: genomeBuild, ...rest } = parse(change, request.body);
     const said = Object.entries({ ...rest, info, genomeBuild, extension }).filter(([, value]) => value != null);
     const { account } = place.view;
-    if (extension === 'auto') await datasets.detectDatatype(account, place.dataset.id);
+    if (extension === 'auto') await editor.detectDatatype(account, place.dataset.id);
     const fields = Object.fromEntries(said.filter(([name, value]) => name !== 'extension' || value !== 'auto'));
-    return page(caller, place, await datasets.update(account, place.dataset.id, fields as DatasetChange));
+    return page(caller, place, await editor.update(account, place.dataset.id, fields as DatasetChange));
   });
 
   app.delete('/api/libraries/datasets/:id', async (request) => {
     const caller = requireCaller(request);
     const place = await one(request);
-    requireModify(libraries, caller, place);
+    const editor = datasetEditor(deps, caller, place);
     const { undelete } = { ...parse(undeletion, request.query), ...parse(undeletion, request.body) };
     const { account } = place.view;
     const facts = undelete
-      ? await datasets.undelete(account, place.dataset.id)
-      : await datasets.delete(account, place.dataset.id, { purge: false });
+      ? await editor.undelete(account, place.dataset.id)
+      : await editor.delete(account, place.dataset.id, { purge: false });
     return page(caller, place, facts);
   });
 
@@ -92,6 +92,16 @@ export const libraryDatasetRoutes: Routes<'libraries' | 'accounts' | 'datasets' 
     return permissions(place, datasets.get(place.view, place.dataset.id));
   });
 };
+
+/** The service with which the caller changes this dataset. Errors: `libraries/not-allowed`. */
+export function datasetEditor(
+  { libraries, datasets }: Pick<ApiDeps, 'libraries' | 'datasets'>,
+  caller: Caller,
+  place: LibraryDataset,
+) {
+  requireModify(libraries, caller, place);
+  return datasets.through(libraries.writer.editing(place.view, caller.account));
+}
 
 /** Errors: `libraries/not-allowed`. */
 export function requireModify(libraries: Libraries, caller: Caller, { view, dataset }: LibraryDataset): void {

@@ -50,17 +50,14 @@ export const libraryDownloadRoutes: Routes<'libraries' | 'datasets'> = (app, dep
       reply.header('content-disposition', attachment(first.dataset.name)).header('x-content-type-options', 'nosniff');
       return reply.send(Readable.from(open.stream(), { objectMode: false }));
     }
-    if (found.some(({ view }) => view !== first.view)) {
-      throw apiErrors('bad-parameter', { parameter: 'ld_ids', reason: 'must be of libraries of one owner' });
-    }
     const paths = new FreePaths();
-    const files = found.flatMap(({ view, dataset, folders }): ArchivedDataset[] => {
+    const files = found.flatMap(({ view, dataset, folders }): (ArchivedDataset & { view: AccountView })[] => {
       const facts = datasets.facts(view, dataset);
       if (!hasBytes(facts)) return [];
       const above = folders.map((name) => `${fileName(name)}/`).join('');
       const ending = `.${fileName(facts.extension)}`;
       const name = fileName(dataset.name);
-      return [{ id: dataset.id, path: paths.free(above, name, name.endsWith(ending) ? '' : ending) }];
+      return [{ view, id: dataset.id, path: paths.free(above, name, name.endsWith(ending) ? '' : ending) }];
     });
     return sendZip(deps, reply, first.view, files, 'library');
   });

@@ -176,7 +176,9 @@ export async function copyIntoLibrary(
   if (dataset) {
     const view = datasets.held(await histories.holderOf(caller, dataset), dataset);
     // Only a copy within one account can follow a job that is still running.
-    if (view.account !== place.view.account) await uploaded(view, view.get('dataset', dataset)?.job);
+    const followsJob =
+      view.account === place.view.account && view.account === libraries.writer.logFor(place.view, place.adder);
+    if (!followsJob) await uploaded(view, view.get('dataset', dataset)?.job);
     sources.push({
       view,
       record: datasets.get(view, dataset).record,

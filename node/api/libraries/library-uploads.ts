@@ -35,7 +35,8 @@ export async function intoLibrary(
   const place = await libraries.target(caller, target);
   const ids = await libraries.foldersAt(place, folders);
   const placed = items.map((item, index) => ({ ...item, history: ids[index] }));
-  return { owner: place.view, submission: { history: place.folder.id, tool: '__DATA_FETCH__', items: placed } };
+  const owner = await libraries.writer.accountForUpload(place.view, caller.account);
+  return { owner, submission: { history: place.folder.id, tool: '__DATA_FETCH__', items: placed } };
 }
 
 interface Wish {

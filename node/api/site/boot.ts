@@ -13,7 +13,14 @@ export interface ClientBoot {
   /** The `options` of the client's `config.set`. */
   options: object;
   /** For follow.js; absent on a node that is alone. */
-  network?: { url: string; account: string | null; entrances?: string[] | undefined; notice?: string | undefined };
+  network?: {
+    url: string;
+    account: string | null;
+    entrances?: string[] | undefined;
+    notice?: string | undefined;
+    /** The user is at this node only to administer it. */
+    adminOnly?: true | undefined;
+  };
 }
 
 export type BootClient = (request: FastifyRequest, reply: FastifyReply) => ClientBoot;
@@ -30,6 +37,7 @@ export function createClientBoot(
     const home = account && detour?.standsInFor(account);
     const page = {
       account: via === 'session' ? (account ?? null) : null,
+      adminOnly: request.caller.isAway,
       entrances: detour?.entrances(),
       notice:
         home &&

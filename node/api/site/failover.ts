@@ -15,6 +15,7 @@ import { accountOfApiKey } from '../../accounts/auth/api-keys.js';
 import { detourErrors } from '../../network/failover/errors.js';
 import { homeErrors } from '../../network/homes/home-errors.js';
 import { ARRIVAL_WAIT_MS } from '../../network/homes/homes.js';
+import { isAdministration } from '../http/administration.js';
 import { isMasterKey, isSecure, keyOf, SESSION_COOKIE } from '../http/auth.js';
 import { entryPage } from '../http/entry-page.js';
 import { isPageLoad, localTarget } from '../http/moved.js';
@@ -36,6 +37,7 @@ export function installDetours(app: FastifyInstance, context: ApiContext): void 
     if (!isNeeded() || request.routeOptions.config?.public) return;
     const whom = whose(request, context);
     if (whom === undefined) return;
+    if ('account' in whom && context.accounts.isAdmin(whom.account) && isAdministration(request)) return;
     const body = new SentBody(request.raw, share);
     try {
       await passOn(context, request, reply, whom, () => body);

@@ -3,6 +3,7 @@
  * they change is what /api/roles, /api/groups and /api/quotas change.
  */
 import { z } from 'zod';
+import { actOnUser } from '../../accounts/administration/user-actions.js';
 import type { Group, Role } from '../../accounts/roles.js';
 import { requireAdmin } from '../http/auth.js';
 import type { ApiDeps, Routes } from '../http/context.js';
@@ -62,7 +63,8 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
     {
       path: '/admin/reset_user_password',
       async show(id) {
-        const { email } = await accounts.record(id);
+        const { email } = (await accounts.administered(id)).record;
+        await accounts.remote.requireInCharge(id);
         const password = (field: string, label: string) => ({ name: field, label, type: 'password', value: '' });
         return {
           title: `New password for ${email}`,
@@ -71,15 +73,16 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
             password('confirm', 'Confirm password'),
             {
               ...{ name: 'link', label: 'Or give her this link', type: 'text', optional: true, readonly: true },
-              value: (await passwords.issue(id)).url,
+              value: (await actOnUser({ accounts, passwords }, id, { type: 'password-link' })).url,
               help: 'With it she chooses a password herself. It works once, for a day, for whoever has it.',
             },
           ],
         };
       },
       async save(id, body) {
-        const { email } = await accounts.record(id);
-        await accounts.changePassword(id, parse(passwordForm, body));
+        const { email } = (await accounts.administered(id)).record;
+        await accounts.remote.requireInCharge(id);
+        await actOnUser({ accounts }, id, { type: 'set-password', ...parse(passwordForm, body) });
         log.info({ account: id }, 'password changed by an administrator');
         return `The password of ${email} has been changed.`;
       },
@@ -87,7 +90,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
     {
       path: '/admin/manage_roles_and_groups_for_user',
       async show(id) {
-        const { email } = await accounts.record(id);
+        const { email } = (await accounts.administered(id)).record;
         const { given, groups } = ofUser(accounts, id);
         return {
           title: `Roles and groups of ${email}`,
@@ -95,7 +98,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
         };
       },
       async save(id, body) {
-        const { email } = await accounts.record(id);
+        const { email } = (await accounts.administered(id)).record;
         const wish = parse(members, body);
         const { given, groups } = ofUser(accounts, id);
         for (const role of changedIn(given, wish.in_roles)) {

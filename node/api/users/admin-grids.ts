@@ -65,7 +65,7 @@ export const adminGridRoutes: Routes<Uses> = (app, deps) => {
     const { rows, rows_total } = paged(request, all.map(userRow));
     // What it takes to know how much one has is done for the page that is shown.
     for (const row of rows) {
-      row.disk_usage = niceSize((await accounts.viewOf(row.id)).usage().bytes);
+      row.disk_usage = niceSize((await accounts.homed.view(row.id)).usage().bytes);
       row.groups = roles
         .groupsOf(row.id)
         .map(({ name }) => name)

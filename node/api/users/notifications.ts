@@ -3,6 +3,8 @@ import type { components } from '@galaxyproject/galaxy-api-client';
 import { z } from 'zod';
 import type { JsonObject } from '../../../protocol/account/entry.js';
 import type { NotificationRecord } from '../../../protocol/account/kinds/notification.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import { actOnUser } from '../../accounts/administration/user-actions.js';
 import type { Broadcast } from '../../accounts/notifications/broadcasts.js';
 import { preferencesOf } from '../../accounts/notifications/notifications.js';
 import {
@@ -86,7 +88,15 @@ export const notificationRoutes: Routes<Uses> = (app, deps) => {
     const { publication_time, expiration_time, ...said } = notification;
     const wish = { ...said, publishedAt: publication_time ?? undefined, expiresAt: expiration_time };
     let sent = 0;
-    for (const account of recipientsOf(accounts, recipients)) if (await notifications.send(account, wish)) sent += 1;
+    for (const account of recipientsOf(accounts, recipients)) {
+      try {
+        if ((await actOnUser({ accounts, notifications }, account, { type: 'notify', notification: wish })).sent)
+          sent += 1;
+      } catch (error) {
+        // One home that fails must not keep the message from the others. The response counts who received it.
+        if (accounts.isHome(account) || !isDomainError(error)) throw error;
+      }
+    }
     const now = clock.now();
     const answer = { ...said, id: '0'.repeat(16), createdAt: now, publishedAt: publication_time ?? now };
     return {

@@ -2,12 +2,14 @@
 
 import type { FastifyInstance } from 'fastify';
 import { z } from 'zod';
+import { actAtHome, actOnUser } from '../../accounts/administration/user-actions.js';
 import { needsVerification } from '../../accounts/admission/policy.js';
+import { homeErrors } from '../../network/homes/home-errors.js';
 import { requireCaller, setSessionCookie } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parse } from '../http/validation.js';
-import { ownOrAny } from './users.js';
+import { credentialOwner, ownOrAny } from './users.js';
 
 const text = z.string().max(2048);
 const informationBody = z.object({ email: text.nullish(), username: text.nullish() });
@@ -20,7 +22,7 @@ export function userFormRoutes(
   const { accounts, verification, options, log } = deps;
 
   app.get('/api/users/:id/information/inputs', async (request) => {
-    const { email, username } = await accounts.record(ownOrAny(request));
+    const { email, username } = (await accounts.administered(ownOrAny(request))).record;
     return {
       email,
       username,
@@ -39,11 +41,13 @@ export function userFormRoutes(
     };
   });
   app.put('/api/users/:id/information/inputs', async (request) => {
-    const account = ownOrAny(request);
+    const account = await credentialOwner(request, accounts);
     const { email, username } = parse(informationBody, request.body);
     const source = request.caller.admin ? 'admin' : 'user';
     const change = { ...(email ? { email } : {}), ...(username ? { username } : {}) };
-    if (verification === undefined || !needsVerification(options, source)) {
+    if (request.caller.admin && (await accounts.remote.has(account))) {
+      await actAtHome(accounts.remote, account, { type: 'rename', ...change });
+    } else if (verification === undefined || !needsVerification(options, source)) {
       await accounts.rename(account, change, source);
     } else if (await verification.requestChange(account, request.clientAddress, change)) {
       return { message: 'A link was mailed to the new address. Your address changes when you open it.' };
@@ -52,7 +56,7 @@ export function userFormRoutes(
   });
 
   app.get('/api/users/:id/password/inputs', async (request) => {
-    const account = ownOrAny(request);
+    const account = await credentialOwner(request, accounts);
     const field = (name: string, label: string) => ({ name, type: 'password', label, value: '' });
     const own = account === request.caller.account;
     return {
@@ -64,7 +68,7 @@ export function userFormRoutes(
     };
   });
   app.put('/api/users/:id/password/inputs', async (request, reply) => {
-    const account = ownOrAny(request);
+    const account = await credentialOwner(request, accounts);
     const body = parse(passwordBody, request.body);
     const own = account === request.caller.account;
     if (own && !body.current)
@@ -72,11 +76,10 @@ export function userFormRoutes(
         parameter: 'current',
         reason: 'is missing: please provide your current password',
       });
-    await accounts.changePassword(account, {
-      ...(own ? { current: body.current ?? '' } : {}),
-      password: body.password,
-      ...(body.confirm === undefined ? {} : { confirm: body.confirm }),
-    });
+    const change = { password: body.password, confirm: body.confirm };
+    if (own && request.caller.isAway) throw homeErrors('moved');
+    if (own) await accounts.changePassword(account, { ...change, current: body.current ?? '' });
+    else await actOnUser({ accounts }, account, { type: 'set-password', ...change });
     log.info({ account, by: request.caller.account ?? 'master key' }, 'password changed');
     // Every sign-in ends with the old password, and this one begins anew.
     if (own && request.session) setSessionCookie(request, reply, (await accounts.openSession(account)).token, deps);

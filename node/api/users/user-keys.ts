@@ -2,57 +2,69 @@
 
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
+import { actAtHome, actOnUser } from '../../accounts/administration/user-actions.js';
 import { accountErrors } from '../../accounts/errors.js';
+import { homeErrors } from '../../network/homes/home-errors.js';
+import { isDirect } from '../http/administration.js';
 import { requireUnrevoked } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendText } from '../http/text.js';
 import { galaxyTime } from '../serializers/time.js';
-import { ownOrAny } from './users.js';
+import { credentialOwner, ownOrAny, servedUser } from './users.js';
 
 type Key = components['schemas']['APIKeyModel'];
 
 export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts'>): void {
   const { accounts } = deps;
-  const create = async (request: FastifyRequest) => {
-    const account = ownOrAny(request);
-    await accounts.servedViewOf(account);
+  // The web client shows one key, so regenerating it replaces all. Scripts rely on creating several keys.
+  const create = async (request: FastifyRequest, replaces = request.session !== undefined) => {
+    const account = await credentialOwner(request, accounts);
+    await servedUser(accounts, account);
     const authorize = () => requireUnrevoked(request, deps);
-    // The web client shows one key, so regenerating it replaces all. Scripts rely on creating several keys.
-    return request.session ? accounts.keys.replace(account, authorize) : accounts.keys.create(account, authorize);
+    if (await accounts.remote.has(account)) {
+      // Only the home can order the caller's new key after a revocation of the key that asks for it.
+      if (account === request.caller.account) throw homeErrors('moved');
+      await authorize();
+      return (await actAtHome(accounts.remote, account, { type: 'create-key', replaces })).key;
+    }
+    return replaces ? accounts.keys.replace(account, authorize) : accounts.keys.create(account, authorize);
+  };
+  const newestKey = async (request: FastifyRequest) => {
+    const account = await credentialOwner(request, accounts);
+    if (await accounts.remote.has(account)) await accounts.remote.view(account);
+    return accounts.keys.newest(account);
   };
 
   app.get('/api/users/:id/api_key', async (request, reply) => {
-    const account = ownOrAny(request);
-    await accounts.servedViewOf(account);
-    const newest = await accounts.keys.newest(account);
-    return sendText(reply, newest?.key ?? (await accounts.keys.create(account, () => requireUnrevoked(request, deps))));
+    await servedUser(accounts, ownOrAny(request));
+    return sendText(reply, (await newestKey(request))?.key ?? (await create(request, false)));
   });
   app.get('/api/users/:id/api_key/detailed', async (request, reply) => {
-    const key = await accounts.keys.newest(ownOrAny(request));
+    const key = await newestKey(request);
     if (!key) return reply.code(204).send();
     return { key: key.key, create_time: galaxyTime(key.createdAt) } satisfies Key;
   });
-  app.get('/api/users/:id/api_key/inputs', async (request) =>
-    inputs((await accounts.keys.newest(ownOrAny(request)))?.key),
-  );
+  app.get('/api/users/:id/api_key/inputs', async (request) => inputs((await newestKey(request))?.key));
   app.post('/api/users/:id/api_key', async (request, reply) => sendText(reply, await create(request)));
   app.put('/api/users/:id/api_key', async (request, reply) => sendText(reply, await create(request)));
   app.put('/api/users/:id/api_key/inputs', async (request) => inputs(await create(request)));
   app.delete('/api/users/:id/api_key', async (request, reply) => {
-    await accounts.keys.revokeAll(ownOrAny(request));
+    await actOnUser(deps, ownOrAny(request), { type: 'revoke-keys' });
     return reply.code(204).send();
   });
 
   app.get('/api/authenticate/baseauth', async (request) => {
     const { login, password } = basicAuth(request);
     const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress });
-    if (!here) throw accountErrors('elsewhere');
+    if (!here && !(accounts.isAdmin(account) && isDirect(request))) throw accountErrors('elsewhere');
+    const { record } = await accounts.administered(account);
+    if (record.deleted) throw accountErrors('deleted');
     const newest = await accounts.keys.newest(account);
-    const step = accounts.admission.pendingStep(await accounts.record(account));
+    const step = accounts.admission.pendingStep(record);
     // New terms must not stop scripts that already have a key.
     if (step !== undefined && (step !== 'accept-terms' || newest === undefined)) throw accountErrors(step);
-    return { api_key: newest?.key ?? (await accounts.keys.create(account)) };
+    return { api_key: (newest ?? (await actOnUser(deps, account, { type: 'create-key', replaces: false }))).key };
   });
 }
 

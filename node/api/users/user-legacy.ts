@@ -5,8 +5,10 @@ import { z } from 'zod';
 import { Background } from '../../../protocol/runtime/lifecycle.js';
 import { hasControlCharacters } from '../../../protocol/runtime/text/text.js';
 import type { SignedIn } from '../../accounts/accounts.js';
+import { actOnUser } from '../../accounts/administration/user-actions.js';
 import { Attempts } from '../../accounts/auth/attempts.js';
 import { accountErrors } from '../../accounts/errors.js';
+import { isAdminPage, isDirect } from '../http/administration.js';
 import {
   clearSessionCookie,
   hasCsrfToken,
@@ -64,10 +66,11 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
   const next = (
     request: FastifyRequest,
     reply: FastifyReply,
-    { here, handOff }: SignedIn,
+    { account, here, handOff }: SignedIn,
     wish: string | null | undefined,
   ): string | null => {
     const to = ownPath(wish);
+    if (!here && isAdminPage(to) && accounts.isAdmin(account) && isDirect(request)) return to ?? null;
     const network = server.networkUrl?.();
     if (network === undefined || handOff === undefined) {
       if (!here) throw accountErrors('elsewhere');
@@ -124,11 +127,13 @@ export const userLegacyRoutes: RouteFile = (app, context) => {
           const site = request.headers['sec-fetch-site'];
           const own = site === 'same-origin' || site === 'none';
           if (!own && !hasCsrfToken(request, query.session_csrf_token)) throw apiErrors('cross-site');
-          if (query.logout_all) await accounts.signOutEverywhere(session.account);
-          else await accounts.signOut(session);
+          await actOnUser(context, session.account, {
+            type: 'sign-out',
+            session: query.logout_all ? undefined : session.id,
+          });
           if (session.actor !== undefined) {
             await impersonations.end(session);
-            await accounts.signOut({ account: session.actor.account, id: session.actor.session });
+            await actOnUser(context, session.actor.account, { type: 'sign-out', session: session.actor.session });
           }
           if (request.caller.links) reply.clearCookie(LINKS_COOKIE, { path: '/' });
           context.log.info({ account: session.account, at: clock.now() }, 'signed out');

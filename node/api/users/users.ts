@@ -2,10 +2,11 @@
 import type { components } from '@galaxyproject/galaxy-api-client';
 import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { type AccountRecord, type AccountView, isVisitor } from '../../../protocol/account/records.js';
+import { type AccountRecord, type AccountView, isPurged, isVisitor } from '../../../protocol/account/records.js';
 import type { Accounts } from '../../accounts/accounts.js';
+import { actOnUser } from '../../accounts/administration/user-actions.js';
+import { accountErrors } from '../../accounts/errors.js';
 import type { Sought } from '../../accounts/homed-accounts.js';
-import { purgeUser } from '../../accounts/purge-user.js';
 import { requireAccount, requireAdmin, requireCaller } from '../http/auth.js';
 import type { ApiDeps, Caller } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
@@ -37,7 +38,7 @@ const updateBody = z.object({ username: text.nullish(), active: z.boolean().null
 const THEME = /^[\w.-]{1,64}$/;
 
 export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' | 'histories'>): void {
-  const { accounts, histories } = deps;
+  const { accounts } = deps;
 
   const current = (request: FastifyRequest): DetailedUser | AnonymousUser => {
     return currentUser(request.caller.view, accounts);
@@ -89,10 +90,11 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   app.put('/api/users/:id', async (request) => {
     const account = ownOrAny(request);
     const body = parse(updateBody, request.body);
-    const activates = body.active === true && accounts.admission.awaitsVerification(await accounts.record(account));
+    const activates =
+      body.active === true && accounts.admission.awaitsVerification((await accounts.administered(account)).record);
     if (activates) requireAdmin(request);
-    if (body.username != null) await accounts.rename(account, { username: body.username });
-    if (activates) await accounts.admission.setVerified(account);
+    if (body.username != null) await actOnUser(deps, account, { type: 'rename', username: body.username });
+    if (activates) await actOnUser(deps, account, { type: 'verify' });
     return shown(accounts, account);
   });
 
@@ -104,35 +106,35 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     });
     if (purge) {
       requireAdmin(request);
-      await purgeUser({ accounts, histories }, account);
-    } else await accounts.setDeleted(account, true);
+      await actOnUser(deps, account, { type: 'purge' });
+    } else await actOnUser(deps, account, { type: 'disable', disabled: true });
     return shown(accounts, account);
   });
 
   app.post('/api/users/deleted/:id/undelete', async (request) => {
     requireAdmin(request);
     const account = entityIdParam(request.params);
-    await accounts.setDeleted(account, false);
+    await actOnUser(deps, account, { type: 'disable', disabled: false });
     return shown(accounts, account);
   });
 
   app.get('/api/users/:id/roles', async (request) => {
     const account = ownOrAny(request);
-    const own = choosableRoles(accounts, await accounts.servedViewOf(account));
+    const own = choosableRoles(accounts, await servedUser(accounts, account));
     const given = accounts.roles.of(account);
     return own.filter(({ id, type }) => type === 'private' || type === 'sharing' || given.has(id)).map(roleAnswer);
   });
 
   const usage = async (request: FastifyRequest): Promise<Usage> => {
     const account = ownOrAny(request);
-    const view = await accounts.viewOf(account);
+    const { view } = await accounts.administered(account);
     const { bytes } = view.usage();
     return { quota_source_label: null, total_disk_usage: bytes, ...quotaOf(accounts, view, bytes) };
   };
   app.get('/api/users/:id/usage', async (request) => [await usage(request)]);
   app.get('/api/users/:id/usage/:label', (request) => usage(request));
   app.get('/api/users/:id/objectstore_usage', async (request) => {
-    const { bytes } = (await accounts.viewOf(ownOrAny(request))).usage();
+    const { bytes } = (await accounts.administered(ownOrAny(request))).view.usage();
     return [{ object_store_id: 'default', total_disk_usage: bytes }];
   });
   // Usage is derived at each question, so there is nothing to compute again: 204 is Galaxy's "done".
@@ -176,15 +178,33 @@ export function ownOrAny(request: FastifyRequest): string {
   return account;
 }
 
+/** As `ownOrAny`, for the routes that reveal or replace a user's means of signing in. */
+export async function credentialOwner(request: FastifyRequest, accounts: Accounts): Promise<string> {
+  const account = ownOrAny(request);
+  const { caller } = request;
+  if (account !== caller.account || caller.actingAdmin) await accounts.remote.requireInCharge(account);
+  return account;
+}
+
+/** The view of a user whom this node administers. A purged user counts as missing. */
+export async function servedUser(accounts: Accounts, account: string): Promise<AccountView> {
+  const { view } = await accounts.administered(account);
+  if (isPurged(view)) throw accountErrors('not-found', { id: account });
+  return view;
+}
+
 /** Whose things a list shows: one's own; to an administrator those of the user that is named, or of everybody at home here. */
 export async function* viewsAsked(
-  accounts: Pick<Accounts, 'servedViewOf' | 'views'>,
+  accounts: Pick<Accounts, 'servedViewOf' | 'views'> & Partial<Pick<Accounts, 'remote'>>,
   { view, admin }: Caller,
   user: string | null | undefined,
   sought: Sought,
 ): AsyncIterable<AccountView> {
   if (!admin) {
     if (view !== undefined) yield view;
+  } else if (user && accounts.remote && (await accounts.remote.has(user))) {
+    const copy = await accounts.remote.view(user);
+    if (!isPurged(copy)) yield copy;
   } else if (user) yield await accounts.servedViewOf(user);
   else yield* accounts.views(sought);
 }
@@ -194,8 +214,8 @@ function isCurrent(request: FastifyRequest): boolean {
 }
 
 async function shown(accounts: Accounts, account: string): Promise<DetailedUser> {
-  const view = await accounts.viewOf(account);
-  return detailedUser(await accounts.record(account), view, accounts);
+  const { view, record } = await accounts.administered(account);
+  return detailedUser(record, view, accounts);
 }
 
 function ownRecord(

@@ -79,6 +79,11 @@ export interface ElementFacts {
 export class Collections {
   constructor(private readonly deps: CollectionsDeps) {}
 
+  /** The same service on a stand-in for the log, such as a library's. */
+  through(log: CollectionsDeps['log']): Collections {
+    return new Collections({ ...this.deps, log, changes: undefined });
+  }
+
   /** Errors: `datasets/collection-not-found`, `datasets/not-in-history`. */
   get(view: AccountView | undefined, id: string, history?: string): CollectionFacts {
     return collectionFacts(view as AccountView, existing(view, id, history), this.deps.activity);

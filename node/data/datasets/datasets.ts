@@ -16,6 +16,7 @@ import { type ChangeWriter, writerOf } from '../bulk/changes.js';
 import { datasetsIn } from '../collections/places.js';
 import type { IdSource } from '../histories/histories.js';
 import { requireMutableHistory } from '../histories/mutable.js';
+import { asHolderOf } from '../libraries/library-view.js';
 import { JobLinks } from '../provenance/job-links.js';
 import type { MayRead } from '../provenance/lineage.js';
 import { withDefaultAccess } from '../sharing/restrictions.js';
@@ -69,6 +70,11 @@ export class Datasets {
 
   constructor(private readonly deps: DatasetsDeps) {
     this.files = new DatasetFiles(deps);
+  }
+
+  /** The same service on a stand-in for the log, such as a library's. */
+  through(log: DatasetsDeps['log']): Datasets {
+    return new Datasets({ ...this.deps, log, changes: undefined });
   }
 
   facts(view: AccountView, record: DatasetRecord): DatasetFacts {
@@ -243,6 +249,7 @@ export class Datasets {
     history: string,
     mayRead?: MayRead,
   ): Promise<DatasetFacts> {
+    const holder = asHolderOf(source, id);
     const original = existing(source, id);
     if (original.purged) throw datasetErrors('purged', { name: original.name });
     const copy = this.deps.ids.next();
@@ -252,12 +259,12 @@ export class Datasets {
         history,
         hid: now.nextHid(history),
         at: this.deps.clock.now(),
-        sharesJob: source.account === account,
+        sharesJob: holder.account === account,
       });
       if (draft === undefined) {
         throw datasetErrors('not-ready', { name: original.name, state: this.facts(source, original).state });
       }
-      const links = new JobLinks(source, { account, history, mayRead });
+      const links = new JobLinks(holder, { account, history, mayRead });
       const linked = withDefaultAccess(links.dataset(original, draft), now.get('history', history)?.newAccess);
       return [...withFileDrafts([linked]), ...links.jobDrafts(now)];
     });

@@ -12,6 +12,21 @@ export const libraryErrors = defineErrors('libraries', {
     say: 'You are not allowed to {what} here.',
     mend: 'Ask an administrator for a role that may.',
   },
+  'other-institution': {
+    kind: 'forbidden',
+    say: 'This library belongs to another institution, and this change cannot be made from here.',
+    mend: "Ask the library's creator or an administrator of that institution.",
+  },
+  'local-only': {
+    kind: 'forbidden',
+    say: 'The data of a local-only account cannot go into a library that is replicated outside the institution.',
+    mend: 'Use a library that a local-only account has created.',
+  },
+  'older-members': {
+    kind: 'conflict',
+    say: 'Members that run a version before 0.3.0 would not see this change to the library; nothing was changed.',
+    mend: "Upgrade all members, or make the change at the home node of the library's creator.",
+  },
   'no-name': { kind: 'bad-request', say: 'A {what} needs a name.', mend: 'Send a name that is not empty.' },
   deleted: { kind: 'bad-request', say: 'The {what} "{name}" is deleted.', mend: 'Undelete it first.' },
   'is-root': {

@@ -1,12 +1,10 @@
 /**
- * Data libraries: made by administrators, read by everybody whom they do not shut out. A library stands in the log of the
- * account that made it, with its folders and datasets; docs/decisions/023-libraries.md says why. Others find it by the
- * account log's lists, so no account is read that has nothing to do with it.
+ * Data libraries: made by administrators, read by everybody whom they do not shut out. Several logs can hold parts of one
+ * library. This file sees them as one view, and changes them through `LibraryWriter`. See docs/decisions/023-libraries.md.
  */
 
 import type { EntryPayload } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
-import { EVERYBODY } from '../../../protocol/account/kind.js';
 import type {
   AccountView,
   DatasetRecord,
@@ -32,6 +30,9 @@ import { type AtOtherHomes, noteRead, Owners } from '../sharing/owners.js';
 import { withDefaultAccess } from '../sharing/restrictions.js';
 import { libraryErrors } from './errors.js';
 import { libraryDrafts } from './import.js';
+import type { LibraryHost } from './library-finder.js';
+import { asHolderOf } from './library-view.js';
+import { contributionLink, type LibraryLog, LibraryWriter } from './library-writer.js';
 
 export interface LibrariesDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor'>;
@@ -40,9 +41,10 @@ export interface LibrariesDeps {
   community: Community;
   /** Undefined outside a network. */
   otherHomes?: () => AtOtherHomes;
+  libraryHost?: LibraryHost | undefined;
 }
 
-/** `view`: of the account that has it. */
+/** `view` has all of the library's records, under the account of its curator. */
 export interface OwnedLibrary {
   view: AccountView;
   library: LibraryRecord;
@@ -50,6 +52,8 @@ export interface OwnedLibrary {
 
 export interface OwnedFolder extends OwnedLibrary {
   folder: LibraryFolderRecord;
+  /** The user who may add to the folder. Set by `target`. */
+  adder?: string | undefined;
 }
 
 export interface LibraryDataset extends OwnedFolder {
@@ -72,35 +76,33 @@ export interface CopySource {
   mayRead?: MayRead | undefined;
 }
 
-const LISTED_MAX = 10_000;
 const FOLDERS_MAX = 50_000;
 const DEPTH_MAX = 50;
 const COPIES_MAX = 10_000;
 
 export class Libraries {
+  readonly writer: LibraryWriter;
   private readonly owners: Owners;
 
   constructor(private readonly deps: LibrariesDeps) {
     this.owners = new Owners(deps);
+    this.writer = new LibraryWriter(deps);
   }
 
   /** Those that the reader may look into; deleted ones only for who may bring them back. */
   async list(reader: Reader, deleted: boolean | undefined): Promise<OwnedLibrary[]> {
     const found: OwnedLibrary[] = [];
-    await this.owners.refreshPublished();
-    for await (const { id, account } of this.deps.log.listedFor(EVERYBODY, 'library')) {
-      const view = await this.deps.log.view(account);
-      const library = view.get('library', id);
+    for (const view of await this.owners.libraries()) {
+      const library = view.get('library', view.library);
       if (library === undefined || !mayEnterLibrary(reader, view, library, this.deps.community)) continue;
       if (deleted === undefined || deleted === (library.deleted ?? false)) found.push({ view, library });
-      if (found.length >= LISTED_MAX) break;
     }
     return found;
   }
 
   /** Errors: `libraries/not-found`. */
   async get(reader: Reader, id: string): Promise<OwnedLibrary> {
-    const view = reader.view?.get('library', id) ? reader.view : await this.owners.viewWith(id);
+    const view = await this.owners.viewWith(id);
     const library = view?.get('library', id);
     if (view === undefined || library === undefined || !mayEnterLibrary(reader, view, library, this.deps.community)) {
       throw libraryErrors('not-found', { what: 'library', id });
@@ -110,7 +112,7 @@ export class Libraries {
 
   /** Errors: `libraries/not-found`. */
   async folder(reader: Reader, id: string): Promise<OwnedFolder> {
-    const view = reader.view?.get('libraryFolder', id) ? reader.view : await this.owners.viewWith(id);
+    const view = await this.owners.viewWith(id);
     const found = view && folderIn(view, id);
     if (found === undefined || !mayEnterLibrary(reader, found.view, found.library, this.deps.community)) {
       throw libraryErrors('not-found', { what: 'folder', id });
@@ -123,12 +125,13 @@ export class Libraries {
     const found = await this.folder(reader, id);
     this.require(reader, found.view, found.folder, 'add', 'add anything');
     refuseDeleted(found);
-    return found;
+    this.refuseLocalOnly(reader.view, found.view);
+    return { ...found, adder: reader.view?.account };
   }
 
   /** Errors: `libraries/not-found`. */
   async dataset(reader: Reader, id: string): Promise<LibraryDataset> {
-    const view = reader.view?.get('dataset', id) ? reader.view : await this.owners.viewWith(id);
+    const view = await this.owners.viewWith(id);
     const dataset = view?.get('dataset', id);
     const place = view && dataset && folderIn(view, dataset.history);
     if (place === undefined || dataset === undefined || !this.mayRead(reader, place.view, dataset)) {
@@ -144,7 +147,7 @@ export class Libraries {
 
   may(reader: Reader, view: AccountView, item: Restricted, right: Right): boolean {
     const account = reader.view?.account;
-    if (reader.admin || account === view.account) return true;
+    if ((reader.admin && !this.writer.isForeign(view)) || account === view.account) return true;
     return (
       account !== undefined && (item[right] ?? []).some((role) => hasRole(account, view, role, this.deps.community))
     );
@@ -155,13 +158,20 @@ export class Libraries {
     if (!this.may(reader, view, item, right)) throw libraryErrors('not-allowed', { what });
   }
 
+  /** The log for a new library if no administrator's account is at home here. Undefined beside older members. */
+  institutionLog(): string | undefined {
+    const host = this.deps.libraryHost;
+    return host?.isUpgraded() ? host.ownInstitution() : undefined;
+  }
+
   /** By an administrator, which the door has checked. Errors: `libraries/no-name`. */
   async create(account: string, given: { name: string } & LibraryChange): Promise<OwnedLibrary> {
     const [id, root] = [this.deps.ids.next(), this.deps.ids.next()];
     const name = named('library', given.name);
     const createdAt = this.deps.clock.now();
     const ofRoot: JsonObject = { id: root, library: id, name, createdAt };
-    const { view } = await this.deps.log.append(account, () => [
+    const { view } = await this.deps.log.append(account, (now) => [
+      ...contributionLink({ library: id, account }, now),
       { type: 'library.created', payload: { ...said(given), id, root, name, createdAt } },
       { type: 'library_folder.created', payload: ofRoot },
     ]);
@@ -177,7 +187,7 @@ export class Libraries {
       if ([...now.list('libraryFolder')].length + folders > FOLDERS_MAX) {
         throw libraryErrors('too-many', { what: 'folders', max: FOLDERS_MAX });
       }
-      return drafts;
+      return [...libraries.flatMap((library) => contributionLink({ library, account }, now)), ...drafts];
     });
     return libraries.flatMap((id) => {
       const library = view.get('library', id);
@@ -185,10 +195,10 @@ export class Libraries {
     });
   }
 
-  /** Errors: `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `log/not-home` when its owner is elsewhere. */
+  /** Errors: `libraries/not-allowed`, `libraries/no-name`, `libraries/deleted`, `libraries/older-members`. */
   async update(reader: Reader, { view: owner, library }: OwnedLibrary, change: LibraryChange): Promise<OwnedLibrary> {
     this.require(reader, owner, {}, 'modify', 'change a library');
-    return this.write(owner, library.id, change);
+    return this.write(reader, owner, library.id, change);
   }
 
   /** Who may do what; the root folder goes by the same. Errors: as `update`. */
@@ -198,7 +208,7 @@ export class Libraries {
     change: Rights & { access?: string[] },
   ): Promise<OwnedLibrary> {
     this.require(reader, owner, library, 'manage', 'change the permissions of a library');
-    return this.write(owner, library.id, change);
+    return this.write(reader, owner, library.id, change);
   }
 
   /** Errors: those of `target`, `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`. */
@@ -207,9 +217,9 @@ export class Libraries {
     parent: string,
     given: { name: string; description?: string | undefined },
   ): Promise<OwnedFolder> {
-    const { view: owner } = await this.target(reader, parent);
+    const { view: owner, adder } = await this.target(reader, parent);
     const id = this.deps.ids.next();
-    const { view } = await this.deps.log.append(owner.account, (now) => {
+    const { view } = await this.writer.adding(owner, adder).append(owner.account, (now) => {
       const place = folderIn(now, parent);
       if (place === undefined) throw libraryErrors('not-found', { what: 'folder', id: parent });
       return [this.folderDraft(now, id, place, given)];
@@ -221,10 +231,13 @@ export class Libraries {
    * The ids of folders by their names below one that was given by `target`; those that are missing are made.
    * Errors: `libraries/no-name`, `libraries/too-deep`, `libraries/too-many`.
    */
-  async foldersAt({ view: owner, folder }: OwnedFolder, paths: readonly (readonly string[])[]): Promise<string[]> {
+  async foldersAt(
+    { view: owner, folder, adder }: OwnedFolder,
+    paths: readonly (readonly string[])[],
+  ): Promise<string[]> {
     if (paths.every((path) => path.length === 0)) return paths.map(() => folder.id);
     let ids: string[] = [];
-    await this.deps.log.append(owner.account, (now) => {
+    await this.writer.adding(owner, adder).append(owner.account, (now) => {
       const root = folderIn(now, folder.id);
       if (root === undefined) throw libraryErrors('not-found', { what: 'folder', id: folder.id });
       const depth = pathOf(now, root.folder).length;
@@ -256,7 +269,7 @@ export class Libraries {
     this.require(reader, owner, folder, isOfRights === undefined ? 'modify' : 'manage', 'change this folder');
     if (change.deleted !== undefined && folder.parent === undefined) throw libraryErrors('is-root');
     const name = change.name === undefined ? {} : { name: named('folder', change.name) };
-    const { view } = await this.deps.log.append(owner.account, (now) => {
+    const { view } = await this.writer.editing(owner, reader.view?.account).append(owner.account, (now) => {
       const record = now.get('libraryFolder', folder.id) ?? folder;
       const isText = change.name !== undefined || change.description !== undefined;
       if (record.deleted && isText) throw libraryErrors('deleted', { what: 'folder', name: record.name });
@@ -272,15 +285,19 @@ export class Libraries {
    * Errors: `libraries/not-ready`, `libraries/too-many`, `log/not-home`.
    */
   addCopies(
-    { view: owner, folder }: OwnedFolder,
+    { view: owner, folder, adder }: OwnedFolder,
     sources: readonly CopySource[],
     message: string,
   ): Promise<DatasetRecord[]> {
+    for (const { view } of sources) this.refuseLocalOnly(view, owner);
     // The library's owner gets the job, but not the inputs that only the contributor may read.
     const given = sources.map(
       (one): CopySource => ({ ...one, mayRead: (kind, id) => kind === 'job' && one.mayRead?.(kind, id) === true }),
     );
-    return this.copy(owner.account, folder.id, given, message ? { message } : {});
+    // A copy can share its original's job only in the curator's log, because readers see no other account's jobs.
+    const sharesJobs = this.writer.logFor(owner, adder) === owner.account;
+    const target = { log: this.writer.adding(owner, adder), account: owner.account, sharesJobs };
+    return this.copy(target, folder.id, given, message ? { message } : {});
   }
 
   /** What the reader may read in a folder and further down, with the names of the folders around it. */
@@ -317,27 +334,34 @@ export class Libraries {
     const mayRead = readableBy({ view: undefined, admin: false, ...reader }, view, this.deps.community);
     const sources = datasets.map((record) => ({ view, record, mayRead }));
     // What was shut in with the library does not come to be everybody's by being copied.
-    return this.copy(account, history, sources, library.access?.length ? { access: [account] } : {});
+    const target = { log: this.deps.log, account, sharesJobs: true };
+    return this.copy(target, history, sources, library.access?.length ? { access: [account] } : {});
+  }
+
+  private refuseLocalOnly(source: AccountView | undefined, library: AccountView): void {
+    const { isLocalOnly } = this.deps.community;
+    if (source && isLocalOnly?.(source.account) && !isLocalOnly(library.account)) throw libraryErrors('local-only');
   }
 
   private async copy(
-    account: string,
+    { log, account, sharesJobs }: { log: LibraryLog; account: string; sharesJobs: boolean },
     history: string,
     sources: readonly CopySource[],
     fields: JsonObject,
   ): Promise<DatasetRecord[]> {
     if (sources.length > COPIES_MAX) throw libraryErrors('too-many', { what: 'datasets at once', max: COPIES_MAX });
     const ids = sources.map(() => this.deps.ids.next());
-    const { view } = await this.deps.log.append(account, (now) => {
+    const { view } = await log.append(account, (now) => {
       const first = now.nextHid(history);
       const linksByOwner = new Map<string, JobLinks>();
-      const drafts = sources.map(({ view: source, record, mayRead }, index) => {
+      const drafts = sources.map(({ view: shown, record, mayRead }, index) => {
+        const source = asHolderOf(shown, record.id);
         const links = linksByOwner.get(source.account) ?? new JobLinks(source, { account, history, mayRead });
         linksByOwner.set(source.account, links);
         const to = { id: ids[index] as string, history, hid: first + index, at: this.deps.clock.now() };
         const draft = record.purged
           ? undefined
-          : copyDraft(source, record, { ...to, sharesJob: source.account === account });
+          : copyDraft(source, record, { ...to, sharesJob: sharesJobs && source.account === account });
         if (draft === undefined) throw libraryErrors('not-ready', { name: record.name });
         // How it was shown where it comes from says nothing here.
         const { deleted: _deleted, visible: _visible, ...payload } = draft.payload;
@@ -349,12 +373,12 @@ export class Libraries {
     return ids.flatMap((id) => view.get('dataset', id) ?? []);
   }
 
-  private async write(owner: AccountView, id: string, change: LibraryChange): Promise<OwnedLibrary> {
+  private async write(reader: Reader, owner: AccountView, id: string, change: LibraryChange): Promise<OwnedLibrary> {
     const name = change.name === undefined ? {} : { name: named('library', change.name) };
     const fields = said({ ...change, ...name });
     const { add, modify, manage } = change;
     const ofRoot = said({ ...name, add, modify, manage });
-    const { view } = await this.deps.log.append(owner.account, (now) => {
+    const { view } = await this.writer.editing(owner, reader.view?.account).append(owner.account, (now) => {
       const record = now.get('library', id);
       if (record === undefined) throw libraryErrors('not-found', { what: 'library', id });
       if (record.deleted && change.deleted === undefined) {

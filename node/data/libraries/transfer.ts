@@ -1,17 +1,33 @@
-/** The entries that give one account's libraries to another. Ids stay the same, so that links and scripts keep working. */
+/** The entries that copy libraries into another log. Ids stay the same, so that links and scripts keep working. */
 import { draftOf } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
-import { type AccountView, hidOf } from '../../../protocol/account/records.js';
+import { type AccountView, hidOf, type RecordKind } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { Slices } from '../../../protocol/runtime/slices.js';
+import { decode, encode } from '../../../protocol/wire/rpc.js';
 import { withFileDrafts } from '../datasets/content-files.js';
 import { copyDraft } from '../datasets/copies.js';
 import { JobLinks } from '../provenance/job-links.js';
 import { libraryErrors } from './errors.js';
+import type { LibraryView } from './library-view.js';
 
 const PERMISSIONS = ['access', 'add', 'modify', 'manage'] as const;
 type Permissions = { [P in (typeof PERMISSIONS)[number]]?: string[] | undefined };
 
+const ENTRIES_PER_APPEND = 200;
+
+export type TransferFilter = (kind: RecordKind, id: string) => boolean;
+
+interface TransferOptions {
+  /** The log that receives the entries, if it is not that of the new curator `to`. */
+  into?: string;
+  library?: string;
+  includes?: TransferFilter;
+}
+
 /** Yields the entries of one record at a time. Writing them twice changes nothing. Errors: `libraries/not-ready`. */
-export function* libraryTransfer(from: AccountView, to: string): Iterable<Draft[]> {
+export function* libraryTransfer(from: AccountView, to: string, options: TransferOptions = {}): Iterable<Draft[]> {
+  const { into = to, library: only, includes = () => true } = options;
   const usedRoles = new Set<string>();
   const replaceOwner = (ids: readonly string[]) => [...new Set(ids.map((id) => (id === from.account ? to : id)))];
   const permissionsOf = (record: Permissions) => {
@@ -25,6 +41,7 @@ export function* libraryTransfer(from: AccountView, to: string): Iterable<Draft[
   };
 
   for (const record of from.list('library')) {
+    if ((only ?? record.id) !== record.id || !includes('library', record.id)) continue;
     const { id, createdAt, root, name, description, synopsis, deleted } = record;
     const fields = { id, createdAt, root, name, description, synopsis, deleted };
     yield [draftOf('library.created', { ...fields, ...permissionsOf(record) })];
@@ -32,14 +49,20 @@ export function* libraryTransfer(from: AccountView, to: string): Iterable<Draft[
   for (const folder of from.list('libraryFolder')) {
     const { id, createdAt, library, parent, name, description, deleted } = folder;
     const fields = { id, createdAt, library, parent, name, description, deleted };
-    yield [draftOf('library_folder.created', { ...fields, ...permissionsOf(folder) })];
+    if ((only ?? library) !== library) continue;
+    if (includes('libraryFolder', id))
+      yield [draftOf('library_folder.created', { ...fields, ...permissionsOf(folder) })];
     // Jobs that contributors brought into the folder move with it. The former owner's own jobs stay hers.
     const links = new JobLinks(from, {
-      account: to,
+      account: into,
       history: id,
       mayRead: (kind, job) => kind === 'job' && from.get(kind, job)?.history === id,
     });
-    for (const dataset of from.items(id).datasets) {
+    for (const item of from.itemIds(id, 'dataset')) {
+      // An empty step lets the caller pause in a long run of skipped records.
+      yield [];
+      const dataset = from.get('dataset', item);
+      if (dataset === undefined || !includes('dataset', item)) continue;
       const place = { id: dataset.id, history: id, hid: hidOf(dataset), at: dataset.createdAt, sharesJob: false };
       const copy = dataset.purged ? undefined : copyDraft(from, dataset, place);
       if (copy === undefined && (dataset.purged || dataset.deleted)) continue;
@@ -61,4 +84,49 @@ export function* libraryTransfer(from: AccountView, to: string): Iterable<Draft[
     const role = { id, createdAt, name: 'Sharing role', users: replaceOwner(users) };
     if (usedRoles.has(id)) yield [draftOf('role.created', role)];
   }
+}
+
+/** The ids of a library, its folders and its datasets. */
+export function* libraryRecords(view: LibraryView): Iterable<string> {
+  yield view.library;
+  for (const { id, library } of view.list('libraryFolder')) {
+    if (library === view.library) yield* [id, ...view.itemIds(id, 'dataset')];
+  }
+}
+
+/** The winning edits that a log lacks. They keep their revisions, so a copy never outranks a later edit. */
+export function* editCopies(view: LibraryView, to: AccountView): Iterable<Draft[]> {
+  for (const id of libraryRecords(view)) {
+    const known = to.get('libraryEdit', id);
+    yield [...view.editsOf(id)]
+      .filter(([field, { revision }]) => revision > (known?.[field]?.revision ?? -1))
+      .map(([field, { revision, value }]) => ({ type: 'library.edited', payload: { id, revision, [field]: value } }));
+  }
+}
+
+export function wrapped({ type, payload }: Draft): Draft {
+  // Encoding removes the fields that are undefined, which a JSON object must not have.
+  return draftOf('library.copied', { type, payload: decode('log', encode(payload)) as JsonObject });
+}
+
+/** The entries of one record stay in one append. */
+export async function appendInBatches(
+  log: Pick<AccountLog, 'append'>,
+  account: string,
+  records: Iterable<Draft[]>,
+  signal?: AbortSignal,
+): Promise<void> {
+  const slices = new Slices('copying a library');
+  let batch: Draft[] = [];
+  const flush = async () => {
+    if (batch.length > 0) await log.append(account, () => batch);
+    batch = [];
+  };
+  for (const drafts of records) {
+    signal?.throwIfAborted();
+    for (const draft of drafts) batch.push(draft);
+    if (batch.length >= ENTRIES_PER_APPEND) await flush();
+    else if (slices.isDue()) await slices.pause();
+  }
+  await flush();
 }

@@ -2,15 +2,18 @@
  * Carries a dataset's restriction to its copies. In Galaxy, copies share one set of permissions. Here each copy has its own
  * record, possibly in the log of a library's creator at another node. Copies in other users' histories are theirs and stay.
  */
-import { EVERYBODY } from '../../../protocol/account/kind.js';
+
 import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
 import { RESTRICTIONS_PER_CALL, type RestrictionChange } from '../../../protocol/calls/account.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { Slices } from '../../../protocol/runtime/slices.js';
+import { isInstitutionLog } from '../../../protocol/trust/institution.js';
 import { type ChangeWriter, writerOf } from '../bulk/changes.js';
 import type { Step } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
+import { LibraryFinder, type LibraryHost } from '../libraries/library-finder.js';
+import { LibraryWriter } from '../libraries/library-writer.js';
 import { libraryAround } from './access.js';
 import type { AtOtherHomes } from './owners.js';
 import { COPY_DEPTH_MAX, isSameRoles, restrictionDraft, restrictionOf } from './restrictions.js';
@@ -21,6 +24,7 @@ export interface LibrariesElsewhere {
 
 export interface CopyRestrictionsDeps {
   log: Pick<AccountLog, 'append' | 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
+  libraryHost?: LibraryHost | undefined;
   changes?: ChangeWriter;
   otherHomes?: () => AtOtherHomes;
   elsewhere?: () => LibrariesElsewhere;
@@ -33,10 +37,10 @@ export class CopyRestrictions {
   async inLibraries(owner: string, changes: readonly RestrictionChange[]): Promise<void> {
     const { log, otherHomes } = this.deps;
     await otherHomes?.().refreshPublished();
-    const creators = new Set<string>();
-    for await (const { account } of log.listedFor?.(EVERYBODY, 'library') ?? []) creators.add(account);
-    creators.delete(owner);
-    await Promise.all(Array.from(creators, (account) => otherHomes?.().refresh(account, 0)));
+    const libraries = await new LibraryFinder(this.deps).all(0);
+    const creators = new Set(
+      libraries.map(({ account }) => account).filter((id) => id !== owner && !isInstitutionLog(id)),
+    );
     const failures: Error[] = [];
     for (const account of creators) {
       const view = await log.view(account, { inPassing: true });
@@ -46,6 +50,21 @@ export class CopyRestrictions {
       await this.atHomeOf(account, relevant).catch((cause: unknown) => {
         failures.push(datasetErrors('library-copy-open', {}, { cause }));
       });
+    }
+    // Copies outside the curators' logs are restricted by edits, which need no other node.
+    for (const view of libraries.filter(({ hasContributions }) => hasContributions)) {
+      await new Slices('finding library copies').each(indexCopies(view, ['libraryFolder']), () => {});
+      const draftsFor = (change: RestrictionChange) =>
+        libraryCopies(view, change.dataset)
+          .filter(({ id }) => view.contains(id))
+          .flatMap((copy) => followingDraft(view, copy, change) ?? []);
+      if (!changes.some((change) => draftsFor(change).length > 0)) continue;
+      const library = new LibraryWriter(this.deps).editing(view, owner);
+      await library
+        .append(view.account, () => changes.flatMap(draftsFor))
+        .catch((cause: unknown) => {
+          failures.push(datasetErrors('library-copy-open', {}, { cause }));
+        });
     }
     if (failures[0]) throw failures[0];
   }

@@ -2,6 +2,7 @@
 import type { AccountView, DatasetRecord, JobRecord, Records } from '../../../protocol/account/records.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
+import { librariesAround } from '../libraries/library-finder.js';
 import { redactedJob, renamedJob } from '../provenance/job-references.js';
 import { jobForReader, readableName } from '../provenance/job-views.js';
 import { counterpartsIn, type MayRead } from '../provenance/lineage.js';
@@ -97,7 +98,9 @@ export class ItemAccess {
   }
 
   private async holder(reader: Reader, kind: ItemKind, id: string, refusal?: () => Error) {
-    if (reader.view?.get(kind, id)) return reader.view;
+    // The reader's own record of a library's dataset may lack the edits in other logs.
+    const isInLibrary = kind === 'dataset' && reader.view && librariesAround(reader.view, id).length > 0;
+    if (reader.view?.get(kind, id) && !isInLibrary) return reader.view;
     const view = await this.owners.viewWith(id);
     if (view?.get(kind, id) === undefined) return undefined;
     if (!mayReadItem(reader, view, kind, id, this.community)) {

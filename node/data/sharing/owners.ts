@@ -15,6 +15,8 @@ import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Listed } from '../../../protocol/log/shareable.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
 import { isInstitutionLog } from '../../../protocol/trust/institution.js';
+import { LibraryFinder, type LibraryHost, librariesAround } from '../libraries/library-finder.js';
+import type { LibraryView } from '../libraries/library-view.js';
 import { type Community, isServed, type Reader } from './access.js';
 import { sharingErrors } from './errors.js';
 
@@ -57,6 +59,7 @@ export interface OwnersDeps {
   log: Pick<AccountLog, 'accounts' | 'view' | 'ownerOf' | 'listedFor'>;
   /** The account with a public name. Left out: looked for in the logs. */
   named?: (username: string) => Promise<string | undefined>;
+  libraryHost?: LibraryHost | undefined;
   otherHomes?: () => AtOtherHomes;
   /** Updates the log of the owner's institution, whose roles decide who may read her data. */
   refreshRights?: (owner: string) => Promise<void>;
@@ -71,11 +74,31 @@ export function noteRead(community: Community, reader: Reader, owner: AccountVie
 export class Owners {
   constructor(private readonly deps: OwnersDeps) {}
 
-  /** The view of whoever has the thing with this id. */
+  /** The view of whoever has the thing with this id. For a part of a library, it is the view of the whole library. */
   async viewWith(id: string): Promise<AccountView | undefined> {
     const account = (await this.deps.log.ownerOf(id)) ?? (await this.deps.otherHomes?.().ownerOf(id));
-    const view = account === undefined ? undefined : await this.viewOf(account);
-    return view && isServed(view, id) ? view : undefined;
+    if (account === undefined) return undefined;
+    const view = await this.viewOf(account);
+    for (const library of librariesAround(view, id)) {
+      const whole = await new LibraryFinder(this.deps).open(library, account);
+      if (!whole?.contains(id)) continue;
+      // The permissions are in the curator's log, so that copy must be current too.
+      await this.viewOf(whole.account);
+      return isServed(whole, id) ? whole : undefined;
+    }
+    return isServed(view, id) ? view : undefined;
+  }
+
+  /** All libraries, except those whose curator's log cannot be checked. */
+  async libraries(): Promise<LibraryView[]> {
+    const others = this.deps.otherHomes?.();
+    const publishers = (await others?.ownersShowing?.(EVERYBODY)) ?? [];
+    await Promise.all([this.refreshPublished(), this.deps.libraryHost?.refresh(publishers.filter(isInstitutionLog))]);
+    const all = await new LibraryFinder(this.deps).all();
+    const current = await others?.currentAmong?.(
+      all.map(({ account }) => account).filter((id) => !isInstitutionLog(id)),
+    );
+    return all.filter(({ account }) => isInstitutionLog(account) || (current?.has(account) ?? true));
   }
 
   /** As it is at her home, wherever that is. Error: `sharing/unconfirmed`. */

@@ -15,6 +15,8 @@ import type { Step } from '../bulk/plan.js';
 import { datasetErrors } from '../datasets/errors.js';
 import { historyErrors } from '../histories/errors.js';
 import { itemsIn } from '../histories/item-walk.js';
+import { LibraryView } from '../libraries/library-view.js';
+import { LibraryWriter } from '../libraries/library-writer.js';
 import { type Community, hasAccess, mayManage, type Reader } from './access.js';
 import { CopyRestrictions, type CopyRestrictionsDeps, ownCopySteps } from './copy-restrictions.js';
 import { restrictionDraft, restrictionOf } from './restrictions.js';
@@ -164,15 +166,18 @@ export class Sharing {
   ): Promise<Permissions> {
     const { community } = this.deps;
     let changes: RestrictionChange[] = [];
-    const view = await writerOf(this.deps).write(owner.account, {
+    const libraries = new LibraryWriter(this.deps);
+    const target = owner instanceof LibraryView ? { log: libraries.editing(owner, reader.view?.account) } : this.deps;
+    const manager = { ...reader, admin: reader.admin && !libraries.isForeign(owner) };
+    const view = await writerOf(target).write(owner.account, {
       name: 'changing the permissions of a dataset',
       *steps(now) {
         const record = now.get('dataset', id);
         if (record === undefined) throw datasetErrors('not-found', { id });
-        if (!mayManage(reader, now, record, community)) throw datasetErrors('not-manageable');
+        if (!mayManage(manager, now, record, community)) throw datasetErrors('not-manageable');
         const { access = [] } = change;
         // The right to manage one dataset does not extend to its copies.
-        const managesCopies = reader.admin || reader.view?.account === now.account;
+        const managesCopies = manager.admin || reader.view?.account === now.account;
         if (access.length > 0 && managesCopies) changes = yield* ownCopySteps(now, [record], access);
         const grants = isPublic || access.length > 0;
         yield { type: 'dataset.updated', payload: { id, ...change, ...(change.access ? { grants } : {}) } };

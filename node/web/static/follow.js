@@ -128,6 +128,8 @@
   }
 
   function trouble(call, isMoved) {
+    // The admin pages belong to this node, wherever the administrator's home is.
+    if (network.adminOnly && location.pathname.startsWith('/admin')) return;
     if (call && !/^(GET|HEAD|OPTIONS)$/.test(call.method)) unsaved.add(`${call.method} ${call.url}`);
     moved ||= isMoved;
     if (following) return;

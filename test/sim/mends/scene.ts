@@ -77,6 +77,12 @@ export class Scene {
     return user;
   }
 
+  /** Leaves a user who is about to be erased out of the checks. */
+  forget(user: User): void {
+    this.users.splice(this.users.indexOf(user), 1);
+    if (user.account !== undefined) this.world.watch.erased(user.account);
+  }
+
   /** By the coordinator's word. */
   homeOf({ account = '' }: User): NodeMachine | undefined {
     const home = this.world.coordinator.parts.directory.homeOf(account);

@@ -351,6 +351,12 @@ export const payloads: { [T in EntryType]: fc.Arbitrary<EntryPayload<T>> } = {
     name,
   }),
   'library_folder.updated': fc.record({ id: id(15), ...folderFields }),
+  'library.linked': fc.record({ id: id(14), library: id(14), curator: id(1) }),
+  'library.copied': fc.record({
+    type: fc.constant('library_folder.updated'),
+    payload: fc.record({ id: id(15), deleted: fc.boolean() }),
+  }),
+  'library.edited': fc.record({ id: id(15), revision: fc.nat(3), ...folderFields }),
   'user_tool.created': fc.record({
     id: id(8),
     createdAt: time,

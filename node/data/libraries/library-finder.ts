@@ -1,0 +1,113 @@
+/** Finds the logs that hold a library, updates their copies at this node, and joins them into one view. */
+import { EVERYBODY } from '../../../protocol/account/kind.js';
+import { libraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
+import type { AccountView } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { joinLibrary, type LibraryView } from './library-view.js';
+
+/** The node's part in libraries. Without it, every library is wholly in its curator's log. */
+export interface LibraryHost {
+  /** The id of the institution's log that this node writes. */
+  ownInstitution(): string;
+  institutionOf(account: string): string | undefined;
+  isLocalOnly?(account: string): boolean;
+  isHome(account: string): boolean;
+  /** Whether every member understands edits that are kept outside the curator's log. */
+  isUpgraded(): boolean;
+  /** The logs that the repository knows to hold parts of these libraries. Empty if it cannot be asked. */
+  linkedLogs(libraries: readonly string[], maxAgeMs?: number): Promise<string[]>;
+  /** Updates copies of logs as far as their holders respond. */
+  refresh(logs: readonly string[], maxAgeMs?: number): Promise<void>;
+}
+
+export interface LibraryFinderDeps {
+  log: Pick<AccountLog, 'view'> & Partial<Pick<AccountLog, 'listedFor'>>;
+  libraryHost?: LibraryHost | undefined;
+}
+
+const LISTED_MAX = 10_000;
+
+export class LibraryFinder {
+  constructor(private readonly deps: LibraryFinderDeps) {}
+
+  /** `holder` is a log that has the library's own record or a link to it. */
+  async open(library: string, holder: string, maxAgeMs?: number): Promise<LibraryView | undefined> {
+    return (await this.openAll([{ id: library, account: holder }], maxAgeMs))[0];
+  }
+
+  /** Every library of which this node holds a log. */
+  async all(maxAgeMs?: number): Promise<LibraryView[]> {
+    return this.openAll(await this.listed(), maxAgeMs);
+  }
+
+  /** As `all`, without asking any other node. */
+  async allHeld(): Promise<LibraryView[]> {
+    return this.join(await this.listed());
+  }
+
+  private async listed(): Promise<{ id: string; account: string }[]> {
+    const listed = [];
+    for await (const one of this.deps.log.listedFor?.(EVERYBODY, 'library') ?? []) {
+      if (listed.push(one) >= LISTED_MAX) break;
+    }
+    return listed;
+  }
+
+  private async openAll(libraries: { id: string; account: string }[], maxAgeMs?: number): Promise<LibraryView[]> {
+    const host = this.deps.libraryHost;
+    if (host === undefined) return this.join(libraries);
+    const logs = new Set(
+      await host.linkedLogs(
+        libraries.map(({ id }) => id),
+        maxAgeMs,
+      ),
+    );
+    // A log that has just been fetched can name the curator, whose log is then fetched in a further round.
+    for (let fetched = 0; ; fetched = logs.size) {
+      for (const { id, account } of libraries)
+        for (const part of await this.partsOf(id, account)) logs.add(part.account);
+      if (logs.size === fetched) return this.join(libraries);
+      await host.refresh([...logs].slice(fetched), maxAgeMs);
+    }
+  }
+
+  private async join(libraries: { id: string; account: string }[]): Promise<LibraryView[]> {
+    const views: LibraryView[] = [];
+    for (const { id, account } of libraries) {
+      const view = joinLibrary(id, await this.partsOf(id, account), (one) => this.deps.libraryHost?.institutionOf(one));
+      if (view !== undefined) views.push(view);
+    }
+    return views;
+  }
+
+  private async partsOf(library: string, holder: string): Promise<AccountView[]> {
+    const { log } = this.deps;
+    const accounts = new Set([holder]);
+    for await (const { account } of log.listedFor?.(library, 'libraryLink') ?? []) accounts.add(account);
+    const parts: AccountView[] = [];
+    for (const account of accounts) {
+      const part = await log.view(account);
+      parts.push(part);
+      const link = part.get('libraryLink', libraryLinkId(library, account));
+      if (link?.curator !== undefined) accounts.add(link.curator);
+    }
+    return parts;
+  }
+}
+
+/** The libraries that a record of this log may be in. Empty for a record in one of the account's histories. */
+export function librariesAround(view: AccountView, id: string): string[] {
+  if (view.get('library', id)) return [id];
+  const item = view.get('dataset', id) ?? view.get('collection', id) ?? view.get('job', id);
+  const folder = view.get('libraryFolder', item?.history ?? id);
+  if (folder !== undefined) return [folder.library];
+  if (item === undefined || view.get('history', item.history)) return [];
+  // The item's folder is in another log.
+  return librariesIn(view);
+}
+
+/** The libraries of which a log holds a part. */
+export function librariesIn(view: AccountView): string[] {
+  const linked = Array.from(view.list('libraryLink'), ({ library }) => library);
+  return [...new Set([...Array.from(view.list('library'), ({ id }) => id), ...linked])];
+}

@@ -1,0 +1,131 @@
+/**
+ * Keeps a complete copy of each of the institution's libraries in the institution's log. That migrates the libraries of
+ * earlier versions and takes over users' contributions. It also repeats purges in the logs that this node writes, because
+ * bytes are deleted only when no log needs them.
+ */
+import { draftOf } from '../../../protocol/account/entries.js';
+import type { Draft, Entry } from '../../../protocol/account/entry.js';
+import { libraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
+import { type AccountView, contentOf } from '../../../protocol/account/records.js';
+import type { AccountLog } from '../../../protocol/log/account-log.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { describeError } from '../../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import { LibraryFinder, type LibraryHost } from './library-finder.js';
+import type { LibraryView } from './library-view.js';
+import {
+  appendInBatches,
+  editCopies,
+  libraryRecords,
+  libraryTransfer,
+  type TransferFilter,
+  wrapped,
+} from './transfer.js';
+
+export interface LibraryKeeperDeps {
+  log: Pick<AccountLog, 'append' | 'view' | 'listedFor' | 'onApplied'>;
+  libraryHost: LibraryHost;
+  isStandalone(): boolean;
+  /** True while the node drains. */
+  isPaused(): boolean;
+  clock: Clock;
+  logger: Logger;
+}
+
+/** A burst of changes is handled in one pass. */
+const SETTLE_MS = 5000;
+/** Contributions made at other nodes are found by asking for them. */
+const POLL_MS = 5 * 60_000;
+
+export class LibraryKeeper implements Part {
+  private readonly background: Background;
+  private readonly wakeup: Wakeup;
+  /** The ids of the kept records and their jobs. An entry that names one starts a pass. */
+  private readonly watched = new Set<unknown>();
+  private unsubscribe: (() => void) | undefined;
+
+  constructor(private readonly deps: LibraryKeeperDeps) {
+    this.background = new Background({ log: deps.logger });
+    this.wakeup = new Wakeup(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    const concerns = ({ type, payload }: Entry) =>
+      type.startsWith('library') ? type !== 'library.copied' : this.watched.has(payload.history ?? payload.id);
+    this.unsubscribe = this.deps.log.onApplied(({ entries }) => {
+      if (entries.some(concerns)) this.wakeup.wake();
+    });
+    this.background.run("keep the institution's libraries", (signal) => this.run(signal));
+  }
+
+  async stop(): Promise<void> {
+    this.unsubscribe?.();
+    await this.background.stop();
+  }
+
+  private async run(signal: AbortSignal): Promise<void> {
+    const { libraryHost: host, clock, logger } = this.deps;
+    const finder = new LibraryFinder(this.deps);
+    const report = (error: unknown) => {
+      if (!signal.aborted)
+        logger.warn({ reason: describeError(error) }, 'copying a library failed and will be repeated');
+      return undefined;
+    };
+    while (!signal.aborted) {
+      await sleep(clock, SETTLE_MS, signal);
+      const libraries = await finder.allHeld().catch(report);
+      for (const { library, account, institution, parts } of libraries ?? []) {
+        const isInvolved = institution === host.ownInstitution() || parts.some((part) => host.isHome(part.account));
+        if (!isInvolved || signal.aborted || this.deps.isPaused()) continue;
+        await finder
+          .open(library, account)
+          .then((view) => view && this.keep(view, signal))
+          .catch(report);
+      }
+      await this.wakeup.wait(signal, libraries?.length === 0 ? undefined : POLL_MS);
+    }
+  }
+
+  private async keep(view: LibraryView, signal: AbortSignal): Promise<void> {
+    const { log, libraryHost: host } = this.deps;
+    const own = host.ownInstitution();
+    for (const part of view.parts) {
+      if (part.account === own || host.isHome(part.account)) {
+        await appendInBatches(log, part.account, this.purges(view, part), signal);
+      }
+    }
+    // A second copy on a standalone node would protect nothing, and older members would not keep the copy's files.
+    if (this.deps.isStandalone() || !host.isUpgraded()) return;
+    if (view.institution === own && !host.isLocalOnly?.(view.account)) {
+      await appendInBatches(log, own, this.copies(view, await log.view(own)), signal);
+    }
+  }
+
+  private *purges(view: LibraryView, part: AccountView): Iterable<Draft[]> {
+    for (const id of libraryRecords(view)) {
+      const dataset = view.get('dataset', id);
+      this.watched.add(id).add(dataset?.job ?? id);
+      yield dataset?.purged && part.get('dataset', id)?.purged === false ? [draftOf('dataset.purged', { id })] : [];
+    }
+  }
+
+  private *copies(view: LibraryView, copy: AccountView): Iterable<Draft[]> {
+    const { library, account: curator } = view;
+    const link = libraryLinkId(library, copy.account);
+    if (curator !== copy.account && copy.get('libraryLink', link)?.curator !== curator) {
+      yield [draftOf('library.linked', { id: link, library, curator })];
+    }
+    const includes: TransferFilter = (kind, id) => {
+      const holder = view.holderOf(kind, id);
+      if (holder === undefined || this.deps.libraryHost.isLocalOnly?.(holder.account)) return false;
+      const dataset = view.get('dataset', id);
+      if (dataset !== undefined && contentOf(view, dataset) === undefined) return false;
+      return (holder.get(kind, id)?.writtenAt ?? 0) > (copy.get(kind, id)?.writtenAt ?? -1);
+    };
+    for (const drafts of libraryTransfer(view, curator, { into: copy.account, library, includes }))
+      yield drafts.map(wrapped);
+    yield* editCopies(view, copy);
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * Shows a library that several logs hold as if it were all in its curator's account. A record is taken from the first log
+ * that has it, and the edits of all logs are applied on top. Of the other accounts, only the library's records are visible.
+ */
+import {
+  EDITABLE_FIELDS,
+  type EditableField,
+  type FieldEdit,
+  libraryLinkId,
+} from '../../../protocol/account/kinds/library-parts.js';
+import type { AccountView, RecordKind, Records } from '../../../protocol/account/records.js';
+import { isInstitutionLog } from '../../../protocol/trust/institution.js';
+
+export class LibraryView implements AccountView {
+  readonly account: string;
+  private others: AccountView[] = [];
+
+  /** `institution` is the id of the log of the institution that the library belongs to. */
+  constructor(
+    readonly library: string,
+    private curator: AccountView,
+    readonly institution: string | undefined,
+  ) {
+    this.account = curator.account;
+  }
+
+  /** The logs in order of precedence, which is the same at every node. */
+  get parts(): AccountView[] {
+    return [this.curator, ...this.others];
+  }
+
+  /** Whether the curator's log alone would give a wrong picture. */
+  get hasContributions(): boolean {
+    return this.parts.some((part) => part.get('libraryLink', libraryLinkId(this.library, part.account))?.contributes);
+  }
+
+  /** Adds a log, or replaces an older view of it. */
+  include(part: AccountView): this {
+    const rank = ({ account }: AccountView) => (account === this.institution ? '' : account);
+    if (part.account === this.account) this.curator = part;
+    else {
+      this.others = [...this.others.filter(({ account }) => account !== part.account), part];
+      this.others.sort((a, b) => (rank(a) < rank(b) ? -1 : 1));
+    }
+    return this;
+  }
+
+  contains(id: string): boolean {
+    const kinds = ['library', 'libraryFolder', 'dataset', 'collection', 'job'] as const;
+    return kinds.some((kind) => this.parts.some((part) => this.isInLibrary(part, kind, id)));
+  }
+
+  holderOf(kind: RecordKind, id: string): AccountView | undefined {
+    if (this.curator.get(kind, id)) return this.curator;
+    return this.others.find((part) => this.isInLibrary(part, kind, id));
+  }
+
+  /** The winning edit of each field of a record. */
+  editsOf(id: string): Map<EditableField, FieldEdit> {
+    const edits = new Map<EditableField, FieldEdit>();
+    for (const part of this.parts) {
+      const record = part.get('libraryEdit', id);
+      if (record === undefined) continue;
+      // A purge cannot be undone, so no contributor's log can order one.
+      const mayPurge = part === this.curator || part.account === this.institution;
+      for (const field of EDITABLE_FIELDS) {
+        const edit = field === 'purged' && !mayPurge ? undefined : record[field];
+        if (edit && edit.revision > (edits.get(field)?.revision ?? -1)) edits.set(field, edit);
+      }
+    }
+    return edits;
+  }
+
+  get<K extends RecordKind>(kind: K, id: string): Records[K] | undefined {
+    const holder = this.holderOf(kind, id);
+    const record = holder?.get(kind, id);
+    if (holder === undefined || record === undefined) return undefined;
+    const edits = kind === 'library' || kind === 'libraryFolder' || kind === 'dataset' ? [...this.editsOf(id)] : [];
+    if (edits.length === 0 || !this.isInLibrary(holder, kind, id)) return record;
+    const versions = [record, ...this.parts.flatMap((part) => part.get('libraryEdit', id) ?? [])];
+    return {
+      ...record,
+      ...Object.fromEntries(edits.map(([field, { value }]) => [field, value])),
+      applied: Math.max(...versions.map(({ applied }) => applied)),
+      writtenAt: Math.max(...versions.map(({ writtenAt }) => writtenAt)),
+    };
+  }
+
+  list<K extends RecordKind>(kind: K): Iterable<Records[K]> {
+    if (kind !== 'library' && kind !== 'libraryFolder') return this.curator.list(kind);
+    return this.records(kind, this.union((part) => Array.from(part.list(kind), ({ id }) => id)).sort());
+  }
+
+  items(history: string): ReturnType<AccountView['items']> {
+    return {
+      datasets: this.records('dataset', this.itemIds(history, 'dataset')),
+      collections: this.records('collection', this.itemIds(history, 'collection')),
+    };
+  }
+
+  itemIds(history: string, kind: 'dataset' | 'collection'): string[] {
+    return this.union((part) => part.itemIds(history, kind));
+  }
+
+  madeBy(job: string): string[] {
+    return this.union((part) => part.madeBy(job));
+  }
+
+  nextHid(history: string): number {
+    return Math.max(...this.parts.map((part) => part.nextHid(history)));
+  }
+
+  changedAt(history: string): number {
+    return this.curator.changedAt(history);
+  }
+
+  openJobs(): ReturnType<AccountView['openJobs']> {
+    return this.curator.openJobs();
+  }
+
+  usage(): ReturnType<AccountView['usage']> {
+    return this.curator.usage();
+  }
+
+  historiesWithCollisions(): Iterable<string> {
+    return this.curator.historiesWithCollisions();
+  }
+
+  private isInLibrary(part: AccountView, kind: RecordKind, id: string): boolean {
+    if (kind === 'library') return id === this.library && part.get(kind, id) !== undefined;
+    if (kind === 'libraryFolder') return part.get(kind, id)?.library === this.library;
+    if (kind !== 'dataset' && kind !== 'collection' && kind !== 'job') return false;
+    const folder = part.get(kind, id)?.history;
+    return folder !== undefined && this.parts.some((one) => this.isInLibrary(one, 'libraryFolder', folder));
+  }
+
+  private union(idsOf: (part: AccountView) => string[]): string[] {
+    return [...new Set(this.parts.flatMap(idsOf))];
+  }
+
+  private records<K extends RecordKind>(kind: K, ids: string[]): Records[K][] {
+    return ids.map((id) => this.get(kind, id)).filter((record) => record !== undefined);
+  }
+}
+
+/** Undefined if none of the logs has the library's own record. An institution is the curator only if no user is. */
+export function joinLibrary(
+  library: string,
+  parts: readonly AccountView[],
+  institutionOf: (account: string) => string | undefined,
+): LibraryView | undefined {
+  const holders = parts.filter((part) => part.get('library', library)).sort((a, b) => (a.account < b.account ? -1 : 1));
+  const curator = holders.find(({ account }) => !isInstitutionLog(account)) ?? holders[0];
+  if (curator === undefined) return undefined;
+  const view = new LibraryView(library, curator, institutionOf(curator.account));
+  for (const part of parts) view.include(part);
+  return view;
+}
+
+/** The view under the name of the account that really holds a dataset. A copy can share a job only within that account. */
+export function asHolderOf(view: AccountView, dataset: string): AccountView {
+  const account = view instanceof LibraryView ? view.holderOf('dataset', dataset)?.account : undefined;
+  return account === undefined || account === view.account
+    ? view
+    : Object.create(view, { account: { value: account } });
+}

@@ -1,0 +1,44 @@
+/** Moves what libraries need out of a log that is about to be erased. Repeating it copies only what is still missing. */
+import { draftOf } from '../../../protocol/account/entries.js';
+import { libraryLinkId } from '../../../protocol/account/kinds/library-parts.js';
+import { libraryErrors } from './errors.js';
+import { LibraryFinder, librariesIn } from './library-finder.js';
+import { contributionLink, type LibraryWriterDeps } from './library-writer.js';
+import { appendInBatches, editCopies, libraryTransfer, type TransferFilter } from './transfer.js';
+
+/**
+ * The user's libraries get `heir` as their curator. Her contributions to other libraries go to the institution's log.
+ * Errors: `libraries/not-ready` while an upload runs, `libraries/not-found` if a library's other logs cannot be fetched.
+ */
+export async function rescueLibraries(
+  deps: LibraryWriterDeps,
+  account: string,
+  heir: string | undefined,
+): Promise<void> {
+  const { log, libraryHost } = deps;
+  const from = await log.view(account);
+  for (const library of librariesIn(from)) {
+    const isCurated = from.get('library', library) !== undefined;
+    const target = isCurated ? heir : libraryHost?.ownInstitution();
+    const view = await new LibraryFinder(deps).open(library, account, 0);
+    if (view === undefined || target === undefined) throw libraryErrors('not-found', { what: 'library', id: library });
+    const to = await log.view(target);
+    const includes: TransferFilter = (kind, id) => {
+      const copied = to.get(kind, id)?.writtenAt ?? -1;
+      if (isCurated) return (from.get(kind, id)?.writtenAt ?? -1) > copied;
+      return view.holderOf(kind, id)?.account === account;
+    };
+    const link = isCurated
+      ? [draftOf('library.linked', { id: libraryLinkId(library, target), library })]
+      : contributionLink(view, to);
+    // All entries are built first, so that an unfinished upload stops the transfer before it has begun.
+    const records = [
+      ...libraryTransfer(view, isCurated ? target : view.account, {
+        into: target,
+        library,
+        includes,
+      }),
+    ];
+    await appendInBatches(log, target, [link, ...records, ...editCopies(view, to)]);
+  }
+}

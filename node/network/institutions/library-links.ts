@@ -1,0 +1,40 @@
+/** Asks the repository which logs hold parts of libraries. The many requests of one page share a response. */
+import { LIBRARIES_PER_CALL } from '../../../protocol/calls/directory.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { Recent } from '../../../protocol/runtime/recent.js';
+import { waitAtMost } from '../../../protocol/runtime/waiting/deadline.js';
+
+const FRESH_MS = 3000;
+const WAIT_MS = 3000;
+const REMEMBERED_MAX = 1000;
+
+export class LibraryLinks {
+  private readonly asked = new Recent<string, { at: number; logs: string[]; done: Promise<unknown> }>(REMEMBERED_MAX);
+
+  constructor(private readonly deps: { directory: { libraryLogs(ids: string[]): Promise<string[]> }; clock: Clock }) {}
+
+  /** Without the coordinator the result is empty, and readers follow the links in the logs that they hold. */
+  async of(libraries: readonly string[], maxAgeMs = FRESH_MS): Promise<string[]> {
+    const pages: Promise<string[]>[] = [];
+    for (let first = 0; first < libraries.length; first += LIBRARIES_PER_CALL) {
+      pages.push(this.page(libraries.slice(first, first + LIBRARIES_PER_CALL), maxAgeMs));
+    }
+    return (await Promise.all(pages)).flat();
+  }
+
+  private async page(libraries: string[], maxAgeMs: number): Promise<string[]> {
+    const { directory, clock } = this.deps;
+    let known = this.asked.get(libraries.join());
+    if (known === undefined || clock.monotonic() - known.at >= maxAgeMs) {
+      const logs: string[] = [];
+      const response = directory.libraryLogs(libraries).then(
+        (found) => void logs.push(...found),
+        () => {},
+      );
+      known = { at: clock.monotonic(), logs, done: waitAtMost(clock, WAIT_MS, response) };
+      this.asked.set(libraries.join(), known);
+    }
+    await known.done;
+    return known.logs;
+  }
+}

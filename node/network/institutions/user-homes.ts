@@ -1,0 +1,80 @@
+/** Reaches the institution's users at their homes, for its administrators. */
+import type { UserAction } from '../../../protocol/calls/administration.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { isDomainError } from '../../../protocol/runtime/errors.js';
+import type { UserHomes } from '../../accounts/administration/remote-users.js';
+import { accountErrors } from '../../accounts/errors.js';
+import type { AtOtherHomes } from '../../data/sharing/owners.js';
+
+export interface NetworkUserHomesDeps {
+  institution: string;
+  institutionOf(account: string): Promise<string | undefined>;
+  /** Whether an institution has a node that has not left for good. */
+  hasNode(institution: string): boolean;
+  /** The directory's list of the institution's users at other nodes. Errors: `directory/away`. */
+  listedUsers(): AsyncIterable<string>;
+  /** The institution's users whose logs are held here. */
+  heldUsers(): AsyncIterable<string>;
+  otherHomes: Required<Pick<AtOtherHomes, 'refresh' | 'currentAmong'>>;
+  /** The node that serves the account. Asking makes the coordinator replace a home that has failed. */
+  locate(account: string): Promise<string | undefined>;
+  call(home: string, account: string, action: UserAction): Promise<unknown>;
+  nameOf(peer: string): string;
+  clock: Clock;
+}
+
+const HOME_WAIT_MS = 20_000;
+const RETRY_MS = 500;
+
+export class NetworkUserHomes implements UserHomes {
+  constructor(private readonly deps: NetworkUserHomesDeps) {}
+
+  async isOwnUser(account: string): Promise<boolean> {
+    return (await this.deps.institutionOf(account)) === this.deps.institution;
+  }
+
+  async isAdministeredElsewhere(account: string): Promise<boolean> {
+    const institution = await this.deps.institutionOf(account);
+    return institution !== undefined && institution !== this.deps.institution && this.deps.hasNode(institution);
+  }
+
+  async fetch(account: string): Promise<boolean> {
+    const { otherHomes } = this.deps;
+    await otherHomes.refresh(account, 0);
+    return (await otherHomes.currentAmong([account])).has(account);
+  }
+
+  async fetchAll(): Promise<(account: string) => boolean> {
+    const users = new Set<string>();
+    try {
+      for await (const account of this.deps.listedUsers()) users.add(account);
+    } catch (error) {
+      if (!isDomainError(error, 'directory/away')) throw error;
+      for await (const account of this.deps.heldUsers()) users.add(account);
+    }
+    await this.deps.otherHomes.currentAmong([...users]);
+    return (account) => users.has(account);
+  }
+
+  /** Errors: the action's own, `accounts/older-home`, `accounts/home-silent`. */
+  async send(account: string, action: UserAction): Promise<unknown> {
+    const { clock, locate, call, nameOf, otherHomes } = this.deps;
+    for (const end = clock.monotonic() + HOME_WAIT_MS; clock.monotonic() < end; await sleep(clock, RETRY_MS)) {
+      const home = await locate(account);
+      if (home === undefined) continue;
+      try {
+        const result = await call(home, account, action);
+        await otherHomes.refresh(account, 0);
+        return result;
+      } catch (cause) {
+        if (!isDomainError(cause)) throw cause;
+        const { code } = cause;
+        if (code === 'wire/unknown-method') throw accountErrors('older-home', { home: nameOf(home) }, { cause });
+        // A call that broke off may have taken effect, so it is not repeated.
+        if (/^(wire\/(timeout|closed)|stream\/)/.test(code)) throw accountErrors('home-silent', {}, { cause });
+        if (!/^(host\/|homes\/|log\/(not-home|sealed)|accounts\/elsewhere)/.test(code)) throw cause;
+      }
+    }
+    throw accountErrors('home-silent');
+  }
+}

@@ -1,0 +1,55 @@
+/** The calls with which an institution administers users who are at home at other nodes. See docs/protocol/account.md. */
+import { z } from 'zod';
+import { time } from '../account/kind.js';
+import { defineCall } from '../wire/rpc.js';
+import { entityId } from './shapes.js';
+
+const text = z.string().max(2048);
+const notification = z.object({
+  source: text,
+  variant: z.enum(['info', 'warning', 'urgent']),
+  category: z.literal('message'),
+  content: z.object({ subject: text, message: z.string().max(16_384) }),
+  publishedAt: time.optional(),
+  expiresAt: time.nullish(),
+});
+
+const userAction = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('disable'), disabled: z.boolean() }),
+  z.object({ type: z.literal('purge') }),
+  z.object({ type: z.literal('verify') }),
+  z.object({ type: z.literal('rename'), email: text.optional(), username: text.optional() }),
+  z.object({ type: z.literal('set-password'), password: text, confirm: text.nullish() }),
+  z.object({ type: z.literal('password-link') }),
+  z.object({ type: z.literal('create-key'), replaces: z.boolean() }),
+  z.object({ type: z.literal('revoke-keys') }),
+  z.object({ type: z.literal('revoke-access'), identities: z.boolean() }),
+  /** Without `session`, all sessions end. */
+  z.object({ type: z.literal('sign-out'), session: entityId.optional() }),
+  z.object({ type: z.literal('notify'), notification }),
+]);
+export type UserAction = z.output<typeof userAction>;
+
+const nothing = z.object({});
+export const userActionResults = {
+  disable: nothing,
+  purge: nothing,
+  verify: nothing,
+  rename: nothing,
+  'set-password': nothing,
+  'password-link': z.object({ url: z.string().max(16_384), hours: z.number() }),
+  'create-key': z.object({ key: text }),
+  'revoke-keys': nothing,
+  'revoke-access': z.object({ keys: z.number(), networkSessionsEnded: z.boolean() }),
+  'sign-out': nothing,
+  notify: z.object({ sent: z.boolean() }),
+};
+export type UserActionResult<A extends UserAction> = z.output<(typeof userActionResults)[A['type']]>;
+
+/** The home acts only for a node of the user's institution. Errors: `accounts/elsewhere`, `accounts/other-institution`. */
+export const administerCall = defineCall({
+  protocol: 'account',
+  name: 'administer',
+  request: z.object({ account: entityId, action: userAction }),
+  response: z.record(z.string().max(64), z.union([z.string().max(16_384), z.number(), z.boolean()])),
+});

@@ -1,0 +1,249 @@
+import { hash } from 'node:crypto';
+import { describe, expect, it } from 'vitest';
+import { libraryObstacles } from '../../../protocol/log/library-obstacles.js';
+import { institutionLogId } from '../../../protocol/trust/institution.js';
+import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
+import type { NodeMachine } from '../../sim/node-machine.js';
+import type { Web } from '../../sim/web.js';
+
+/** Longer than any node keeps a copy of a log unchecked. */
+const SPREAD_MS = 11_000;
+
+async function person(scene: Scene, name: string, node: NodeMachine, isAdmin = false) {
+  const { world } = scene;
+  const user = await scene.user(name, node);
+  const id = user.account as string;
+  const key = await world.until(node.ask(({ accounts }) => accounts.keys.create(id)));
+  if (isAdmin) await world.until(node.ask(({ accounts }) => accounts.grantAdmin(id)));
+  const client = (at?: NodeMachine) => {
+    const send = (method: string, path: string, body?: object) =>
+      world.until((scene.web as Web).call(method, path, { key, body, at }));
+    return {
+      status: async (...request: Parameters<typeof send>) => (await send(...request)).status,
+      async ok<T = { id: string }>(...request: Parameters<typeof send>): Promise<T> {
+        const { status, body } = await send(...request);
+        expect(status, `${name}: ${request[0]} ${request[1]}: ${JSON.stringify(body)}`).toBeLessThan(300);
+        return body as T;
+      },
+    };
+  };
+  return { user, id, at: client, ...client() };
+}
+type Person = Awaited<ReturnType<typeof person>>;
+
+/** Uppsala has an administrator, two users and a library for their role. Freiburg has an administrator too. */
+async function setUp(scene: Scene) {
+  const [uppsala, freiburg, lyon] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Lyon')];
+  const admin = await person(scene, 'grace', uppsala, true);
+  const [ada, ben] = [await person(scene, 'ada', uppsala), await person(scene, 'ben', uppsala)];
+  const host = await person(scene, 'hanna', freiburg, true);
+  const role = await admin.ok('POST', '/api/roles', { name: 'lab', description: 'lab', user_ids: [ada.id, ben.id] });
+  const made = await admin.ok<{ id: string; root_folder_id: string }>('POST', '/api/libraries', { name: 'Cohort' });
+  const [library, root] = [`/api/libraries/${made.id}`, made.root_folder_id];
+  await admin.ok('POST', `${library}/permissions`, { 'access_ids[]': [role.id], 'add_ids[]': [role.id] });
+  const add = async (who: Person, text: string, folder = root) =>
+    (await who.ok('POST', `/api/folders/${folder}/contents`, { from_hda_id: await scene.dataset(who.user, text) })).id;
+  const upload = (who: Person, text: string) => {
+    const elements = [{ src: 'pasted', paste_content: text, ext: 'txt' }];
+    const targets = [{ destination: { type: 'library_folder', library_folder_id: root }, elements }];
+    return who.ok('POST', '/api/tools/fetch', { history_id: historyOf(who.user), targets });
+  };
+  const textsFor = async (who: Person) => {
+    await scene.world.pass(SPREAD_MS);
+    expect(await who.ok('GET', '/api/libraries')).toMatchObject([{ id: made.id }]);
+    const texts: string[] = [];
+    for (const { id, type } of await who.ok<{ id: string; type: string }[]>('GET', `${library}/contents`)) {
+      if (type === 'file') texts.push(await who.ok('GET', `/api/datasets/${id}/display?to_ext=data`));
+    }
+    return texts.sort().join('');
+  };
+  const command = (node: NodeMachine, name: string, args: Record<string, unknown>) =>
+    scene.world.until(node.command(name, args));
+  const first = await add(admin, 'a\n');
+  await scene.world.pass(SPREAD_MS);
+  return {
+    scene,
+    uppsala,
+    freiburg,
+    lyon,
+    admin,
+    ada,
+    ben,
+    host,
+    library,
+    root,
+    first,
+    add,
+    upload,
+    textsFor,
+    command,
+  };
+}
+
+function play(script: (story: Awaited<ReturnType<typeof setUp>>) => Promise<void>): Promise<void> {
+  return playScript({ nodes: 4, hasWeb: true, play: async (scene) => script(await setUp(scene)) });
+}
+
+describe('an administrator', () => {
+  it('administers her node while her home is elsewhere, and no other node', () =>
+    play(async ({ scene, uppsala, freiburg, admin, ada }) => {
+      await scene.rehome(admin.user, freiburg);
+      await scene.rehome(ada.user, freiburg);
+      await admin.at(uppsala).ok('POST', '/api/groups', { name: 'staff' });
+      expect(await admin.at(uppsala).status('GET', '/api/histories')).toBe(410);
+      expect(await admin.at(freiburg).status('GET', '/api/groups')).toBe(403);
+      expect(await ada.at(uppsala).status('GET', '/api/groups')).toBe(410);
+
+      scene.world.coordinator.kill();
+      await scene.world.pass(30_000);
+      expect(await admin.at(uppsala).ok('GET', '/api/users')).toHaveLength(3);
+      expect(await admin.at(uppsala).ok('DELETE', `/api/users/${ada.id}`)).toMatchObject({ deleted: true });
+      await admin.at(uppsala).ok('POST', `/api/users/deleted/${ada.id}/undelete`);
+      const reconnect = scene.cutOff(uppsala);
+      await scene.world.pass(30_000);
+      expect(await admin.at(uppsala).status('GET', '/api/groups')).toBe(503);
+      reconnect();
+      await scene.restart(scene.world.coordinator);
+      await scene.world.pass(60_000);
+
+      await admin.at(uppsala).ok('GET', '/api/groups');
+      await admin.ok('DELETE', `/api/users/${admin.id}/api_key`);
+      expect(await admin.at(uppsala).status('GET', '/api/groups')).toBe(401);
+    }));
+
+  it('signs in and out at her node while her home is elsewhere', () =>
+    play(async ({ scene, uppsala, freiburg, admin, command }) => {
+      await scene.rehome(admin.user, freiburg);
+      const credentials = { login: 'grace', password: 'a new password' };
+      await command(uppsala, 'user-passwd', credentials);
+      const visit = '0'.repeat(32);
+      const cookies = new Map([['galaxyvisit', visit]]);
+      const browser = (scene.web as Web).browser(uppsala, cookies);
+      const send = (...request: Parameters<typeof browser>) => scene.world.until(browser(...request));
+      const session_csrf_token = hash('sha256', `galaxy visit ${visit}`).slice(0, 32);
+      const { text } = await send('POST', '/user/login', {
+        body: { ...credentials, session_csrf_token, redirect: '/admin' },
+      });
+      expect(JSON.parse(text)).toMatchObject({ redirect: '/admin' });
+      expect(JSON.parse((await send('GET', '/admin/users_list')).text)).toMatchObject({ rows_total: 3 });
+      expect(await send('GET', '/api/histories', { referer: 'http://localhost/admin/users' })).toMatchObject({
+        status: 200,
+      });
+      expect(await send('GET', '/api/histories')).toMatchObject({ status: 410 });
+
+      const session = cookies.get('galaxysession') as string;
+      expect(await send('GET', '/user/logout')).toMatchObject({ status: 200 });
+      cookies.set('galaxysession', session);
+      expect(await send('GET', '/admin/users_list')).toMatchObject({ status: 403 });
+    }));
+
+  it("administers her institution's users at their homes, and no other users", () =>
+    play(async ({ scene, uppsala, freiburg, lyon, admin, ada, host, command }) => {
+      await scene.rehome(ada.user, freiburg);
+      const onAda = (name: string, args = {}) => command(uppsala, name, { login: 'ada', ...args });
+      expect(await command(uppsala, 'user-list', { search: null, all: false })).toMatchObject({ total: 3 });
+      expect(await onAda('user-show')).toMatchObject({ roles: ['lab'] });
+      expect(await onAda('user-quota', { amount: '1GB' })).toMatchObject({ quotaBytes: expect.any(Number) });
+      expect(await onAda('user-disable', { disabled: true })).toMatchObject({ state: 'disabled' });
+      expect(await ada.status('GET', '/api/histories')).toBe(401);
+      await onAda('user-disable', { disabled: false });
+      await onAda('user-passwd', { password: 'a new password' });
+      const attempt = { login: 'ada', password: 'a new password', from: 'test' };
+      await scene.world.until(freiburg.ask(({ accounts }) => accounts.signIn(attempt)));
+      expect(await onAda('user-link')).toHaveProperty('url');
+      await admin.ok('POST', `/api/users/${ada.id}/api_key`);
+
+      expect(await host.status('GET', `/api/users/${ada.id}/api_key`)).toBe(403);
+      expect(await host.status('PUT', `/api/users/${ada.id}/password/inputs`, { password: 'another one' })).toBe(403);
+      const fromLyon = lyon.ask(({ accounts }) => accounts.remote.send(ada.id, { type: 'disable', disabled: true }));
+      await expect(scene.world.until(fromLyon)).rejects.toMatchObject({ code: 'accounts/other-institution' });
+
+      await scene.world.pass(SPREAD_MS);
+      freiburg.kill();
+      await scene.world.pass(60_000);
+      expect(await onAda('user-revoke')).toMatchObject({ keys: 2 });
+      await scene.restart(freiburg);
+    }));
+});
+
+describe('a library', () => {
+  it.each(['drained', 'crashed'])("is listed, read and added to after the institution's last node has %s", (how) =>
+    play(async ({ scene, uppsala, freiburg, lyon, admin, ada, ben, root, add, upload, textsFor }) => {
+      const outsider = await person(scene, 'otto', lyon);
+      await scene.rehome(ada.user, freiburg);
+      await scene.rehome(ben.user, lyon);
+      if (how === 'drained') await scene.drain(uppsala);
+      else uppsala.kill();
+      await scene.world.pass(60_000);
+      const folder = await ben.ok('POST', `/api/folders/${root}`, { name: 'inner' });
+      const added = await add(ben, 'b\n', folder.id);
+      await upload(ben, 'c\n');
+      await scene.world.pass(SPREAD_MS);
+      await add(ada, 'd\n', folder.id);
+      for (const who of [ada, ben, admin]) expect(await textsFor(who)).toBe('a\nb\nc\nd\n');
+      expect(await outsider.ok('GET', '/api/libraries')).toEqual([]);
+      expect(await outsider.status('GET', `/api/datasets/${added}`)).toBe(403);
+      expect(await ben.status('DELETE', `/api/libraries/datasets/${added}`)).toBe(403);
+      await admin.ok('DELETE', `/api/libraries/datasets/${added}`);
+      expect(await textsFor(ada)).toBe('a\nc\nd\n');
+      if (how === 'crashed') await scene.restart(uppsala);
+    }),
+  );
+
+  it("is copied to the institution's log, and changed by its administrators but not by a host's", () =>
+    play(async ({ scene, uppsala, freiburg, lyon, admin, ada, ben, host, library, first, add, textsFor }) => {
+      const recordIn = async (log: string, id: string) =>
+        (await scene.world.until(uppsala.ask((parts) => parts.log.view(log)))).get('dataset', id);
+      expect(await recordIn(institutionLogId('Uppsala'), first)).toMatchObject({ purged: false });
+      const undoObstacles = () => scene.world.until(libraryObstacles(uppsala.services.core.store));
+      expect(await undoObstacles()).toEqual([]);
+      await scene.rehome(admin.user, freiburg);
+      await scene.rehome(ben.user, lyon);
+      expect(await host.status('PATCH', library, { name: 'Ours' })).toBe(403);
+      await admin.at(uppsala).ok('PATCH', library, { name: 'Second' });
+      expect(await undoObstacles()).toHaveLength(1);
+      await admin.at(freiburg).ok('PATCH', library, { name: 'Third' });
+      await add(ada, 'b\n');
+      await add(ben, 'c\n');
+      expect(await textsFor(ada)).toBe('a\nb\nc\n');
+      expect(await ben.ok('GET', library)).toMatchObject({ name: 'Third' });
+
+      const original = [...ben.user.memory.uploads.keys()].at(-1);
+      await ben.ok('PUT', `/api/datasets/${original}/permissions`, { action: 'make_private' });
+      await admin.at(uppsala).ok('DELETE', `${library}/contents/${first}?purge=true`);
+      expect(await textsFor(ada)).toBe('b\n');
+      await scene.world.pass(6 * 60_000);
+      await admin.at(uppsala).ok('POST', `${library}/permissions`, { 'access_ids[]': [ada.id] });
+      for (const log of [admin.id, institutionLogId('Uppsala')])
+        expect(await recordIn(log, first)).toMatchObject({ purged: true });
+      const { id } = await admin.at(uppsala).ok('POST', '/api/libraries', { name: 'Open' });
+      await scene.world.pass(SPREAD_MS);
+      expect(await ben.ok('GET', '/api/libraries')).toMatchObject([{ id }]);
+    }));
+
+  it('keeps what is added while its creator is erased, and what an erased user added', () =>
+    play(async ({ scene, uppsala, freiburg, admin, ada, ben, root, add, upload, textsFor, command }) => {
+      await scene.rehome(admin.user, freiburg);
+      await scene.rehome(ben.user, freiburg);
+      const from_hda_id = await scene.dataset(ben.user, 'b\n');
+      scene.forget(admin.user);
+      let isErased = false;
+      const erasing = uppsala.command('user-erase', { login: 'grace', yes: true, librariesTo: 'ada' }).finally(() => {
+        isErased = true;
+      });
+      let expected = 'a\n';
+      for (; !isErased; await scene.world.pass(20)) {
+        await ben.ok('POST', `/api/folders/${root}/contents`, { from_hda_id });
+        expected += 'b\n';
+      }
+      await erasing;
+      expect(await textsFor(ben)).toBe(expected);
+
+      await add(ben, 'c\n');
+      await upload(ben, 'd\n');
+      scene.forget(ben.user);
+      await command(uppsala, 'user-erase', { login: 'ben', yes: true, wait: true });
+      await scene.world.pass(120_000);
+      expect(await textsFor(ada)).toBe(`${expected}c\nd\n`);
+    }));
+});
