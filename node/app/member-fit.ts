@@ -44,7 +44,11 @@ export function createFit({ core, domain, record }: JoinedDeps, deps: FitDeps) {
     clock,
     logger,
     coordinator: calls,
-    awaitedBy: (invocation) => domain.scheduler.awaitedBy(invocation),
+    unrecorded(view, id) {
+      const job = view.get('job', id);
+      return job ? domain.jobs.jobSide.keeper.needs.unrecordedLines(view, job) : domain.scheduler.awaitedBy(id);
+    },
+    onStepWaits: (listener) => domain.scheduler.waits.add(listener),
     onReported: (accounts) => moves.consider(accounts),
   });
   const unserved = async (signal = new AbortController().signal): Promise<Unserved | null> => {

@@ -287,6 +287,7 @@ export class JoinedParts implements NetworkListener, Part {
     this.leaving = createLeaving(
       {
         bundles: this.bundles.leaving,
+        references: deps.domain.capabilities.references,
         handover,
         gate: deps.gate,
         uploads,

@@ -1,6 +1,6 @@
 /** Holds back the jobs whose tool, programs or reference data this node lacks, and wakes them when that changes. */
 import { draftOf } from '../../../protocol/account/entries.js';
-import { isProvisional, type Need } from '../../../protocol/account/needs.js';
+import { isProvisional, type Need, type Reference } from '../../../protocol/account/needs.js';
 import type { AccountView, JobRecord } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import { isDomainError } from '../../../protocol/runtime/errors.js';
@@ -16,6 +16,8 @@ export interface JobNeedsDeps extends Pick<ConversionDeps, 'toolbox' | 'tables'>
   background: Background;
 }
 
+const asNeed = (line: Reference): Need => ({ kind: 'reference', ...line });
+
 export class JobNeeds {
   /** The jobs that wait only for something that this node lacks, each with the function that ends its watch. */
   readonly waiting = new Map<TrackedJob, () => void>();
@@ -24,15 +26,17 @@ export class JobNeeds {
   constructor(private readonly deps: JobNeedsDeps) {}
 
   lackOf(view: AccountView, job: JobRecord): Lack | undefined {
-    const { capabilities, tables } = this.deps;
+    const { capabilities } = this.deps;
     if (capabilities === undefined) return undefined;
     const findTool = () => toolOf(this.deps, view, job);
     const lack = capabilities.firstLack([{ kind: 'tool', id: job.tool, version: job.toolVersion }], findTool);
-    const tool = findTool();
-    if (lack || tool === undefined) return lack;
-    // An earlier release recorded only the keys, in the parameters.
-    const lines = job.references ?? chosenLines(tool, job.params, tables);
-    return capabilities.firstLack(lines.map((line): Need => ({ kind: 'reference', ...line })));
+    return lack ?? capabilities.firstLack(job.references?.map(asNeed) ?? this.unrecordedLines(view, job));
+  }
+
+  /** An earlier release recorded only the keys of a job's lines, in its parameters. */
+  unrecordedLines(view: AccountView, job: JobRecord): Need[] {
+    const tool = job.references || job.outcome ? undefined : toolOf(this.deps, view, job);
+    return tool ? chosenLines(tool, job.params, this.deps.tables).map(asNeed) : [];
   }
 
   wait(item: TrackedJob, lack: Lack, wake: () => void): void {

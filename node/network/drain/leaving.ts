@@ -27,11 +27,12 @@ import type { Drainable } from './part.js';
 import { type DrainPlan, planDrain } from './plan.js';
 import { ReceiptStep, readReceipt, receiptText } from './receipt.js';
 import { type Staying, stayingText } from './staying.js';
-import { type LeavingJobs, type LeavingUploads, UploadsStep } from './uploads.js';
+import { type LeavingJobs, type LeavingReferences, type LeavingUploads, UploadsStep } from './uploads.js';
 
 export interface LeavingDeps {
   handover: Handover;
   bundles?: LeavingBundles | undefined;
+  references?: LeavingReferences;
   gate: DrainGate;
   uploads: LeavingUploads;
   jobs: LeavingJobs & { counts(): { queued: number; running: number } };
@@ -106,7 +107,7 @@ export function createLeaving(deps: LeavingDeps, options: LeavingOptions): Leavi
   const steps: Drainable[] = [
     new AnnounceStep({ handover, gate, copying: data }),
     ...(bundles ? [bundles] : []),
-    new UploadsStep({ uploads, jobs, clock }, times),
+    new UploadsStep({ uploads, jobs, references: deps.references, clock }, times),
     accounts,
     new JobsStep({ uploads, jobs, clock }, times),
     new FreezeStep({ gate, accounts, homes, jobs, writable: () => writableAccounts(log, leases) }),

@@ -30,6 +30,11 @@ export interface LeavingJobs {
   abandon(job: string): Promise<void>;
 }
 
+export interface LeavingReferences {
+  /** Work that leaves before its reference data is hashed could never run at another node. */
+  readonly digestsLeft: number;
+}
+
 export const LOOK_MS = 250;
 
 export class UploadsStep implements Drainable {
@@ -38,7 +43,12 @@ export class UploadsStep implements Drainable {
   private endMs: number | undefined;
 
   constructor(
-    private readonly deps: { uploads: LeavingUploads; jobs: LeavingJobs; clock: Clock },
+    private readonly deps: {
+      uploads: LeavingUploads;
+      jobs: LeavingJobs;
+      references?: LeavingReferences | undefined;
+      clock: Clock;
+    },
     private readonly options: { uploadsMs: number },
   ) {}
 
@@ -47,12 +57,13 @@ export class UploadsStep implements Drainable {
   }
 
   async run({ since, signal, report }: StepContext): Promise<StepResult> {
-    const { uploads, jobs, clock } = this.deps;
+    const { uploads, jobs, references, clock } = this.deps;
     this.endMs ??= endOfStep(clock, since, this.options.uploadsMs);
     const sending = uploads.underWay();
     for (;;) {
-      const left = sending.left + jobs.uploadsLeft;
-      report({ objects: left });
+      const digests = references?.digestsLeft ?? 0;
+      const left = sending.left + jobs.uploadsLeft + digests;
+      report({ objects: left, ...(digests > 0 && { say: 'hashing the reference data of accepted work' }) });
       if (left === 0 || clock.monotonic() >= this.endMs) return undefined;
       await sleep(clock, LOOK_MS, signal);
     }

@@ -8,8 +8,8 @@ const LOOKED_AT_MAX = 1000;
 
 export interface Here {
   has(need: Need): boolean;
-  /** What a step of this invocation waits for although its inputs are known. */
-  awaitedBy(invocation: string): Need | undefined;
+  /** The needs that no record states: those of an invocation's waiting step, and the lines of a job from before 0.3.0. */
+  unrecorded(view: AccountView, id: string): Need[];
 }
 
 /** The needs of one job or step whose inputs are ready: of one that can run here, if there is any. */
@@ -19,10 +19,10 @@ export function* nextNeeds(view: AccountView, open: Iterable<string>, here: Here
   for (const id of open) {
     if (++looked > LOOKED_AT_MAX) break;
     const job = view.get('job', id);
-    const awaited = job ? undefined : here.awaitedBy(id);
-    if (awaited) blocked ??= [awaited];
+    const unrecorded = here.unrecorded(view, id);
+    if (job === undefined && unrecorded.length > 0) blocked ??= unrecorded;
     if (job === undefined || !(yield* hasInputs(view, job))) continue;
-    const needs = needsOfJob(job);
+    const needs = [...needsOfJob(job), ...unrecorded];
     if (needs.every(here.has)) return needs;
     blocked ??= needs;
   }

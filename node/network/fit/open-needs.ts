@@ -25,17 +25,17 @@ export class OpenNeeds {
   }
 
   /** Reads the job or invocation with this id again. */
-  update(view: Pick<AccountView, 'get'>, id: string): void {
+  update(view: Pick<AccountView, 'get'>, id: string, unrecorded: readonly Need[]): void {
     this.remove(id);
     const job = view.get('job', id);
     const invocation = view.get('invocation', id);
     const needs = job ? needsOfJob(job) : needsOfInvocation(invocation ?? {});
-    const fingerprints = needs.flatMap(withBareKey).map(fingerprintOf);
+    const fingerprints = [...needs, ...unrecorded].flatMap(withBareKey).map(fingerprintOf);
     for (const need of fingerprints) if (this.used.size < ACCOUNT_NEEDS_MAX) this.used.add(need);
-    if (needs.length === 0 || job?.outcome || job?.cancelled || invocation?.ended) return;
+    if (fingerprints.length === 0 || job?.outcome || job?.cancelled || invocation?.ended) return;
     this.byWork.set(id, fingerprints);
     for (const need of fingerprints) this.counts.set(need, (this.counts.get(need) ?? 0) + 1);
-    if (invocation || needs.some(({ kind }) => kind === 'reference')) this.pinned.add(id);
+    if (invocation?.needs || needs.some(({ kind }) => kind === 'reference')) this.pinned.add(id);
   }
 
   /** The needs are sorted, so that every home reports the same ones when there are too many. */

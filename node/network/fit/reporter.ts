@@ -26,7 +26,8 @@ export interface ReporterDeps {
   log: Pick<AccountLog, 'view' | 'census' | 'onApplied'>;
   leases: LeaseSource;
   capabilities: Pick<Capabilities, 'list' | 'onChange'>;
-  awaitedBy: Here['awaitedBy'];
+  unrecorded: Here['unrecorded'];
+  onStepWaits(listener: (invocation: { account: string; id: string }) => void): () => void;
   coordinator: {
     isAvailable(): boolean;
     advertise(catalog: Catalog, signal: AbortSignal): Promise<void>;
@@ -63,9 +64,10 @@ export class Reporter implements Part {
   }
 
   async start(): Promise<void> {
-    const { log, capabilities, registration } = this.deps;
+    const { log, capabilities, registration, onStepWaits } = this.deps;
     this.releases.push(
       log.onApplied((applied) => this.onApplied(applied)),
+      onStepWaits(({ account, id }) => this.readAgain(account, id)),
       capabilities.onChange(() => {
         this.current = undefined;
         this.wakeup.wake();
@@ -140,13 +142,15 @@ export class Reporter implements Part {
 
   private onApplied({ account, entries }: Applied): void {
     if (!this.isHome(account)) return;
+    for (const { type, payload } of entries) {
+      if (WORK_ENTRY.test(type) && typeof payload.id === 'string') this.readAgain(account, payload.id);
+    }
+  }
+
+  private readAgain(account: string, id: string): void {
     const ids = this.unread.get(account) ?? new Set<string>();
     if (ids === 'all') return;
-    for (const { type, payload } of entries) {
-      if (WORK_ENTRY.test(type) && typeof payload.id === 'string') ids.add(payload.id);
-    }
-    if (ids.size === 0) return;
-    this.unread.set(account, ids);
+    this.unread.set(account, ids.add(id));
     this.wakeup.wake();
   }
 
@@ -185,7 +189,7 @@ export class Reporter implements Part {
     const slices = new Slices('reading what open work needs');
     const ids = new Set(unread === 'all' ? [...needs.ids(), ...(view.changes?.openJobIds() ?? [])] : unread);
     if (unread === 'all') await slices.each(view.list('invocation'), ({ id, ended }) => ended ?? ids.add(id));
-    await slices.each(ids, (id) => needs.update(view, id));
+    await slices.each(ids, (id) => needs.update(view, id, this.deps.unrecorded(view, id)));
     this.unreported.add(account);
   }
 
@@ -207,11 +211,11 @@ export class Reporter implements Part {
   }
 
   private async reportOf(account: string): Promise<DemandReport> {
-    const { log, awaitedBy } = this.deps;
+    const { log, unrecorded } = this.deps;
     const needs = this.needs.get(account) ?? new OpenNeeds();
     const report = needs.report(account);
     if (report.open.every((need) => this.catalog.has(need))) return { ...report, next: [] };
-    const here: Here = { has: (need) => this.catalog.has(fingerprintOf(need)), awaitedBy };
+    const here: Here = { has: (need) => this.catalog.has(fingerprintOf(need)), unrecorded };
     const view = await log.view(account, { inPassing: true });
     const next = await new Slices('finding the next job').run(nextNeeds(view, needs.ids(), here));
     return { ...report, next: next.slice(0, ACCOUNT_NEEDS_MAX).map(fingerprintOf) };

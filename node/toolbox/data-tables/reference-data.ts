@@ -69,6 +69,8 @@ const bytesOf = (files: readonly LineFile[]) => files.reduce((sum, { size }) => 
 
 export class ReferenceData {
   readonly changes = new Listeners();
+  /** How many local digests of accepted work are still being replaced. No other node can run that work yet. */
+  digestsLeft = 0;
   private readonly listings = new Map<string, Listing>();
   private readonly listing = new Map<string, Promise<void>>();
   private readonly hashing = new Map<string, Promise<void>>();
@@ -142,8 +144,13 @@ export class ReferenceData {
   async complete<T extends Reference>(reference: T, signal: AbortSignal): Promise<T> {
     if (!isProvisional(reference)) return reference;
     const matching = () => (this.current(reference)?.local === reference.digest ? this.current(reference) : undefined);
-    await this.endsWithin(this.list(reference), LIST_WAIT_MS, signal);
-    if (matching()) await this.endsWithin(this.hash(reference), undefined, signal);
+    this.digestsLeft += 1;
+    try {
+      await this.endsWithin(this.list(reference), LIST_WAIT_MS, signal);
+      if (matching()) await this.endsWithin(this.hash(reference), undefined, signal);
+    } finally {
+      this.digestsLeft -= 1;
+    }
     const digest = matching()?.content;
     return digest === undefined ? reference : { ...reference, digest };
   }

@@ -111,6 +111,16 @@ export function linesMatching(tables: TableSource, name: string, words: readonly
     .map((line) => ({ table: name, key: keyOfLine(table, line) }));
 }
 
+/** The genome builds that the lines belong to. */
+export function buildsOfLines(tables: TableSource, lines: readonly Reference[]): string[] {
+  return lines.flatMap(({ table: name, key }) => {
+    const table = tableNamed(tables, name);
+    const column = table?.columns.get('dbkey');
+    if (table === undefined || column === undefined) return [];
+    return (linesByKey(table).get(key) ?? []).flatMap((line) => line[column] ?? []);
+  });
+}
+
 export function textsIn(value: JsonValue | undefined): string[] {
   if (typeof value === 'string') return [value];
   return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : [];

@@ -8,6 +8,7 @@ import {
   isProvisional,
   type Need,
   needKey,
+  needsOfInvocation,
   needsOfJob,
   type Reference,
   type StepNeeds,
@@ -18,6 +19,7 @@ import { Slices } from '../../../protocol/runtime/slices.js';
 import { type ToolContextDeps, toolContext } from '../../jobs/submit/tool-context.js';
 import type { Capabilities } from '../../toolbox/capabilities.js';
 import {
+  buildsOfLines,
   chosenLines,
   distinctLines,
   linesMatching,
@@ -73,6 +75,8 @@ export class WorkflowNeeds implements PinnedNeeds {
       if (!fillsTables && readsTables(tool)) {
         builds ??= [...new Set(datasetsOf({ state: {}, inputs: { data } }, context).map(genomeBuildOf))];
         references = this.linesOf(tool, stateFor(tool), builds, context);
+        // A mapper gives its output the build of its genome, and later steps find their lines by that build.
+        builds = [...new Set([...builds, ...buildsOfLines(this.deps.tables, references)])];
       }
       for (const need of needsOfJob({ tool: tool.id, toolVersion: tool.version, references })) {
         const entry = found.get(needKey(need)) ?? { need, steps: [] };
@@ -123,6 +127,10 @@ export class WorkflowNeeds implements PinnedNeeds {
     // Nothing says which version the accepting node would have taken, unless the tool is one that all nodes have.
     const isUncertain = hasMoved && change !== undefined && !tool?.bundled;
     return { tool: isUncertain ? undefined : tool, need, references, hasMoved };
+  }
+
+  referencesOf(invocation: Invocation): Reference[] {
+    return needsOfInvocation(this.locate(invocation, 0).root).filter((need) => need.kind === 'reference');
   }
 
   hasSameTools(invocation: Invocation): boolean {

@@ -13,6 +13,7 @@ import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
 import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { Listeners } from '../../../protocol/runtime/waiting/listeners.js';
 import { Turns } from '../../../protocol/runtime/waiting/turns.js';
 import type { JobService } from '../../jobs/job.js';
 import type { Capabilities } from '../../toolbox/capabilities.js';
@@ -20,7 +21,7 @@ import type { WorkflowDefinition } from '../definition.js';
 import { endNotice } from './end-notice.js';
 import { missingOutputs, nextOf } from './next.js';
 import { type Invocation, invocationOf, type Message, openJobs } from './progress.js';
-import { type PinnedNeeds, StepLacks, waitNotice } from './step-needs.js';
+import { needsToPlan, type PinnedNeeds, StepLacks, waitNotice } from './step-needs.js';
 import type { StepRun } from './step-run.js';
 import { tidyingOf } from './tidying.js';
 import { StepFailure } from './when.js';
@@ -53,7 +54,7 @@ interface Open {
   /** Jobs whose ends it waits for. */
   jobs: Set<string>;
   /** The steps that wait for something that this node lacks. */
-  lacks: Map<number, { need: Need; reason: string; unwatch(): void }>;
+  lacks: Map<number, { needs: Need[]; reason: string; unwatch(): void }>;
   isPinned?: boolean;
   /** For room in the queue. */
   isCrowded: boolean;
@@ -62,6 +63,8 @@ interface Open {
 }
 
 export class Scheduler implements Part {
+  /** Announces an invocation with a step that waits for something which this node lacks. No log entry records that. */
+  readonly waits = new Listeners<{ account: string; id: string }>();
   private readonly table = new Map<string, Open>();
   private readonly turns = new Turns();
   private readonly background: Background;
@@ -121,9 +124,9 @@ export class Scheduler implements Part {
     return this.table.get(invocation)?.lacks.get(step)?.reason;
   }
 
-  /** What the first such step waits for. */
-  awaitedBy(invocation: string): Need | undefined {
-    return this.table.get(invocation)?.lacks.values().next().value?.need;
+  /** What a node must have to plan the first such step. */
+  awaitedBy(invocation: string): Need[] {
+    return this.table.get(invocation)?.lacks.values().next().value?.needs ?? [];
   }
 
   private forget(one: Open): void {
@@ -315,7 +318,9 @@ export class Scheduler implements Part {
     const look = () => this.look(one.account, one.id);
     // Without a lack, the need was met while the step was being planned.
     const unwatch = (lack && capabilities?.watch(lack, look)) ?? clock.after(RETRY_MS, look);
-    one.lacks.set(step, { need, reason: `waits for ${lack?.text ?? describeNeed(need)}`, unwatch });
+    const needs = needsToPlan(need, this.deps.needs?.ofStep(invocation, step));
+    one.lacks.set(step, { needs, reason: `waits for ${lack?.text ?? describeNeed(need)}`, unwatch });
+    this.waits.tell(one);
     await log.append(one.account, (view) => waitNotice({ ...invocation, view }, need, clock.now()));
   }
 

@@ -23,6 +23,8 @@ export interface PinnedStep {
 
 export interface PinnedNeeds {
   ofStep(invocation: Invocation, step: number): PinnedStep;
+  /** The lines of all steps. A key means the same content in the whole workflow, also where a step computes it. */
+  referencesOf(invocation: Invocation): Reference[];
   /** Whether this node's tools are known to be those that the workflow was invoked with. */
   hasSameTools(invocation: Invocation): boolean;
   complete(invocation: Invocation, signal: AbortSignal): Promise<void>;
@@ -41,6 +43,12 @@ export function requireLines(tables: TableSource, lines: readonly Reference[]): 
     const table = tableNamed(tables, name);
     if (!table || !linesByKey(table).has(key)) throw new StepLacks({ kind: 'reference', table: name, key });
   }
+}
+
+/** All that a node must have to plan a step that lacks `need` here. Planning takes any content under a line's key. */
+export function needsToPlan(need: Need, pinned: PinnedStep | undefined): Need[] {
+  if (pinned === undefined) return [need];
+  return [need, pinned.need, ...pinned.references.map(({ table, key }): Need => ({ kind: 'reference', table, key }))];
 }
 
 /** The lines that `state` names for the parameters that have errors. */

@@ -108,7 +108,7 @@ export class StepRun {
       const { known: _, outputChanges: __, ...pending } = skipped;
       return tool.action === 'operation' && one.collections && job.isValid ? { ...pending, skipped: true } : skipped;
     });
-    const wanted = await withReferences(this.deps, view, planned, pinned?.references);
+    const wanted = await withReferences(this.deps, view, planned, this.deps.needs?.referencesOf(invocation));
     const submissions = record.useCached && tool.action !== 'operation' ? await doneBefore(view, wanted, tool) : wanted;
     const jobs = submissions.map((_, number) => jobId(record.id, step, number));
     const isPlain = submissions.length === 1 && implicit.length === 0;

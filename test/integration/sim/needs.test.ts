@@ -1,7 +1,8 @@
 /** Accepted work runs with the tools and reference data that it was accepted with, at nodes that differ. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { expect, it } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { historyOf, playScript, type Scene, type Script } from '../../sim/mends/scene.js';
+import { referenceDisk } from '../../sim/reference-disk.js';
 import { parseOutput } from '../../sim/tools.js';
 
 const MAPPER = { id: 'mapper', readsGenome: true };
@@ -41,6 +42,22 @@ async function annaAtUppsala(scene: Scene) {
     hold: (isHeld = true) => uppsala.services.domain.jobs.lock(isHeld),
     run: (tool: string, ref?: string) => scene.run(anna, tool, input, ref ? { ref } : {}),
     output: async ({ output }: { output: string }) => parseOutput((await scene.result(anna, output)).text),
+    /** Invokes `steps` behind the step `pause`, and returns the function that ends the pause. */
+    async invokePaused(steps: object) {
+      const pause = { type: 'pause', in: { input: 'reads' } };
+      const workflow = await api('POST', '/api/workflows', {
+        workflow: { class: 'GalaxyWorkflow', name: 'paused', inputs: { reads: 'data' }, steps: { pause, ...steps } },
+      });
+      const { id } = await api('POST', `/api/workflows/${workflow.id}/invocations`, {
+        history_id: historyOf(anna),
+        inputs: { 0: { src: 'hda', id: input } },
+      });
+      return async () => {
+        const step = (await api('GET', `/api/invocations/${id}`)).steps.find((one) => one.order_index === 1);
+        await api('PUT', `/api/invocations/${id}/steps/${step?.id}`, { action: true });
+      };
+    },
+    jobOf: async (tool: string) => [...(await view()).list('job')].find((job) => job.tool === tool),
     /** Her own node is then off, so that she cannot return to it. */
     async move() {
       await world.pass(3000);
@@ -228,3 +245,114 @@ it('a job that fails at a lender runs once more at home, and that lender gets no
       ]);
     },
   ));
+
+it('a step that finds its genome by the build of an earlier output gets the content that the workflow was invoked with', () =>
+  play({ Uppsala: COMPLETE, Freiburg: DIFFERENT }, async ({ scene, uppsala, freiburg, invokePaused, move, jobOf }) => {
+    const setsBuild = '<actions><action type="metadata" name="dbkey" default="hg38"/></actions>';
+    const byBuild = '<filter type="data_meta" ref="input1" key="dbkey" column="1"/>';
+    for (const node of [uppsala, freiburg]) {
+      for (const [id, before, after] of [
+        ['aligner', '"txt"/>', `"txt">${setsBuild}</data>`],
+        ['pileup', '"all_fasta"/>', `"all_fasta">${byBuild}</options>`],
+      ] as const) {
+        const path = node.addTool({ id, readsGenome: true });
+        writeFileSync(path, readFileSync(path, 'utf8').replace(before, after));
+      }
+      await scene.world.until(node.command('reload-tools'));
+    }
+    const resume = await invokePaused({
+      align: { tool_id: 'aligner', state: { ref: 'hg38' }, in: { input1: 'pause' } },
+      pile: { tool_id: 'pileup', in: { input1: 'align/out_file1' } },
+    });
+    await move();
+    await resume();
+    await scene.world.pass(5000);
+    const references = (await jobOf('aligner'))?.references;
+    expect(await jobOf('pileup')).toMatchObject({ references });
+    freiburg.addGenome('hg38', 'ACGT');
+  }));
+
+it('a drain waits until the reference data of accepted work is hashed', () =>
+  play({ Uppsala: { tools: [MAPPER] }, Freiburg: COMPLETE }, async ({ scene, uppsala, hold, run, output }) => {
+    const { hash } = referenceDisk;
+    const path = uppsala.addGenome('hg38', 'ACGT');
+    let finish = () => {};
+    const finished = new Promise<void>((resolve) => {
+      finish = resolve;
+    });
+    const slow = vi.spyOn(referenceDisk, 'hash').mockImplementation(async (file, signal) => {
+      if (file === path) await finished;
+      return hash(file, signal);
+    });
+    onTestFinished(() => slow.mockRestore());
+    hold();
+    const job = await run('mapper', 'hg38');
+    await scene.drain(uppsala, () => scene.world.pass(30_000).then(finish));
+    expect(await output(job)).toMatchObject({ genome: 'ACGT' });
+  }));
+
+it('after a drain a user follows the steps of a subworkflow from node to node', () =>
+  play(
+    { Uppsala: COMPLETE, Freiburg: { tools: [{ id: 'caller' }] }, Lyon: { tools: [{ id: 'special' }] } },
+    async ({ scene, uppsala, invokePaused, jobOf }) => {
+      const steps = {
+        first: { tool_id: 'caller', in: { input1: 'reads' } },
+        second: { tool_id: 'special', in: { input1: 'first/out_file1' } },
+      };
+      const resume = await invokePaused({
+        inner: { run: { class: 'GalaxyWorkflow', inputs: { reads: 'data' }, steps }, in: { reads: 'pause' } },
+      });
+      await scene.drain(uppsala);
+      await resume();
+      await scene.world.pass(120_000);
+      expect(await jobOf('special')).toMatchObject({ outcome: { state: 'ok' } });
+    },
+  ));
+
+it('a user stays where she is while one node has the tool of a step and another its genome', () =>
+  play(
+    { Uppsala: COMPLETE, Freiburg: { tools: [MAPPER] }, Lyon: { genomes: COMPLETE.genomes } },
+    async ({ scene, anna, uppsala, invokePaused, jobOf }) => {
+      const resume = await invokePaused({
+        map: { tool_id: 'mapper', state: { ref: 'hg38' }, in: { input1: 'pause' } },
+      });
+      await scene.drain(uppsala);
+      await resume();
+      const homes = new Set<string | undefined>();
+      for (let second = 0; second < 30; second += 1) {
+        homes.add(scene.homeOf(anna)?.name);
+        await scene.world.pass(1000);
+      }
+      expect([...homes]).toEqual(['Lyon']);
+      scene.node('Freiburg').addGenome('hg38', 'ACGT');
+      await scene.world.pass(60_000);
+      expect(await jobOf('mapper')).toMatchObject({ outcome: { state: 'ok' } });
+    },
+  ));
+
+it.each(['workflow', 'job'])(
+  'a user whose %s of an earlier release waits returns as soon as her node is back',
+  (kind) =>
+    play(
+      { Uppsala: COMPLETE, Freiburg: { tools: [MAPPER] }, Lyon: { tools: [MAPPER] } },
+      async ({ scene, anna, uppsala, invokePaused, hold, run }) => {
+        const { workflowNeeds, jobs } = uppsala.services.domain;
+        // Version 0.2.0 recorded no needs.
+        Object.assign(workflowNeeds, { pin: async () => undefined, complete: async () => {} });
+        Object.assign(Reflect.get(jobs, 'submitter').deps, { capabilities: undefined });
+        hold();
+        const steps = { call: { tool_id: 'special', tool_version: '1.0', in: { input1: 'pause' } } };
+        const resume = kind === 'workflow' ? await invokePaused(steps) : undefined;
+        if (kind === 'job') await run('mapper', 'hg38');
+        await scene.world.pass(3000);
+        uppsala.kill();
+        await scene.world.pass(15_000);
+        anna.staysAt = undefined;
+        await scene.world.until(anna.comeBack());
+        await resume?.();
+        await scene.restart(uppsala);
+        await scene.world.pass(15_000);
+        expect(scene.homeOf(anna)?.name).toBe('Uppsala');
+      },
+    ),
+);
