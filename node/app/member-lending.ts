@@ -59,7 +59,10 @@ function createLender({ core, domain, network, record }: JoinedLendingDeps, call
       nameOf: (peer) => network.peers.nameOf(peer),
       epochOf: (lease, account, node) => checkLeaseFor(lease, { account, node, coordinator }).epoch,
     },
-    live.follow(() => ({ slots: options['jobs.lend'] ? slots() : 0, mayHoldFrom: options['replication.mayHoldFrom'] })),
+    live.follow(() => ({
+      slots: options['jobs.lend'] ? slots() : 0,
+      mayHoldFrom: withOwn(options['replication.mayHoldFrom'], record.name),
+    })),
   );
 }
 
@@ -79,6 +82,14 @@ function createOffloader(deps: JoinedLendingDeps, calls: LendingCalls): Offloade
       bytesPerSecond: deps.bytesPerSecond,
       onLent: () => deps.elsewhere.look(),
     },
-    live.follow(() => ({ maySendTo: options['replication.maySendTo'], isOff: !options['jobs.offload'] })),
+    live.follow(() => ({
+      maySendTo: withOwn(options['replication.maySendTo'], deps.record.name),
+      isOff: !options['jobs.offload'],
+    })),
   );
+}
+
+/** The options list other institutions. Siblings are always allowed, and are the only lenders for a local-only account. */
+function withOwn(institutions: readonly string[] | null, own: string): string[] | null {
+  return institutions && [...institutions, own];
 }

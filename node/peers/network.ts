@@ -376,7 +376,8 @@ export class Network implements Part {
     const { host, members, peers, fastLane, origins, detection, faults } = this;
     const { clock, log, store, info, accountLog, blobs, gate, acceptTunnel, takesDetours } = this.deps;
     const { coordinator } = this.record;
-    const rights = new PeerRights({ members, peers, gate, clock, coordinator }, this.options);
+    const isHome = (account: string) => this.deps.leases.current(account) !== undefined;
+    const rights = new PeerRights({ members, peers, gate, clock, coordinator, isHome }, this.options);
     await servePeers({
       published: this.deps.published,
       placement: this.deps.placement?.(),

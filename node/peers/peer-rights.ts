@@ -11,6 +11,7 @@ export interface PeerRightsDeps {
   peers: Pick<PeerBook, 'nameOf'>;
   gate: Pick<DrainGate, 'refusal'>;
   clock: Pick<Clock, 'now'>;
+  isHome?: (account: string) => boolean;
   /** Its PeerId. */
   coordinator: string;
 }
@@ -43,10 +44,12 @@ export class PeerRights {
     return 'this node sends nothing to the repository (replication.maySendTo)';
   }
 
-  mayPush(peer: string): string | undefined {
+  mayPush(peer: string, offered: readonly string[] = []): string | undefined {
     const leaving = this.deps.gate.refusal('entries');
     if (leaving !== undefined) return leaving;
     if (peer === this.deps.coordinator) return undefined;
+    // A stand-in or former host of any institution must be able to return what a user of this node wrote there.
+    if (offered.length > 0 && offered.every((account) => this.deps.isHome?.(account))) return undefined;
     return this.mayHold(this.deps.peers.nameOf(peer));
   }
 

@@ -70,7 +70,7 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
     storeId,
     policy: {
       mayRead: (peer) => rights.mayRead(peer),
-      mayPush: (peer) => rights.mayPush(peer),
+      mayPush: (peer, offered) => rights.mayPush(peer, offered),
       mayList: (peer) => rights.mayList(peer),
       isUnlisted: (account) => placement?.policy.isLocalOnly(account) ?? false,
       requirePlace: async (peer, account) => placement?.policy.require(account, peer),

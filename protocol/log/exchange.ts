@@ -141,8 +141,8 @@ export interface LogExchangePolicy {
   isUnlisted?(account: string): boolean;
   /** May `peer` know whose logs are here? A reason when not; without it, nobody. */
   mayList?(peer: string): string | undefined;
-  /** May `peer` store entries here? A reason when not. */
-  mayPush(peer: string): string | undefined;
+  /** May `peer` store entries here? A reason when not. `offered` names the accounts of an offer. */
+  mayPush(peer: string, offered?: readonly string[]): string | undefined;
   /**
    * May entries of a segment of epoch 0 be stored, which `node` wrote by its own word? A reason when not; then, as when it
    * throws, nothing of the push is stored or confirmed and its sender comes again.
@@ -166,8 +166,8 @@ export async function serveLog(deps: {
     const bytes = await store.get(NS_FOLLOWED, `${peer}/${writer}`);
     return bytes === undefined ? 0 : position.parse(JSON.parse(Buffer.from(bytes).toString('utf8')));
   };
-  const take = async (peer: string, runs: z.output<typeof wireRun>[]) => {
-    const reason = policy.mayPush(peer);
+  const take = async (peer: string, runs: z.output<typeof wireRun>[], offered?: readonly string[]) => {
+    const reason = policy.mayPush(peer, offered);
     if (reason !== undefined) throw exchangeErrors('not-allowed', { reason });
     const origins = [...new Map(runs.map((run) => [`${segmentKeyText(run.key)} ${run.lease}`, run])).values()];
     for (let first = 0; first < origins.length; first += ORIGINS_AT_ONCE) {
@@ -204,7 +204,8 @@ export async function serveLog(deps: {
       storeId: deps.storeId,
     })),
     answer(logCalls.offer, async ({ runs }, { peer }) => {
-      await take(peer, runs);
+      const accounts = runs.map(({ key }) => key.account);
+      await take(peer, runs, accounts);
       return { storeId: deps.storeId };
     }),
     answer(logCalls.vector, async ({ account }, { peer }) => {

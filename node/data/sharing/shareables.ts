@@ -96,12 +96,20 @@ export class ShownThings<K extends ShownKind> {
 
   async published(reader?: Reader, options?: ListOptions): Promise<Owned<K>[]> {
     if (reader && !userOf(reader) && !reader.admin && !this.deps.community.admitsVisitors) return [];
-    return this.owners.published(this.kind, options);
+    const found = await this.owners.published(this.kind, options);
+    return reader?.admin ? found : this.withoutKeptLocal(found, reader?.view?.account);
   }
 
   /** Those of others that were shared with the account by name. */
-  sharedWith(account: string, options?: ListOptions): Promise<Owned<K>[]> {
-    return this.owners.sharedWith(this.kind, account, options);
+  async sharedWith(account: string, options?: ListOptions): Promise<Owned<K>[]> {
+    return this.withoutKeptLocal(await this.owners.sharedWith(this.kind, account, options), account);
+  }
+
+  /** A list shows names, annotations and tags, so it leaves out the local-only items that its reader cannot open. */
+  private withoutKeptLocal(found: Owned<K>[], reader: string | undefined): Owned<K>[] {
+    const { community } = this.deps;
+    if (reader !== undefined && community.isLocalOnly?.(reader)) return found;
+    return found.filter(({ account }) => !community.isLocalOnly?.(account));
   }
 
   /** Every user's, for administrators. */

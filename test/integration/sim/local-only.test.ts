@@ -124,6 +124,51 @@ describe('a local-only account', () => {
       await localOnly(scene, home, anna, false);
     }));
 
+  it('has its shared items listed only for those who may open them', () =>
+    play(
+      async (scene) => {
+        const { home, anna } = await localUser(scene);
+        const bob = await scene.user('bob', home);
+        const [hers, his] = [await requestsOf(scene, anna), await requestsOf(scene, bob)];
+        const id = historyOf(anna);
+        await hers('PUT', `/api/histories/${id}/publish`, home, {});
+        await hers('PUT', `/api/histories/${id}/share_with_users`, home, { user_ids: [bob.account] });
+        const lists = async () => [
+          (await his('GET', '/api/histories/published', home)).body,
+          (await his('GET', '/api/histories/shared_with_me', home)).body,
+        ];
+        expect(await lists()).toEqual([[], []]);
+        await localOnly(scene, home, bob, true);
+        expect(await lists()).toMatchObject([[{ id }], [{ id }]]);
+        for (const user of [anna, bob]) await localOnly(scene, home, user, false);
+      },
+      { nodes: 3, setups: {}, hasWeb: true },
+    ));
+
+  it('has its jobs lent to siblings only, which no list of institutions has to name', () => {
+    const lists = { 'replication.maySendTo': ['Lyon'], 'replication.mayHoldFrom': ['Lyon'] };
+    const tools = [{ id: 'caller' }];
+    const setups = {
+      Uppsala: { tools, options: { ...lists, 'jobs.offload': true, 'jobs.slots': 1 } },
+      Lyon: { tools, options: { 'jobs.lend': true } },
+      Delft: { tools, institution: 'Uppsala', options: { ...lists, 'jobs.lend': true } },
+    };
+    return play(
+      async (scene) => {
+        const { home, anna, file } = await localUser(scene);
+        const jobs = [];
+        for (let count = 0; count < 30; count += 1) jobs.push(await scene.run(anna, 'caller', file.dataset));
+        for (const { output } of jobs) expect((await scene.result(anna, output)).state).toBe('ok');
+        const view = await scene.world.until(home.parts.log.view(anna.account ?? ''));
+        const lenders = [...view.list('job')].flatMap(({ attempts }) => attempts[1]?.lender ?? []);
+        expect(new Set(lenders)).toEqual(new Set(['Uppsala']));
+        expect([await holdersOfLog(scene, anna), holdersOfFile(scene, file)]).toEqual([INSIDE, INSIDE]);
+        await localOnly(scene, home, anna, false);
+      },
+      { setups },
+    );
+  });
+
   it('is explained to its user, is not proxied or shared, and blocks the way back to 0.2.0', () =>
     play(
       async (scene) => {

@@ -130,6 +130,28 @@ describe('replication.maySendTo', () => {
     }));
 });
 
+describe('replication.mayHoldFrom', () => {
+  it("does not keep a user's work at a stand-in from her own home", () =>
+    play(
+      async (scene) => {
+        const { world } = scene;
+        const home = scene.node('Uppsala');
+        const { user } = await anna(scene);
+        world.coordinator.kill();
+        home.kill();
+        const { dataset } = await storeFile(scene, user, 'stored at the stand-in\n');
+        await scene.restart(home);
+        await world.pass(60_000);
+        const view = await world.until(home.parts.log.view(user.account ?? ''));
+        expect(view.get('dataset', dataset)).toBeDefined();
+        expect(world.nodes.flatMap(({ services }) => [...services.core.guests.owed.keys()])).toEqual([]);
+        expect((await scene.result(user, dataset)).text).toBe('stored at the stand-in\n');
+        await scene.restart(world.coordinator);
+      },
+      { nodes: 4, setups: { Uppsala: { options: { 'replication.mayHoldFrom': [] } } } },
+    ));
+});
+
 describe('a host', () => {
   const setups = {
     Freiburg: { options: { 'hosting.institutions': [] } },
