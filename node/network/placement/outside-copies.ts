@@ -27,7 +27,13 @@ const HOLDERS_AT_ONCE = 4;
 const VISIT_MS = 24 * 3_600_000;
 
 /** One row for each account and each peer that was a member when the account became local-only. */
-const row = z.object({ isClean: z.boolean(), storeId: z.string().optional(), sharedFiles: z.number() });
+const row = z.object({
+  isClean: z.boolean(),
+  storeId: z.string().optional(),
+  sharedFiles: z.number(),
+  /** The result of `departures` when the holder was last visited. */
+  departures: z.number().optional(),
+});
 type Row = z.output<typeof row> & { problem?: string; wasVisited?: boolean };
 
 export interface OutsideHolder {
@@ -110,10 +116,11 @@ export class OutsideCopies implements Part {
   }
 
   list(account: string): OutsideHolder[] {
+    const departures = this.departures(account);
     return Array.from(this.accounts.get(account) ?? [], ([peerId, one]) => ({
       peerId,
       name: this.deps.describe(peerId).name,
-      state: this.stateOf(peerId, one),
+      state: this.stateOf(peerId, one, departures),
       sharedFiles: one.sharedFiles,
       problem: one.problem ?? null,
     }));
@@ -124,10 +131,16 @@ export class OutsideCopies implements Part {
     if (this.accounts.size > 0) this.wakeup.wake();
   }
 
-  private stateOf(peer: string, known: Row): OutsideHolder['state'] {
+  /** Counts the holders that left unerased. Their drains may have passed files on to holders that were already clean. */
+  private departures(account: string): number {
+    const rows = [...(this.accounts.get(account) ?? [])];
+    return rows.filter(([peer, { isClean }]) => !isClean && this.deps.describe(peer).hasLeft).length;
+  }
+
+  private stateOf(peer: string, known: Row, departures: number): OutsideHolder['state'] {
     const { hasLeft, storeId = known.storeId } = this.deps.describe(peer);
     // A holder that was restored from a backup has another store, and may have its copies back.
-    if (known.isClean && storeId === known.storeId) return 'erased';
+    if (known.isClean && storeId === known.storeId && (known.departures ?? 0) >= departures) return 'erased';
     if (hasLeft) return 'left';
     const holder = holderOf(this.deps.holders, peer);
     if (holder === undefined || !canReach(holder)) return 'unreachable';
@@ -136,7 +149,10 @@ export class OutsideCopies implements Part {
 
   private due(account: string): [string, Row][] {
     if (!this.deps.policy.isLocalHere(account)) return [];
-    return [...(this.accounts.get(account) ?? [])].filter(([peer, one]) => this.stateOf(peer, one) === 'pending');
+    const departures = this.departures(account);
+    return [...(this.accounts.get(account) ?? [])].filter(
+      ([peer, one]) => this.stateOf(peer, one, departures) === 'pending',
+    );
   }
 
   private async visitAll(account: string, signal: AbortSignal): Promise<void> {
@@ -154,6 +170,7 @@ export class OutsideCopies implements Part {
   private async visit(account: string, peer: string, known: Row, signal: AbortSignal): Promise<void> {
     const { store, log, lane, fetchFrom, evictFiles, evictLog } = this.deps;
     const { storeId } = this.deps.describe(peer);
+    const departures = this.departures(account);
     await lane.pull(peer, account, signal);
     const vector = Object.entries(await log.vector(account)).map(([name, { seq }]) => [name, seq] as const);
     const named = new Set<string>();
@@ -169,7 +186,7 @@ export class OutsideCopies implements Part {
     }
     await evictLog(peer, account, Object.fromEntries(vector), signal);
     if (this.accounts.get(account)?.get(peer) !== known) return;
-    const next = { isClean: known.wasVisited === true && heldFiles === sharedFiles, storeId, sharedFiles };
+    const next = { isClean: known.wasVisited === true && heldFiles === sharedFiles, storeId, sharedFiles, departures };
     await store.commit([{ ns: NS, key: `${account}/${peer}`, value: JSON.stringify(next) }]);
     Object.assign(known, next, { wasVisited: true, problem: undefined });
   }

@@ -86,6 +86,36 @@ describe('a local-only account', () => {
       await scene.rehome(anna, host);
     }));
 
+  it('has copies erased again that a holder without its log passed on in a drain', () =>
+    play(
+      async (scene) => {
+        const { world } = scene;
+        const home = scene.node('Uppsala');
+        const anna = await scene.user('anna', home);
+        const files: { blob: string }[] = [];
+        for (let number = 0; number < 12; number++) files.push(await storeFile(scene, anna, `file ${number}\n`));
+        const holders = () => [...new Set(files.flatMap((file) => holdersOfFile(scene, file)))];
+        const withLog = await holdersOfLog(scene, anna);
+        const leaver = scene.node(holders().find((name) => !withLog.includes(name)) ?? 'a holder without the log');
+        await world.until(leaver.stop());
+        await localOnly(scene, home, anna, true);
+        await world.pass(30_000);
+        expect(holders()).toEqual(['Uppsala']);
+        await world.until(home.stop());
+        await scene.restart(leaver);
+        await world.pass(10_000);
+        await scene.drain(leaver);
+        expect(holders()).toContain(REPOSITORY);
+        await scene.restart(home);
+        await world.pass(30_000);
+        expect(holders()).toEqual(['Uppsala']);
+        const { outside } = await localOnly(scene, home, anna);
+        expect(outside?.filter(({ state }) => state !== 'erased')).toMatchObject([{ state: 'left' }]);
+        await localOnly(scene, home, anna, false);
+      },
+      { setups: {} },
+    ));
+
   it('lets a node drain only when a sibling has the data', () =>
     play(async (scene) => {
       const { world } = scene;
