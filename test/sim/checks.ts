@@ -80,7 +80,7 @@ export async function nothingIsLost(world: World, user: User): Promise<void> {
   }
 }
 
-async function textAt(home: NodeMachine, view: AccountView, id: string): Promise<string | undefined> {
+export async function textAt(home: NodeMachine, view: AccountView, id: string): Promise<string | undefined> {
   return home.ask(async ({ datasets }) => {
     const { text } = await datasets.text(view, id, 1_000_000);
     return text;
@@ -150,7 +150,7 @@ export async function endsAreWrittenOnce(world: World, user: User): Promise<void
 /** The repository has the same as the home. */
 export async function viewsAreEqual(world: World, user: User): Promise<void> {
   const { account, name } = user;
-  if (account === undefined) return;
+  if (account === undefined || user.isLocalOnly) return;
   const home = await homeOf(world, user);
   const here = textOf(await home.ask(({ log }) => log.view(account)));
   const there = textOf(await world.coordinator.ask(({ repository }) => repository.accounts.view(account)));

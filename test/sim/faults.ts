@@ -2,17 +2,23 @@
  * What happens to machines and lines. Each fault is one step of the trace, and has an end. Those that cost data are in
  * losses.ts. A world leaves some kinds out, because faults that always come together hide each other.
  */
+import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import { isDomainError } from '../../protocol/runtime/errors.js';
 import type { Chance } from './chance.js';
 import { Broken } from './checks.js';
+import type { Community } from './community.js';
 import { Losses } from './losses.js';
 import { Gone, type Machine } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
 import { Operator } from './operator.js';
-import type { User } from './user.js';
+import type { Researcher } from './researcher.js';
 import type { World } from './world.js';
 
-const EVERY_MS = 40_000;
+const EVERY_MS = 20_000;
+/** A user uploads during this share of the merges of her account: this many files, in quick succession. */
+const DURING_MERGE = { share: 0.5, files: 3, everyMs: 1 };
+const RELOAD = { times: 4, everyMs: 8000 };
+const REPLICATION_MS = 2000;
 const LEFT_OUT = 0.2;
 /** What a supervisor is promised for SIGTERM. */
 const AWAY_MAX_MS = 2 * 60_000;
@@ -23,10 +29,12 @@ export class Faults {
   private readonly operator: Operator;
   private readonly losses: Losses;
   private readonly kinds: Kind[];
+  private end = 0;
+  private readonly uploading = new Set<Researcher>();
 
   constructor(
     private readonly world: World,
-    private readonly users: readonly User[],
+    private readonly community: Community,
     private readonly chance: Chance,
   ) {
     this.operator = new Operator(world, chance);
@@ -43,7 +51,9 @@ export class Faults {
       [1, (node) => this.rehome(node)],
       [3, (node) => this.cut(node, this.other(node), true)],
       [2, (node) => this.cut(node, this.other(node), false)],
-      [5, (node) => this.isolate(node)],
+      [3, (node) => this.isolate(node)],
+      [6, (node) => this.withUserOf(node, (user) => this.cutUplinkDuringJobs(user, node))],
+      [3, (node) => this.withUserOf(node, (user) => this.killAfterSharing(user, node))],
       [1, () => this.setClock(any())],
       [1, () => this.slowDisk(any())],
       [1, () => this.fillDisk(any())],
@@ -56,6 +66,13 @@ export class Faults {
       [2, () => losses.flipBit()],
     ];
     this.kinds = kinds.filter(() => !chance.is(LEFT_OUT));
+    world.forEveryNode((node) => {
+      node.onCommit = (ops) => {
+        const [account, , writer] = ops.find(({ ns }) => ns === LOG_NAMESPACE.entry)?.key.split('/') ?? [];
+        if (account === undefined || !node.isServing) return;
+        if (writer !== node.parts.log.writtenBy(Number.POSITIVE_INFINITY).writer) this.uploadDuringMerge(node, account);
+      };
+    });
   }
 
   get failures(): readonly unknown[] {
@@ -64,6 +81,7 @@ export class Faults {
 
   begin(end: number): void {
     const { time } = this.world;
+    this.end = end;
     time.after(this.chance.wait(EVERY_MS), () => {
       if (time.now >= end) return;
       this.one();
@@ -96,7 +114,9 @@ export class Faults {
 
   private one(): void {
     const { chance, world, kinds } = this;
-    const node = chance.pick(world.nodes);
+    // Faults of a home matter most, and a large world has many nodes that are nobody's home.
+    const homes = world.nodes.filter((one) => this.community.users.some((user) => isHomeOf(one, user)));
+    const node = chance.pick([...world.nodes, ...homes, ...homes]);
     if (node === undefined) return;
     let at = chance.float() * kinds.reduce((sum, [weight]) => sum + weight, 0);
     for (const [weight, happen] of kinds) {
@@ -153,7 +173,7 @@ export class Faults {
 
   private rehome(to: NodeMachine): void {
     const { coordinator, trace } = this.world;
-    const user = this.chance.pick(this.users);
+    const user = this.chance.pick(this.community.users);
     if (user?.account === undefined) return;
     trace.step(`an operator sends ${user.name} to ${to.name}`);
     const sent = coordinator.ask(() => coordinator.running.rehome({ login: user.name }, to.key.peerId));
@@ -193,6 +213,49 @@ export class Faults {
     });
   }
 
+  /** A user's home is cut off while her jobs run. She watches them there, while her script asks the network's address. */
+  private async cutUplinkDuringJobs(user: Researcher, home: NodeMachine): Promise<void> {
+    const { analyses } = this.community;
+    await analyses.runChain(user);
+    this.isolate(home);
+    this.operator.watch(user.tolerating(user.comeBack()));
+    for (let count = 0; count < RELOAD.times; count++) {
+      await this.world.time.sleep(RELOAD.everyMs);
+      await analyses.readResults(user, home);
+    }
+  }
+
+  /** A user changes what she shares. Then her home or the coordinator goes down, and her reader looks. */
+  private async killAfterSharing(user: Researcher, home: NodeMachine): Promise<void> {
+    const { sharing } = this.community;
+    const readLater = await sharing.changeOne(user);
+    await this.world.time.sleep(REPLICATION_MS);
+    this.kill(this.chance.is(0.7) ? home : this.world.coordinator);
+    await readLater?.();
+  }
+
+  /** Plays a fault that needs a user at work, with one who is at home at the node. */
+  private withUserOf(node: NodeMachine, play: (user: Researcher) => Promise<void>): void {
+    const user = this.chance.pick(this.community.users.filter((one) => one.isReady && isHomeOf(node, one)));
+    if (user !== undefined) this.operator.watch(user.tolerating(play(user)));
+  }
+
+  /** Entries of another node are reaching a home. Their owner uploads just then, and the home may end soon afterwards. */
+  private uploadDuringMerge(node: NodeMachine, account: string): void {
+    const { world, chance, uploading } = this;
+    const user = this.community.users.find((one) => one.account === account);
+    if (user === undefined || world.time.now >= this.end || uploading.has(user) || !isHomeOf(node, user)) return;
+    if (!chance.is(DURING_MERGE.share)) return;
+    uploading.add(user);
+    this.operator.later(() => uploading.delete(user));
+    const uploads = Array.from({ length: DURING_MERGE.files }, async (_, index) => {
+      await world.time.sleep(index * DURING_MERGE.everyMs);
+      await user.tolerating(user.uploadAnywhere(node));
+    });
+    const endHome = chance.pick([() => this.kill(node), () => this.stop(node), () => {}]);
+    this.operator.watch(Promise.all(uploads).then(endHome));
+  }
+
   private setClock(node: Machine): void {
     const ms = this.chance.int(-40_000, 40_000);
     this.world.trace.step(`the clock of ${node.name} is set ${ms} ms off`);
@@ -218,4 +281,8 @@ export class Faults {
       this.world.trace.step(`the disk of ${node.name} has room again`);
     });
   }
+}
+
+function isHomeOf(node: NodeMachine, { account }: Researcher): boolean {
+  return account !== undefined && node.isServing && node.parts.homes.status(account).at === 'here';
 }

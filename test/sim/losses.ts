@@ -126,7 +126,7 @@ export class Losses {
     while (this.draining !== undefined && this.operator.failures.length === 0) {
       const { name } = this.draining;
       if (time.now > end) throw new Broken('a drain ends', `${name} cannot leave though all machines run`, [name]);
-      await new Promise<void>((resolve) => time.after(1000, resolve));
+      await time.sleep(1000);
       await this.operator.mendAll();
     }
   }

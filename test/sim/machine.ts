@@ -20,10 +20,11 @@ import type { Hasher } from '../../node/accounts/auth/passwords.js';
 import { BYTES_NAMESPACE } from '../../protocol/blobs/blob-index.js';
 import { openBlobStore } from '../../protocol/blobs/blob-store.js';
 import { type Disk, systemDisk } from '../../protocol/blobs/disk.js';
+import { below } from '../../protocol/log/namespaces.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
 import type { Logger } from '../../protocol/runtime/logging/logger.js';
 import type { CreateHost } from '../../protocol/runtime/p2p/create-host.js';
-import { type Store, type Stores, storeErrors } from '../../protocol/runtime/store/store.js';
+import { type Store, type StoreOp, type Stores, storeErrors } from '../../protocol/runtime/store/store.js';
 import { ForgetfulDisk } from '../support/forgetful-disk.js';
 import { MemoryStore, Rows } from '../support/memory-store.js';
 import type { Chance } from './chance.js';
@@ -87,6 +88,8 @@ export abstract class Machine {
   /** Set: the process dies at its next write, which is then on the disk or not. */
   diesAtWrite = false;
   onDeath: () => void = () => {};
+  /** Called when the process begins a write to its store. */
+  onCommit: (ops: readonly StoreOp[]) => void = () => {};
   /** When its folder was last put back from a backup. */
   restoredAt = -1;
   protected process: Process | undefined;
@@ -116,6 +119,10 @@ export abstract class Machine {
 
   hasRow(ns: string, key: string): boolean {
     return this.rows.get(ns, key) !== undefined;
+  }
+
+  hasRowsBelow(ns: string, parent: string): boolean {
+    return this.rows.range(ns, below(parent)).length > 0;
   }
 
   /** As a file, or as the row from which the next start makes one. */
@@ -288,6 +295,11 @@ export abstract class Machine {
       open: async (folder) => {
         if (open !== undefined) throw storeErrors('locked', { folder });
         open = new MemoryStore(rows, (save) => this.write(process, folder, save));
+        const commit = open.commit.bind(open);
+        open.commit = (ops, ...rest) => {
+          if (!process.isGone) this.onCommit(ops);
+          return commit(ops, ...rest);
+        };
         return open;
       },
     };

@@ -21,6 +21,7 @@ import { EPOCH_MS } from './time.js';
 import { type SimTool, wrapperOf } from './tools.js';
 
 export const CHEAP_HASHING = { memoryKiB: 8, iterations: 1, parallelism: 1 };
+const LONG_RUNS = { share: 0.3, msMax: 30_000 };
 const DEFAULTS = loadConfig(NODE_OPTIONS, { environment: {}, environmentPrefix: 'NOTHING_', flags: {} });
 
 export function initialise(
@@ -45,6 +46,8 @@ export interface NodeSetup {
   genomes?: Readonly<Record<string, string>>;
   /** The ids of the tools whose program does not start at this node. */
   failingTools?: readonly string[];
+  /** Some uploads and jobs take long enough for a fault to happen meanwhile. */
+  hasLongRuns?: boolean;
   options?: Partial<NodeOptions>;
 }
 
@@ -180,7 +183,11 @@ export class NodeMachine extends Machine {
       createExecutor: () =>
         new SimExecutor(
           { clock: process.clock, chance: this.chance },
-          { slots: 4, runMs: () => this.runMs, failingTools: this.failingTools },
+          {
+            slots: this.options['jobs.slots'] ?? 4,
+            runMs: () => this.runMs ?? this.drawLongRun(),
+            failingTools: this.failingTools,
+          },
         ),
     };
     const node = await process.answer(createNode(options, DataFolder.open(this.folder, 'node'), runtime, entries));
@@ -191,6 +198,12 @@ export class NodeMachine extends Machine {
       () => process.isGone || this.onEnd(undefined),
       (error: unknown) => process.isGone || this.onEnd(error as Error),
     );
+  }
+
+  private drawLongRun(): number | undefined {
+    return this.setup.hasLongRuns && this.chance.is(LONG_RUNS.share)
+      ? this.chance.int(1000, LONG_RUNS.msMax)
+      : undefined;
   }
 
   /** As an operator's command beside the running node. */

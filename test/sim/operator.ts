@@ -6,7 +6,7 @@ import { Gone, type Machine } from './machine.js';
 import type { NodeMachine } from './node-machine.js';
 import type { World } from './world.js';
 
-const LASTS_MS = 60_000;
+const LASTS_MS = 45_000;
 
 export class Operator {
   /** What went wrong where nobody waited for it. */
@@ -54,7 +54,7 @@ export class Operator {
     node.burn();
     world.remove(node);
     this.joining.delete(node);
-    const next = world.addNode();
+    const next = world.addNode(world.options.successorOf?.(node));
     this.watch(
       world.join(next).catch((error: unknown) => {
         // It was killed meanwhile, or the coordinator is away: it joins when it can.

@@ -18,7 +18,8 @@ interface Options {
   seeds?: { from: number; to: number };
   for?: number;
   minutes: number;
-  nodes: number;
+  nodes?: number;
+  keepGoing?: boolean;
   json?: boolean;
   trace?: string;
   logs?: boolean;
@@ -37,12 +38,12 @@ interface Ended {
 }
 
 /** A seed hangs when it has used so much processor time for each simulated minute of each node: some five times the usual. */
-const HANG_MS_PER_NODE_MINUTE = 750;
+const HANG_MS_PER_NODE_MINUTE = 1500;
 const HANG_MIN_MS = 60_000;
 const LOOK_MS = 1000;
 
 /** Killed nodes leave garbage that cannot be collected, so a worker is replaced before that slows it down. */
-const SEEDS_PER_WORKER = 8;
+const SEEDS_PER_WORKER = 25;
 
 /** Workers have a core each and none for helper threads. A failure gets its stack when its seed is played alone. */
 const WORKER_FLAGS = [
@@ -90,7 +91,7 @@ async function playMend(mend: Mend, { without, trace, logs = false, json }: Opti
   }
 }
 
-async function play(seed: number, { minutes, nodes, trace, logs = false }: Options): Promise<Ended> {
+async function play(seed: number, { minutes, nodes, keepGoing, trace, logs = false }: Options): Promise<Ended> {
   // Loaded here: the process that only hands out seeds needs none of it.
   const { simulate } = await import('./simulation.js');
   const file = trace === undefined ? undefined : createWriteStream(trace);
@@ -101,7 +102,11 @@ async function play(seed: number, { minutes, nodes, trace, logs = false }: Optio
   };
   const write = file === undefined ? {} : { write: (line: string) => void file.write(`${line}\n`) };
   try {
-    return { seed, report: await simulate({ seed, minutes, nodes, withLogs: logs, ...write }), cpuMs: cpuMs() };
+    return {
+      seed,
+      report: await simulate({ seed, minutes, nodes, keepGoing, withLogs: logs, ...write }),
+      cpuMs: cpuMs(),
+    };
   } catch (error) {
     return { seed, error: (error as Error).stack ?? String(error), cpuMs: cpuMs() };
   } finally {
@@ -115,16 +120,19 @@ function tell({ seed, report, error, cpuMs }: Ended, { json, minutes, nodes }: O
     return;
   }
   const cpu = `${(cpuMs / 1000).toFixed(1)} s of CPU`;
-  const again = `npm run sim -- --seed ${seed} --minutes ${minutes} --nodes ${nodes} --logs --trace sim-${seed}.txt`;
+  const again = `npm run sim -- --seed ${seed} --minutes ${minutes}${nodes ? ` --nodes ${nodes}` : ''} --logs --trace sim-${seed}.txt`;
   if (error !== undefined) print(`seed ${seed}: FAILED (${cpu})\n${error}\n  see it again: ${again}`);
   else if (report !== undefined) {
     const { broken, digest, simulatedMs, steps } = report;
-    const facts = `${Math.round(simulatedMs / 60_000)} min, ${steps} steps, trace ${digest}, ${cpu}`;
+    const facts = `${report.nodes} nodes, ${Math.round(simulatedMs / 60_000)} min, ${steps} steps, trace ${digest}, ${cpu}`;
     if (broken === undefined) {
       print(`seed ${seed}: everything held (${facts})`);
       return;
     }
     print(`seed ${seed}: BROKEN at step ${broken.at} (${facts})\n  ${broken.promise}: ${broken.what}`);
+    for (const [promise, what] of Object.entries(report.findings ?? {})) {
+      if (what !== broken.what) print(`  ${promise}: ${what}`);
+    }
     for (const [machine, words] of Object.entries(broken.lastWords)) {
       print(`  the last words of ${machine}:`);
       for (const line of words) print(`    ${line}`);
@@ -163,7 +171,7 @@ async function playMany({ from, to }: { from: number; to: number }, options: Opt
   };
   await Promise.all(Array.from({ length: options.workers }, work));
   const sentence = failed.length === 0 ? 'everything held' : `${failed.length} broke a promise: ${failed.join(', ')}`;
-  if (!options.json) print(`${count} seeds of ${options.minutes} minutes with ${options.nodes} nodes: ${sentence}`);
+  if (!options.json) print(`${count} seeds of ${options.minutes} minutes: ${sentence}`);
   return failed.length === 0 && count > 0;
 }
 
@@ -172,7 +180,7 @@ function playAt(
   worker: ChildProcess,
   seed: number,
   endsAt: number,
-  { minutes, nodes }: Options,
+  { minutes, nodes = 8 }: Options,
 ): Promise<Ended | undefined> {
   return new Promise((resolve) => {
     const end = (ended: Ended | undefined) => {
@@ -209,8 +217,9 @@ const program = new Command('sim')
   .option('--seed <number>', 'one world; equal seeds give equal worlds', whole)
   .option('--seeds <range>', 'several: 1-200, or 1- for as many as there is time for', range)
   .option('--for <time>', 'how long, for example 8m', duration)
-  .option('--minutes <number>', 'simulated minutes of each', whole, 50)
-  .option('--nodes <number>', 'nodes of each', whole, 4)
+  .option('--minutes <number>', 'simulated minutes of each', whole, 10)
+  .option('--nodes <number>', 'nodes of each; by default each seed draws four to eight', whole)
+  .option('--keep-going', 'continues after a broken promise where possible, and lists all of them')
   .option('--workers <number>', 'processes', whole, availableParallelism())
   .option('--trace <file>', 'where every step is written')
   .option('--logs', "the nodes' own logs go into the trace too")

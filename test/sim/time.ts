@@ -73,6 +73,10 @@ export class VirtualTime {
     return this.at(this.time + Math.max(0, delayMs), run);
   }
 
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.after(ms, resolve));
+  }
+
   every(intervalMs: number, run: () => void): Cancel {
     return every(this, intervalMs, run);
   }

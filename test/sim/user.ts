@@ -45,6 +45,9 @@ export interface Memory {
   ends: Map<string, string>;
 }
 
+export type Work<T> = (parts: NodeParts, account: string, node: NodeMachine) => Promise<T>;
+
+export const PASSWORD = 'correct horse';
 /** She gives up a thing that does not come about in this time. */
 const PATIENCE_MS = 120_000;
 const HISTORIES_MAX = 3;
@@ -67,6 +70,9 @@ export class User {
   place: { lat: number; lon: number };
   /** When set, she uses the page that is open at this node and no other. */
   staysAt: NodeMachine | undefined;
+  isLocalOnly = false;
+  /** The institutions at which she has tried to sign up. */
+  protected readonly triedInstitutions = new Set<string>();
   /** Her open pages: where she was served, the last first. One may still show a home that was cut off from the others. */
   private windows: NodeMachine[] = [];
   private isBusy = false;
@@ -75,18 +81,22 @@ export class User {
   /** Datasets that she has seen with their content. */
   private readonly known = new Set<string>();
   /** Datasets that a tool was to read. */
-  private readonly inputs = new Set<string>();
+  protected readonly inputs = new Set<string>();
   /** How far her log was written when she was last answered. */
   private written: Written | undefined;
   private readonly clock: Pick<Clock, 'after' | 'monotonic'>;
 
   constructor(
     readonly name: string,
-    private readonly world: World,
-    private readonly chance: Chance,
+    protected readonly world: World,
+    protected readonly chance: Chance,
   ) {
     this.place = { lat: chance.int(37, 61), lon: chance.int(-9, 27) };
     this.clock = { after: (...given) => world.time.after(...given), monotonic: () => world.time.now };
+  }
+
+  get email(): string {
+    return `${this.name}@example.org`;
   }
 
   /** By the network's address, whatever pages are still open. */
@@ -97,16 +107,23 @@ export class User {
   }
 
   /** One thing, if she is not still at the last one. */
-  async act(): Promise<void> {
+  async act(step = () => this.actNow()): Promise<void> {
     if (this.isBusy) return;
     this.isBusy = true;
     try {
-      await this.actNow();
+      await this.tolerating(step());
+    } finally {
+      this.isBusy = false;
+    }
+  }
+
+  /** Waits for a request that a fault may make fail. */
+  async tolerating(request: Promise<void>): Promise<void> {
+    try {
+      await request;
     } catch (error) {
       if (!(error instanceof Gone) && !isDomainError(error)) throw error;
       this.world.trace.step(`${this.name} is refused: ${error.message}`);
-    } finally {
-      this.isBusy = false;
     }
   }
 
@@ -124,12 +141,13 @@ export class User {
     else await this.look();
   }
 
-  private async signUp(): Promise<void> {
+  protected async signUp(at?: NodeMachine): Promise<void> {
     const { world, name } = this;
     const peer = await world.coordinator.ask(async ({ homes }) => homes.nearest(this.place).node);
-    const node = world.nodes.find(({ key }) => key.peerId === peer);
+    const node = at ?? world.nodes.find(({ key }) => key.peerId === peer);
     if (node === undefined) return;
-    const wish = { email: `${name}@example.org`, username: name, password: 'correct horse' };
+    this.triedInstitutions.add(node.institution);
+    const wish = { email: this.email, username: name, password: PASSWORD };
     const { account } = await node
       .ask(({ accounts }) => accounts.signUp(wish))
       .catch(async (error: unknown) => {
@@ -156,27 +174,34 @@ export class User {
     this.memory.histories.set(id, { name });
   }
 
-  async upload(history: string, common?: string): Promise<void> {
+  protected newText(title = this.called('text')): string {
+    return `${title}\n${Buffer.from(this.chance.bytes(this.chance.int(1, 400))).toString('base64')}\n`;
+  }
+
+  async upload(history: string, common?: string, at?: NodeMachine): Promise<void> {
     const name = this.called('file');
-    const text = common ?? `${name}\n${Buffer.from(this.chance.bytes(this.chance.int(1, 400))).toString('base64')}\n`;
-    const { outputs, job } = await this.ask(`uploads ${name}`, ({ jobs }, account) =>
-      jobs.submitFetch(account, {
-        history,
-        tool: 'upload1',
-        items: [
-          {
-            ...{
-              name,
-              extension: 'txt',
-              genomeBuild: '?',
-              toPosixLines: true,
-              spaceToTab: false,
-              autoDecompress: true,
+    const text = common ?? this.newText(name);
+    const { outputs, job } = await this.ask(
+      `uploads ${name}`,
+      ({ jobs }, account) =>
+        jobs.submitFetch(account, {
+          history,
+          tool: 'upload1',
+          items: [
+            {
+              ...{
+                name,
+                extension: 'txt',
+                genomeBuild: '?',
+                toPosixLines: true,
+                spaceToTab: false,
+                autoDecompress: true,
+              },
+              ...{ tags: [], source: { kind: 'text', text } },
             },
-            ...{ tags: [], source: { kind: 'text', text } },
-          },
-        ],
-      }),
+          ],
+        }),
+      at,
     );
     const accepted = this.written && { job, at: this.written };
     for (const dataset of Object.values(outputs)) this.memory.uploads.set(dataset, { history, name, text, accepted });
@@ -212,7 +237,7 @@ export class User {
   async runTool(history: string): Promise<void> {
     const { chance, memory } = this;
     const [input, upload] = chance.pick([...memory.uploads].filter(([, { history: its }]) => its === history)) ?? [];
-    if (input === undefined || upload === undefined || !this.world.watch.takeAsInput(blobOf(upload.text))) return;
+    if (input === undefined || upload === undefined) return;
     this.inputs.add(input);
     const job = await this.ask('runs a tool', async ({ log, toolbox, jobs, blobs, tables }, account) => {
       const view = await log.view(account);
@@ -247,7 +272,9 @@ export class User {
         if ((await replication.durability(view, record)).state !== 'safe') continue;
         world.watch.calledSafe(node, upload.name, blobOf(upload.text), rows);
       }
-      return [...view.list('job')].flatMap(({ id, outcome }) => (outcome ? [[id, endOf(outcome)] as const] : []));
+      // The other tools fail at some nodes, so activities/results.ts judges their jobs.
+      const reliable = [...view.list('job')].filter(({ tool }) => tool === 'cat1' || tool === 'upload1');
+      return reliable.flatMap(({ id, outcome }) => (outcome ? [[id, endOf(outcome)] as const] : []));
     });
     for (const [job, end] of ends) {
       const before = memory.ends.get(job) ?? 'unable';
@@ -259,30 +286,30 @@ export class User {
     }
   }
 
+  /** The key of the last entry that the node's process has written for her. */
+  async lastRowAt(node: NodeMachine): Promise<string | undefined> {
+    const written = await lastWritten(node.parts.log, this.account as string);
+    return written && entryKey(written.segment, written.seq);
+  }
+
   /** The watch is told how far the node has written her log. */
   private async noteWritten({ log }: NodeParts, account: string): Promise<void> {
-    const { writer } = log.writtenBy(Number.POSITIVE_INFINITY);
-    const [segment, position] =
-      Object.entries(await log.vector(account))
-        .filter(([name]) => name.endsWith(writer))
-        .sort()
-        .at(-1) ?? [];
-    this.written = segment === undefined || position === undefined ? undefined : { segment, seq: position.seq };
+    this.written = await lastWritten(log, account);
     if (this.written)
       this.world.watch.acknowledged(this.name, this.written.segment, entryKey(this.written.segment, this.written.seq));
   }
 
-  private called(what: string): string {
+  protected called(what: string): string {
     this.count += 1;
     return `${what} ${this.count} of ${this.name}`;
   }
 
-  /** At her home, wherever that is by then. Told as done when it is answered. */
-  async ask<T>(what: string, work: (parts: NodeParts, account: string, node: NodeMachine) => Promise<T>): Promise<T> {
+  /** At her home, wherever that is by then, or in a page that is open `at` a node. Told as done when it is answered. */
+  async ask<T>(what: string, work: Work<T>, at?: NodeMachine): Promise<T> {
     const account = this.account as string;
     const end = this.clock.monotonic() + PATIENCE_MS;
     for (;;) {
-      const node = await this.home(account, end);
+      const node = at ?? (await this.home(account, end));
       try {
         const result = await node.ask(async (parts) => {
           const end = parts.neighbours.now.asks(account, true);
@@ -301,7 +328,7 @@ export class User {
       } catch (error) {
         this.windows = this.windows.filter((one) => one !== node);
         // Not begun: nothing of hers was touched.
-        const mayRepeat = isDomainError(error) && error.code.startsWith('homes/');
+        const mayRepeat = at === undefined && isDomainError(error) && error.code.startsWith('homes/');
         if (!mayRepeat || this.clock.monotonic() > end) throw error;
         await sleep(this.clock as Clock, 1000);
       }
@@ -351,6 +378,17 @@ export class User {
       await sleep(this.clock as Clock, Math.min(5000, Math.max(500, resolved?.retryAfterMs ?? 2000)));
     }
   }
+}
+
+/** The last entry that the running process has written for the account. */
+async function lastWritten(log: NodeParts['log'], account: string): Promise<Written | undefined> {
+  const { writer } = log.writtenBy(Number.POSITIVE_INFINITY);
+  const [segment, position] =
+    Object.entries(await log.vector(account))
+      .filter(([name]) => name.endsWith(writer))
+      .sort()
+      .at(-1) ?? [];
+  return segment === undefined || position === undefined ? undefined : { segment, seq: position.seq };
 }
 
 /** The entry with which an upload was accepted, and its outcome where the same process wrote that. */

@@ -27,6 +27,10 @@ interface Damage {
 export class Watch {
   /** The first promise that was found broken. */
   broken: Broken | undefined;
+  /** If set, a reported violation does not end the world, so that one run shows several. */
+  keepsGoing = false;
+  /** The first reported violation of each promise. */
+  readonly findings = new Map<string, string>();
   /** What was on the disks that were lost since everything was last safe. Nodes may still count on them. */
   lost: Pick<Machine, 'hasRow' | 'hasBlob'>[] = [];
   /** Each blob is damaged once at most. */
@@ -35,8 +39,6 @@ export class Watch {
   private readonly entries = new Map<string, Kept & { row: string }>();
   /** Blobs that users have seen, with the datasets that need them. */
   private readonly blobs = new Map<string, Kept & { datasets: Set<string> }>();
-  /** Blobs that tools may read. A tool reads a plain file, and would not notice a flipped bit. */
-  private readonly inputs = new Set<string>();
   private isDue = false;
 
   constructor(private readonly world: Pick<World, 'machines' | 'time' | 'network'>) {}
@@ -62,10 +64,19 @@ export class Watch {
     if (kept?.datasets.size === 0) this.blobs.delete(blob);
   }
 
-  /** Whether a tool may read it. From then on it is not damaged. */
-  takeAsInput(blob: string): boolean {
-    if (!this.damaged.has(blob)) this.inputs.add(blob);
-    return this.inputs.has(blob);
+  report(broken: Broken): void {
+    if (!this.findings.has(broken.promise)) this.findings.set(broken.promise, broken.what);
+    if (!this.keepsGoing) this.broken ??= broken;
+  }
+
+  /** Waits for a check, and reports the promise that it finds broken. */
+  async checking(check: Promise<void>): Promise<void> {
+    try {
+      await check;
+    } catch (error) {
+      if (!(error instanceof Broken)) throw error;
+      this.report(error);
+    }
   }
 
   calledSafe(node: Machine, what: string, blob: string, rows: readonly string[]): void {
@@ -91,7 +102,7 @@ export class Watch {
   damageable(machine: Machine): string[] {
     const { machines } = this.world;
     return [...this.blobs.keys()].filter((blob) => {
-      if (this.inputs.has(blob) || this.damaged.has(blob) || !machine.hasFile(blob)) return false;
+      if (this.damaged.has(blob) || !machine.hasFile(blob)) return false;
       // After a power cut its file may be empty until the next start.
       if (!machine.isRunning && machine.hasRow(BYTES_NAMESPACE, blob)) return false;
       return machines.filter((one) => one.hasBlob(blob)).length > COPIES;

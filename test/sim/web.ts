@@ -2,11 +2,12 @@
  * The real HTTP doors in a simulated world: the coordinator's gateway and the nodes' API, with the tunnel between them on the
  * simulated network. Nothing listens on a port. Worlds go without them unless they ask, because building routes is most of a start.
  */
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { type IncomingMessage, type RequestOptions, request, type Server } from 'node:http';
 import { duplexPair } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import cookies from '@fastify/cookie';
-import { fastify } from 'fastify';
+import { type FastifyInstance, fastify } from 'fastify';
 import { buildHttp } from '../../coordinator/http/server.js';
 import { createDoors } from '../../node/app/http.js';
 import { Lifecycle } from '../../protocol/runtime/lifecycle.js';
@@ -20,6 +21,8 @@ await fastify().register(cookies);
 /** One request over a pair of streams in memory. */
 export function requestAt(server: Server, options: RequestOptions, body: string): Promise<IncomingMessage> {
   const [near, far] = duplexPair();
+  // The ends of a pair do not close each other, and the server would count the request as open for ever.
+  near.once('close', () => far.destroy());
   server.emit('connection', Object.assign(far, { remoteAddress: '127.0.0.1' }));
   return new Promise((resolve, reject) => {
     request({ ...options, createConnection: () => near }, resolve)
@@ -28,31 +31,69 @@ export function requestAt(server: Server, options: RequestOptions, body: string)
   });
 }
 
+export interface Response {
+  /** The method and the path. */
+  request: string;
+  node: NodeMachine;
+  status: number;
+  body: unknown;
+}
+
+/** The body of a successful response. Any other response counts as a refusal. */
+export function bodyOf<T = { id: string }>({ request, status, body }: Response): T {
+  if (status !== 200) throw new Gone(`${request}: ${status} ${JSON.stringify(body)}`);
+  return body as T;
+}
+
+/** The server that `build` creates before its first `await` gets only the routes whose path matches. */
+function withRoutes<T>(paths: RegExp | undefined, build: () => T): T {
+  if (paths === undefined) return build();
+  const filter = (message: unknown) => {
+    const app = (message as { fastify: FastifyInstance }).fastify;
+    for (const method of ['get', 'head', 'post', 'put', 'patch', 'delete', 'all', 'route'] as const) {
+      app[method] = new Proxy(app[method], {
+        apply: (add, self, args) => (paths.test(args[0].url ?? args[0]) ? Reflect.apply(add, self, args) : self),
+      }) as never;
+    }
+  };
+  subscribe('fastify.initialization', filter);
+  try {
+    return build();
+  } finally {
+    unsubscribe('fastify.initialization', filter);
+  }
+}
+
 export class Web {
   private gateway: Server | undefined;
   private readonly servers = new Map<NodeMachine, Server>();
 
   /** To be made before the world's machines start. */
-  constructor({ coordinator, nodes }: World) {
-    coordinator.createDoor = (deps, options) => {
-      const app = buildHttp(deps, options);
-      this.gateway = app.server;
-      return { address: `http://${options.listen}`, start: async () => void (await app.ready()) };
-    };
-    for (const node of nodes) {
+  constructor(world: World, { routes, hasGateway = true }: { routes?: RegExp; hasGateway?: boolean } = {}) {
+    if (hasGateway)
+      world.coordinator.createDoor = (deps, options) => {
+        const app = buildHttp(deps, options);
+        this.gateway = app.server;
+        return { address: `http://${options.listen}`, start: async () => void (await app.ready()) };
+      };
+    world.forEveryNode((node) => {
       node.createDoors = async (deps) => {
         // This lifecycle is never started, so the web client is not downloaded.
         const lifecycle = new Lifecycle({ log: deps.core.runtime.logger });
-        const { app, httpServer } = await createDoors({ ...deps, core: { ...deps.core, lifecycle } });
+        const { app, httpServer } = await withRoutes(routes, () =>
+          createDoors({ ...deps, core: { ...deps.core, lifecycle } }),
+        );
         await app.ready();
         this.servers.set(node, httpServer);
         return {
           start: async () => ({ url: `http://${deps.core.options.listen}`, host: node.address, port: 8080 }),
-          stop: async () => {},
+          stop: async () => {
+            if (this.servers.get(node) === httpServer) node.isServing = false;
+          },
           httpServer: Object.defineProperty(httpServer, 'listening', { value: true }),
         };
       };
-    }
+    });
   }
 
   /** Sends one request to a node's own address, or else to the network's. The body of the response is parsed if it is JSON. */
@@ -64,13 +105,23 @@ export class Web {
     const server = at === undefined ? this.gateway : this.servers.get(at);
     if (server === undefined) throw new Error(`${at?.name ?? 'the coordinator'} has not started`);
     const headers = { 'x-api-key': key, ...(body && { 'content-type': 'application/json' }) };
+    const connection = new AbortController();
     const send = async () => {
-      const response = await requestAt(server, { method, path, headers }, body ? JSON.stringify(body) : '');
+      const response = await requestAt(
+        server,
+        { method, path, headers, signal: connection.signal },
+        body ? JSON.stringify(body) : '',
+      );
       const content = await text(response);
       const isJson = content !== '' && response.headers['content-type']?.includes('json');
       return { status: response.statusCode ?? 0, body: isJson ? JSON.parse(content) : content };
     };
-    return at === undefined ? send() : at.ask(send);
+    try {
+      return await (at === undefined ? send() : at.ask(send));
+    } catch (error) {
+      connection.abort();
+      throw error;
+    }
   }
 
   /** A browser at a node's own address. It keeps cookies and follows no redirect. */

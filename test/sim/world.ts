@@ -37,6 +37,11 @@ const PLACES = [
   ['Lund', 55.7, 13.19],
 ] as const;
 
+export function nameOfNode(index: number): string {
+  const [place] = PLACES[index % PLACES.length] as (typeof PLACES)[number];
+  return index < PLACES.length ? place : `${place}-${1 + Math.floor(index / PLACES.length)}`;
+}
+
 export interface WorldOptions {
   seed: string;
   nodes: number;
@@ -45,6 +50,8 @@ export interface WorldOptions {
   nodeOptions?: Partial<NodeOptions>;
   /** By the name of the node. The options of a setup override `nodeOptions`. */
   setups?: Readonly<Record<string, NodeSetup>>;
+  /** The setup of the node that replaces a lost or drained one. */
+  successorOf?: (node: NodeMachine) => NodeSetup;
   coordinatorOptions?: Partial<CoordinatorOptions>;
 }
 
@@ -60,6 +67,7 @@ export class World {
   onEnd = ({ name }: NodeMachine, problem: Error | undefined): void =>
     this.trace.step(`${name} ends by itself${problem ? `: ${problem.message}` : ''}`);
   private readonly copies: NodeMachine[] = [];
+  private readonly preparations: ((node: NodeMachine) => void)[] = [];
   private readonly release: () => void;
   private made = 0;
 
@@ -101,8 +109,8 @@ export class World {
 
   addNode(setup?: NodeSetup): NodeMachine {
     const index = this.made++;
-    const [place, lat, lon] = PLACES[index % PLACES.length] as (typeof PLACES)[number];
-    const name = index < PLACES.length ? place : `${place}-${1 + Math.floor(index / PLACES.length)}`;
+    const [, lat, lon] = PLACES[index % PLACES.length] as (typeof PLACES)[number];
+    const name = nameOfNode(index);
     const chance = new Chance(`${this.options.seed} ${name}`);
     const own = setup ?? this.options.setups?.[name];
     const node = new NodeMachine(name, `10.0.0.${index + 2}`, this.keys[index] as NodeKey, this, chance, {
@@ -112,7 +120,14 @@ export class World {
     node.onEnd = (problem) => this.onEnd(node, problem);
     node.place = { lat, lon };
     this.nodes.push(node);
+    for (const prepare of this.preparations) prepare(node);
     return node;
+  }
+
+  /** Calls `prepare` for the present nodes, and for each one that is added later. */
+  forEveryNode(prepare: (node: NodeMachine) => void): void {
+    this.preparations.push(prepare);
+    for (const node of this.nodes) prepare(node);
   }
 
   get machines(): Machine[] {

@@ -43,3 +43,18 @@ it('equal seeds give equal worlds, others give others', async () => {
   expect(await play(1)).toEqual(first);
   expect((await play(2)).digest).not.toBe(first.digest);
 });
+
+it('the users of a random world succeed in each activity, so no check passes for lack of cases', async () => {
+  const lines: string[] = [];
+  const { broken } = await simulate({ seed: 1, minutes: 1, nodes: 3, users: 16, write: (line) => lines.push(line) });
+  expect(broken).toBeUndefined();
+  const steps = [
+    / submits a job /,
+    /200 for PUT \/api\/invocations/,
+    / shares history /,
+    / unshares history /,
+    /200 for GET \/api\/histories/,
+    /200 for POST \/api\/folders\/\w+\/contents/,
+  ];
+  expect(steps.filter((step) => !lines.some((line) => step.test(line)))).toEqual([]);
+});

@@ -1,0 +1,184 @@
+/** Users run chains of jobs and workflows with the tools and genomes of the node that serves them, and read the results. */
+import type { Chance } from '../chance.js';
+import { Broken, homeOf } from '../checks.js';
+import { Gone } from '../machine.js';
+import type { NodeMachine } from '../node-machine.js';
+import { submitTool } from '../requests.js';
+import type { Researcher } from '../researcher.js';
+import { bodyOf } from '../web.js';
+import type { World } from '../world.js';
+import type { Activity } from './activity.js';
+import { blobOfResult, canRun, checkResult, RESULT_PROMISES, type Result, type Step } from './results.js';
+
+interface Invocation {
+  id: string;
+  history: string;
+  steps: Step[];
+  isPaused: boolean;
+}
+
+interface ShownInvocation {
+  state: string;
+  messages: unknown[];
+  steps: { id: string; order_index: number; action: boolean | null }[];
+  outputs: Record<string, { id: string }>;
+}
+
+interface Work {
+  /** By the id of the output dataset. */
+  results: Map<string, Result>;
+  invocations: Invocation[];
+}
+
+/** The index of the pause in every workflow. */
+const PAUSE = 1;
+/** More jobs than a node has slots, so that some are lent. */
+const BATCH_JOBS = 8;
+
+export class Analyses implements Activity {
+  private readonly work = new Map<Researcher, Work>();
+
+  constructor(
+    private readonly world: World,
+    private readonly chance: Chance,
+  ) {}
+
+  async act(user: Researcher): Promise<void> {
+    const draw = this.chance.float();
+    const paused = this.workOf(user).invocations.find(({ isPaused }) => isPaused);
+    if (draw < 0.06) await this.runJobs(user, BATCH_JOBS, 'parallel');
+    else if (draw < 0.3) await this.runChain(user);
+    else if (draw < 0.5) await (paused ? this.resume(user, paused) : this.invoke(user));
+    await this.readResults(user);
+  }
+
+  /** Lets all paused workflows of the user continue. */
+  async resumeAll(user: Researcher): Promise<void> {
+    for (const invocation of this.workOf(user).invocations)
+      if (invocation.isPaused) await this.resume(user, invocation);
+  }
+
+  async check(user: Researcher): Promise<void> {
+    const { world } = this;
+    const { results, invocations } = this.workOf(user);
+    for (const invocation of invocations) await world.watch.checking(this.checkInvocation(user, invocation));
+    for (const [dataset, result] of results) await world.watch.checking(checkResult(world, user, dataset, result));
+    await this.readResults(user);
+  }
+
+  /** The user notes the bytes of every output that is ok. `at` is a node where she has a page open. */
+  readResults(user: Researcher, at?: NodeMachine): Promise<void> {
+    return user.ask(
+      'reads her results',
+      async ({ log }, account, node) => {
+        const view = await log.view(account);
+        for (const [dataset, { step, seen }] of this.workOf(user).results) {
+          const blob = blobOfResult(view, dataset);
+          if (blob === undefined || seen.has(blob) || !node.hasBlob(blob)) continue;
+          seen.add(blob);
+          user.ownBlobs.add(blob);
+          this.world.watch.seen(`the output ${dataset} of ${step.tool}`, dataset, blob);
+        }
+      },
+      at,
+    );
+  }
+
+  /** Each job reads the output of the one before, which has not ended yet. */
+  runChain(user: Researcher): Promise<void> {
+    return this.runJobs(user, this.chance.int(1, 4), 'chained');
+  }
+
+  private async runJobs(user: Researcher, count: number, order: 'chained' | 'parallel'): Promise<void> {
+    const start = user.pickInput();
+    if (start === undefined) return;
+    const { history } = start;
+    let input = start.dataset;
+    for (let left = count; left > 0; left--) {
+      const { step, job, output } = await user.ask('submits a job', async (_parts, account, node) => {
+        const step = this.drawStep(node);
+        return { step, ...(await submitTool(node, account, { ...step, history, input })) };
+      });
+      this.world.trace.step(`job ${job} makes ${output} from ${input} with ${JSON.stringify(step)}`);
+      this.workOf(user).results.set(output, { history, step, seen: new Set() });
+      if (order === 'chained') input = output;
+    }
+  }
+
+  private async invoke(user: Researcher): Promise<void> {
+    const start = user.pickInput();
+    if (start === undefined) return;
+    const { history, dataset } = start;
+    const invocation = await user.ask('invokes a workflow', async (_parts, _account, node) => {
+      const steps = [this.drawStep(node), this.drawStep(node)];
+      // A workflow may name a version that no node has. It is then accepted with the node's newest.
+      const isNewest = ({ tool, version }: Step) =>
+        node.setup.tools?.findLast(({ id }) => id === tool)?.version === version;
+      const named = steps.map((step) => (isNewest(step) && this.chance.is(0.3) ? { ...step, version: '0.9' } : step));
+      const workflow = bodyOf(await user.callAt(node, 'POST', '/api/workflows', { workflow: workflowOf(named) }));
+      const request = { history_id: history, inputs: { 0: { src: 'hda', id: dataset } }, inputs_by: 'step_index' };
+      const { id } = bodyOf(await user.callAt(node, 'POST', `/api/workflows/${workflow.id}/invocations`, request));
+      return { id, history, steps, isPaused: true };
+    });
+    this.world.trace.step(`invocation ${invocation.id} has the steps ${JSON.stringify(invocation.steps)}`);
+    this.workOf(user).invocations.push(invocation);
+  }
+
+  private async resume(user: Researcher, invocation: Invocation): Promise<void> {
+    const path = `/api/invocations/${invocation.id}`;
+    const { state, steps } = bodyOf<ShownInvocation>(await user.call('GET', path));
+    const pause = steps.find(({ order_index }) => order_index === PAUSE);
+    if (pause === undefined || state === 'failed') return;
+    if (!pause.action) bodyOf(await user.call('PUT', `${path}/steps/${pause.id}`, { action: true }));
+    invocation.isPaused = false;
+  }
+
+  /** Adds the outputs of the invocation to the user's results, which are checked like those of her jobs. */
+  private async checkInvocation(user: Researcher, { id, history, steps, isPaused }: Invocation): Promise<void> {
+    const home = await homeOf(this.world, user);
+    const broken = (promise: string, what: string) =>
+      new Broken(promise, `invocation ${id} of ${user.name} ${what}`, [home.name]);
+    const response = await user.callAt(home, 'GET', `/api/invocations/${id}`);
+    if (response.status !== 200) throw broken(RESULT_PROMISES.kept, `gets status ${response.status}`);
+    const { state, messages, outputs } = bodyOf<ShownInvocation>(response);
+    if (state === 'failed') throw broken(RESULT_PROMISES.lack, `has failed: ${JSON.stringify(messages)}`);
+    const { results } = this.workOf(user);
+    for (const [index, step] of steps.entries()) {
+      const output = outputs[`result ${index}`]?.id;
+      if (output === undefined) {
+        if (!isPaused && steps.every((one) => canRun(home, one))) throw broken(RESULT_PROMISES.runs, `is ${state}`);
+      } else if (!results.has(output)) results.set(output, { history, step, seen: new Set() });
+    }
+  }
+
+  private drawStep({ name, setup: { tools = [], genomes = {} } }: NodeMachine): Step {
+    const [ref, genome] = this.chance.pick(Object.entries(genomes)) ?? [];
+    const tool = this.chance.pick(tools.filter(({ readsGenome }) => !readsGenome || ref !== undefined));
+    if (tool === undefined) throw new Gone(`${name} has no tool to run`);
+    return { tool: tool.id, version: tool.version ?? '1.0', ...(tool.readsGenome && { ref, genome }) };
+  }
+
+  private workOf(user: Researcher): Work {
+    const work = this.work.get(user) ?? { results: new Map(), invocations: [] };
+    this.work.set(user, work);
+    return work;
+  }
+}
+
+/** An input, a pause, and then the steps, each of which reads the output of the one before. */
+function workflowOf(steps: readonly Step[]): object {
+  const all = [
+    { type: 'data_input', label: 'reads', tool_state: '{}', input_connections: {} },
+    { type: 'pause', tool_state: '{}', input_connections: { input: { id: 0, output_name: 'output' } } },
+    ...steps.map(({ tool, version, ref }, index) => ({
+      type: 'tool',
+      tool_id: tool,
+      tool_version: version,
+      tool_state: JSON.stringify({ ref }),
+      input_connections: { input1: { id: PAUSE + index, output_name: index === 0 ? 'output' : 'out_file1' } },
+      workflow_outputs: [{ output_name: 'out_file1', label: `result ${index}` }],
+    })),
+  ];
+  const numbered = Object.fromEntries(all.map((step, id) => [id, { id, ...step }]));
+  return { a_galaxy_workflow: 'true', 'format-version': '0.1', name: 'analysis', steps: numbered };
+}

@@ -1,0 +1,54 @@
+/** Searches the disks for logs and files that the placement rules forbid there. */
+import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import type { Chance } from '../chance.js';
+import { Broken } from '../checks.js';
+import type { Institutions } from '../institutions.js';
+import type { Machine } from '../machine.js';
+import { NodeMachine } from '../node-machine.js';
+import type { Researcher } from '../researcher.js';
+import type { World } from '../world.js';
+
+export class Placement {
+  constructor(
+    private readonly world: World,
+    private readonly users: readonly Researcher[],
+    private readonly institutions: Institutions,
+  ) {}
+
+  /** Makes some accounts local-only. Their institutions have a second node, without which no drain could end. */
+  async restrictSome(chance: Chance): Promise<void> {
+    if (!this.institutions.hasRules) return;
+    for (const user of this.users) {
+      const siblings = this.world.nodes.filter(({ institution }) => institution === user.institution);
+      if (siblings.length < 2 || !chance.is(0.4)) continue;
+      await user.ask('becomes local-only', (_parts, _account, node) =>
+        node.command('user-local-only', { login: user.name, localOnly: true }),
+      );
+      user.isLocalOnly = true;
+    }
+  }
+
+  /** Undefined if the user's institution is unknown, because she tried to sign up at several. */
+  allows({ institution, isLocalOnly }: Researcher, machine: Machine): boolean | undefined {
+    if (!(machine instanceof NodeMachine)) return !isLocalOnly;
+    if (institution === undefined) return undefined;
+    return isLocalOnly
+      ? machine.institution === institution
+      : this.institutions.allows(institution, machine.institution);
+  }
+
+  check(): void {
+    const { machines, watch } = this.world;
+    for (const user of this.users) {
+      for (const machine of machines.filter((one) => this.allows(user, one) === false)) {
+        const hasLog = machine.hasRowsBelow(LOG_NAMESPACE.entry, user.account as string);
+        const found = hasLog ? 'the log' : [...user.ownBlobs].find((blob) => machine.hasBlob(blob));
+        if (found === undefined) continue;
+        const owner = `${user.name} of ${user.institution}${user.isLocalOnly ? ', who is local-only' : ''}`;
+        watch.report(
+          new Broken('no data is at a forbidden place', `${machine.name} has ${found} of ${owner}`, [machine.name]),
+        );
+      }
+    }
+  }
+}

@@ -1,0 +1,114 @@
+/** What must hold for the output of a job once the network has settled. */
+import { lentAttempt } from '../../../node/jobs/lending/fence.js';
+import { type AccountView, contentOf } from '../../../protocol/account/records.js';
+import { Broken, homeOf, textAt } from '../checks.js';
+import { BROKEN_PROGRAM, blobOf } from '../executor.js';
+import type { NodeMachine } from '../node-machine.js';
+import type { Researcher } from '../researcher.js';
+import { digestOf, parseOutput } from '../tools.js';
+import { bodyOf } from '../web.js';
+import type { World } from '../world.js';
+
+export const RESULT_PROMISES = {
+  kept: 'nothing acknowledged is lost',
+  stays: 'a good result stays',
+  input: 'a job shows the input that it read',
+  accepted: 'work runs with what it was accepted with',
+  lack: 'what a node lacks fails no work',
+  lender: 'a failure at a lender is not final',
+  runs: 'work runs or says what it waits for',
+};
+
+/** The tool and the genome with which a node accepted a job or a step of a workflow. */
+export interface Step {
+  tool: string;
+  version: string;
+  /** The key of the genome. */
+  ref?: string;
+  /** The content that the accepting node had under that key. */
+  genome?: string;
+}
+
+export interface Result {
+  history: string;
+  step: Step;
+  /** The blobs that the user has seen as this output while it was ok. */
+  seen: Set<string>;
+}
+
+export function canRun({ setup }: NodeMachine, { tool, version, ref, genome }: Step): boolean {
+  const hasTool = setup.tools?.some((one) => one.id === tool && one.version === version) ?? false;
+  return hasTool && (ref === undefined || setup.genomes?.[ref] === genome);
+}
+
+/** Undefined unless the dataset is ok. */
+export function blobOfResult(view: AccountView, dataset: string): string | undefined {
+  const record = view.get('dataset', dataset);
+  const content = record && contentOf(view, record);
+  return content?.state === 'ok' ? content.files[0]?.blob : undefined;
+}
+
+export async function checkResult(
+  world: World,
+  user: Researcher,
+  dataset: string,
+  { history, step, seen }: Result,
+): Promise<void> {
+  const home = await homeOf(world, user);
+  const view = await home.ask(({ log }) => log.view(user.account as string));
+  const job = view.get('job', view.get('dataset', dataset)?.job ?? '');
+  const broken = (promise: keyof typeof RESULT_PROMISES, what: string) =>
+    new Broken(
+      RESULT_PROMISES[promise],
+      `output ${dataset} of ${user.name} (job ${job?.id}, ${JSON.stringify(step)}) ${what}`,
+      [home.name],
+    );
+  if (job === undefined) throw broken('kept', 'is missing');
+  const read = async (id: string) => {
+    const blob = blobOfResult(view, id);
+    if (blob === undefined) return '';
+    // A download may have a flipped bit until the next scrub, which has its own check.
+    if (world.watch.isWrongAt(home, blob)) return String(world.watch.damaged.get(blob)?.whole);
+    return (await textAt(home, view, id)) ?? '';
+  };
+
+  const { outcome } = job;
+  if (seen.size > 0 && outcome?.state !== 'ok')
+    throw broken('stays', `was ok and is ${outcome?.state}: ${outcome?.message}`);
+  for (const blob of seen) {
+    const kept = [...view.items(history).datasets].find(
+      ({ id, deleted }) => !deleted && blobOfResult(view, id) === blob,
+    );
+    if (kept === undefined || blobOf(await read(kept.id)) !== blob)
+      throw broken('stays', `had the bytes ${blob}, which no dataset has now`);
+  }
+
+  const shown = bodyOf<{ state: string; inputs: { input1: { id: string } } }>(
+    await user.callAt(home, 'GET', `/api/jobs/${job.id}`),
+  );
+  const input = shown.inputs.input1.id;
+  if (outcome === undefined) {
+    if (blobOfResult(view, input) === undefined) return;
+    const { misc_info: reason } = bodyOf<{ misc_info: string | null }>(
+      await user.callAt(home, 'GET', `/api/datasets/${dataset}`),
+    );
+    const namesNeed = [step.tool, step.ref].some((need) => need !== undefined && reason?.includes(need));
+    if (canRun(home, step) || !namesNeed) throw broken('runs', `is ${shown.state} at ${home.name}: ${reason}`);
+  } else if (outcome.state !== 'ok') {
+    if (outcome.exitCode !== BROKEN_PROGRAM) throw broken('lack', `is ${outcome.state}: ${outcome.message}`);
+    if (
+      lentAttempt(job) &&
+      canRun(home, step) &&
+      !home.failingTools.has(step.tool) &&
+      outcome.epoch === home.services.core.guests.current(view.account)?.epoch
+    ) {
+      throw broken('lender', `did not run again at ${home.name}`);
+    }
+  } else {
+    const made = parseOutput(await read(dataset));
+    if (made.tool !== step.tool || made.version !== step.version || made.genome !== step.genome) {
+      throw broken('accepted', `was made with ${JSON.stringify(made)}`);
+    }
+    if (made.input !== digestOf([await read(input)])) throw broken('input', `was not made from the bytes of ${input}`);
+  }
+}

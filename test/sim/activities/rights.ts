@@ -1,0 +1,166 @@
+/**
+ * Each institution has an administrator, a default quota, and a group with a role, a larger quota and a library. The names
+ * are the same everywhere. What a user may do must depend on her institution and her group, and never on her home.
+ */
+import type { Chance } from '../chance.js';
+import { Broken, homeOf } from '../checks.js';
+import type { NodeMachine } from '../node-machine.js';
+import type { Researcher } from '../researcher.js';
+import { PASSWORD } from '../user.js';
+import { bodyOf, type Response } from '../web.js';
+import type { World } from '../world.js';
+import type { Activity } from './activity.js';
+
+export const MASTER_KEY = 'the-master-key-of-a-simulated-node';
+const RIGHTS = 'a move changes no rights';
+const QUOTA = 'a move changes no quota';
+const ADMIN = 'an administrator has her own node and no other';
+
+interface Lab {
+  admin: Researcher;
+  /** The node that made her an administrator. */
+  node: NodeMachine;
+  group: string;
+  library: string;
+  folder: string;
+  defaultBytes: number;
+  groupBytes: number;
+  /** The library datasets whose addition was acknowledged. */
+  added: string[];
+}
+
+interface Membership {
+  lab: Lab;
+  /** Undefined after a change that got no response. */
+  isInGroup: boolean | undefined;
+  /** A change need not be known everywhere until the network has settled. */
+  isChanging: boolean;
+}
+
+export class Rights implements Activity {
+  private readonly labs: Lab[] = [];
+  private readonly memberships = new Map<Researcher, Membership>();
+
+  constructor(
+    private readonly world: World,
+    private readonly chance: Chance,
+  ) {}
+
+  /** Sets up the institution of these users. The first one becomes its administrator. */
+  async found([admin, ...others]: readonly Researcher[]): Promise<void> {
+    if (admin === undefined) return;
+    const { chance, world } = this;
+    const node = await homeOf(world, admin);
+    await node.command('user-create', {
+      email: admin.email,
+      username: null,
+      password: PASSWORD,
+      admin: true,
+    });
+    admin.isAdmin = true;
+    const post = async <T = { id: string }>(path: string, body: object) =>
+      bodyOf<T>(await admin.callAt(node, 'POST', path, body));
+    const members = [admin, ...others.filter(() => chance.is(0.7))];
+    const [{ id: group }] = await post<[{ id: string }]>('/api/groups', {
+      name: 'lab',
+      user_ids: members.map(({ account }) => account),
+    });
+    const role = await post('/api/roles', { name: 'cohort', description: 'cohort', group_ids: [group] });
+    const defaultBytes = chance.int(10, 100) * 1e6;
+    const groupBytes = chance.int(100, 1000) * 1e6;
+    await post('/api/quotas', { name: 'all', description: 'all', amount: String(defaultBytes), default: 'registered' });
+    await post('/api/quotas', { name: 'lab', description: 'lab', amount: String(groupBytes), in_groups: [group] });
+    const { id: library, root_folder_id: folder } = await post<{ id: string; root_folder_id: string }>(
+      '/api/libraries',
+      { name: 'Cohort' },
+    );
+    const mayAdd = { action: 'set_permissions', 'add_ids[]': [role.id] };
+    await post(`/api/libraries/${library}/permissions`, { ...mayAdd, 'access_ids[]': [role.id] });
+    await post(`/api/folders/${folder}/permissions`, mayAdd);
+    const lab = { admin, node, group, library, folder, defaultBytes, groupBytes, added: [] };
+    this.labs.push(lab);
+    for (const user of [admin, ...others])
+      this.memberships.set(user, { lab, isInGroup: members.includes(user), isChanging: false });
+  }
+
+  async act(user: Researcher): Promise<void> {
+    const membership = this.memberships.get(user);
+    if (membership === undefined || membership.isChanging) return;
+    const draw = this.chance.float();
+    if (draw < 0.1 && user !== membership.lab.admin) await this.changeGroup(user, membership);
+    else if (draw < 0.35 && membership.isInGroup) await this.addToLibrary(user, membership.lab);
+    else await this.useRights(user, membership, [503]);
+  }
+
+  async check(user: Researcher): Promise<void> {
+    const membership = this.memberships.get(user);
+    if (membership === undefined) return;
+    const { lab } = membership;
+    membership.isChanging = false;
+    membership.isInGroup ??= (await user.call('GET', `/api/libraries/${lab.library}`)).status === 200;
+    await this.useRights(user, membership, []);
+    if (!membership.isInGroup) return;
+    for (const id of lab.added)
+      this.expect(RIGHTS, user, await user.call('GET', `/api/libraries/datasets/${id}`), [200]);
+  }
+
+  private async changeGroup(user: Researcher, membership: Membership): Promise<void> {
+    const { lab, isInGroup } = membership;
+    const node = this.chance.pick(this.world.nodes.filter(({ institution }) => institution === user.institution));
+    if (!node?.isServing) return;
+    membership.isChanging = true;
+    membership.isInGroup = undefined;
+    bodyOf(
+      await user.callAt(
+        node,
+        isInGroup ? 'DELETE' : 'PUT',
+        `/api/groups/${lab.group}/users/${user.account}`,
+        undefined,
+        MASTER_KEY,
+      ),
+    );
+    membership.isInGroup = !isInGroup;
+  }
+
+  private async addToLibrary(user: Researcher, lab: Lab): Promise<void> {
+    const input = user.pickInput();
+    if (input === undefined) return;
+    lab.added.push(
+      bodyOf(await user.call('POST', `/api/folders/${lab.folder}/contents`, { from_hda_id: input.dataset })).id,
+    );
+  }
+
+  /** `excused` has the statuses that a fault may cause. */
+  private async useRights(user: Researcher, { lab, isInGroup }: Membership, excused: readonly number[]): Promise<void> {
+    const denied = [403, 404, ...excused];
+    const granted = [200, ...excused];
+    const current = await user.call('GET', '/api/users/current');
+    const quota = bodyOf<{ quota_bytes: number | null }>(current).quota_bytes;
+    const expected = isInGroup ? lab.groupBytes : lab.defaultBytes;
+    if (quota !== expected) {
+      const { name } = current.node;
+      this.world.watch.report(
+        new Broken(QUOTA, `${user.name} has ${quota} bytes at ${name} instead of ${expected}`, [name]),
+      );
+    }
+    this.expect(RIGHTS, user, await user.call('GET', `/api/libraries/${lab.library}`), isInGroup ? granted : denied);
+    const foreign = this.chance.pick(this.labs.filter((other) => other !== lab));
+    if (foreign)
+      this.expect(RIGHTS, user, await user.call('GET', `/api/libraries/${foreign.library}`), [...denied, 503]);
+    if (user !== lab.admin) return;
+    const quotas = await user.call('GET', '/api/quotas');
+    if (quotas.node.institution !== user.institution) this.expect(ADMIN, user, quotas, denied);
+    if (lab.node.isServing) this.expect(ADMIN, user, await user.callAt(lab.node, 'GET', '/api/groups'), granted);
+  }
+
+  private expect(
+    promise: string,
+    user: Researcher,
+    { request, status, body, node }: Response,
+    statuses: readonly number[],
+  ): void {
+    if (statuses.includes(status)) return;
+    const what = `${user.name} of ${user.institution} gets ${status} for ${request} at ${node.name}: ${JSON.stringify(body).slice(0, 300)}`;
+    this.world.watch.report(new Broken(promise, what, [node.name]));
+  }
+}

@@ -1,0 +1,115 @@
+/**
+ * Users share a history with one reader and later end the sharing. Ten seconds after a change has been replicated, the
+ * reader's node must follow it or answer 503. Before that, the change may be at a node that nobody can reach.
+ */
+import { LOG_NAMESPACE } from '../../../protocol/log/namespaces.js';
+import type { Chance } from '../chance.js';
+import { Broken } from '../checks.js';
+import { Gone } from '../machine.js';
+import type { NodeMachine } from '../node-machine.js';
+import type { Researcher } from '../researcher.js';
+import { bodyOf } from '../web.js';
+import type { World } from '../world.js';
+import type { Activity } from './activity.js';
+import type { Placement } from './placement.js';
+
+const FRESH_MS = 10_000;
+const POLL_MS = 1000;
+const READS_MAX = 3;
+
+interface Share {
+  owner: Researcher;
+  reader: Researcher;
+  history: string;
+  /** The last change. Undefined while its request has no response. */
+  change?: { isShared: boolean; replicatedAt?: number };
+}
+
+export class Sharing implements Activity {
+  private readonly shares: Share[] = [];
+
+  constructor(
+    private readonly world: World,
+    private readonly users: readonly Researcher[],
+    private readonly placement: Pick<Placement, 'allows'>,
+    private readonly chance: Chance,
+  ) {}
+
+  async act(user: Researcher): Promise<void> {
+    const { chance, shares } = this;
+    for (const share of shares.filter(({ reader }) => reader === user).slice(-READS_MAX)) await this.read(share, false);
+    if (chance.is(0.5)) await this.changeOne(user);
+  }
+
+  /** Begins or ends one sharing. The returned function waits until the change is due, and lets the reader look. */
+  async changeOne(user: Researcher): Promise<(() => Promise<void>) | undefined> {
+    const open = this.shares.find(
+      ({ owner, change }) => owner === user && change?.isShared && change.replicatedAt !== undefined,
+    );
+    const share = open !== undefined && this.chance.is(0.6) ? open : await this.prepare(user);
+    if (share === undefined) return undefined;
+    await this.change(share, share !== open);
+    return async () => {
+      await this.world.time.sleep(FRESH_MS);
+      await this.read(share, false);
+    };
+  }
+
+  async check(user: Researcher): Promise<void> {
+    for (const share of this.shares) if (share.reader === user) await this.read(share, true);
+  }
+
+  private async prepare(owner: Researcher): Promise<Share | undefined> {
+    // An administrator may read histories that are not shared with her.
+    const reader = this.chance.pick(this.users.filter((other) => other !== owner && other.isReady && !other.isAdmin));
+    if (reader === undefined) return undefined;
+    const { id } = bodyOf(await owner.call('POST', '/api/histories', { name: `for ${reader.name}` }));
+    await owner.upload(id);
+    const share = { owner, reader, history: id };
+    this.shares.push(share);
+    return share;
+  }
+
+  private async change(share: Share, isShared: boolean): Promise<void> {
+    const { time, trace } = this.world;
+    const { owner, reader, history } = share;
+    share.change = undefined;
+    const response = await owner.call('PUT', `/api/histories/${history}/share_with_users`, {
+      user_ids: isShared ? [reader.email] : [],
+    });
+    // Galaxy reports a reader that it cannot find with status 200.
+    const [error] = bodyOf<{ errors?: string[] }>(response).errors ?? [];
+    if (error !== undefined) throw new Gone(error);
+    const row = (await owner.lastRowAt(response.node)) ?? '';
+    const change: Share['change'] = { isShared };
+    share.change = change;
+    trace.step(`${owner.name} ${isShared ? 'shares' : 'unshares'} history ${history} with ${reader.name}`);
+    const cancel = time.every(POLL_MS, () => {
+      if (!this.isReplicated(owner, response.node, row)) return;
+      change.replicatedAt = time.now;
+      cancel();
+    });
+  }
+
+  /** Whether the writer has no change at risk, and every node that serves the owner has the entry. */
+  private isReplicated({ account = '' }: Researcher, writer: NodeMachine, row: string): boolean {
+    if (!writer.isServing || writer.parts.replication.status().logAtRisk > 0) return false;
+    const homes = this.world.nodes.filter((node) => node.isServing && node.parts.homes.status(account).at === 'here');
+    return homes.length > 0 && homes.every((node) => node.hasRow(LOG_NAMESPACE.entry, row));
+  }
+
+  private async read(share: Share, isSettled: boolean): Promise<void> {
+    const { time, watch } = this.world;
+    const { owner, reader, history, change } = share;
+    const isDue = isSettled || time.now >= (change?.replicatedAt ?? time.now) + FRESH_MS;
+    const { status, body, node } = await reader.call('GET', `/api/histories/${history}`);
+    if (!isDue || change === undefined || change !== share.change) return;
+    const mayBeHere = this.placement.allows(owner, node) === true;
+    if (status === 503 && !(isSettled && mayBeHere)) return;
+    const isDenied = status === 403 || status === 404;
+    if (change.isShared ? status === 200 || (isDenied && !mayBeHere) : isDenied) return;
+    const what = `history ${history} of ${owner.name} is ${change.isShared ? '' : 'no longer '}shared with ${reader.name}`;
+    const response = `${node.name} responds ${status} ${status === 200 ? '' : JSON.stringify(body)}`;
+    watch.report(new Broken('sharing is right at every node', `${what}, and ${response}`, [node.name]));
+  }
+}

@@ -1,0 +1,95 @@
+/** Draws the institutions of a random world: their nodes, software, lending and placement rules. */
+import type { NodeOptions } from '../../node/options.js';
+import type { Chance } from './chance.js';
+import type { NodeMachine, NodeSetup } from './node-machine.js';
+import type { SimTool } from './tools.js';
+import { nameOfNode } from './world.js';
+
+/** Each tool with the share of nodes that have it. The versions of a tool are in ascending order. */
+const TOOLS: readonly [SimTool, number][] = [
+  [{ id: 'caller', version: '1.0' }, 0.6],
+  [{ id: 'caller', version: '2.0' }, 0.5],
+  [{ id: 'mapper', version: '1.0', readsGenome: true }, 0.9],
+  [{ id: 'sampler', version: '1.0', varies: true }, 0.9],
+  [{ id: 'fragile', version: '1.0' }, 0.9],
+  [{ id: 'special', version: '1.0' }, 0.3],
+];
+/** The contents that a node may have under each key. Both builds of hg38 have the same size. */
+const GENOMES = {
+  hg38: ['>hg38\nACGT\n', '>hg38\nACGT\n', '>hg38\nACGA\n', undefined],
+  mm10: ['>mm10\nTTGA\n', undefined],
+};
+/** The rules leave each institution this many others, so that its data can become safe while one of them drains. */
+const PARTNERS_MIN = 2;
+
+export class Institutions {
+  /** The first nodes, by name. */
+  readonly setups: Record<string, NodeSetup> = {};
+  /** Whether this world has placement rules and local-only accounts. */
+  readonly hasRules: boolean;
+  private readonly rules = new Map<string, Partial<NodeOptions>>();
+
+  constructor(
+    nodes: number,
+    private readonly chance: Chance,
+  ) {
+    const owners: string[] = [];
+    for (let index = 0; index < nodes; index++) {
+      const isSibling = index > PARTNERS_MIN && chance.is(0.35);
+      owners.push(isSibling ? (chance.pick(owners) as string) : nameOfNode(index));
+    }
+    this.hasRules = chance.is(0.6);
+    if (this.hasRules) this.drawRules([...new Set(owners)]);
+    for (const [index, institution] of owners.entries()) this.setups[nameOfNode(index)] = this.drawNode(institution);
+  }
+
+  /** Whether the rules of both institutions allow data of the first at the second. */
+  allows(from: string, to: string): boolean {
+    const sends = this.rules.get(from)?.['replication.maySendTo']?.includes(to) ?? true;
+    const holds = this.rules.get(to)?.['replication.mayHoldFrom']?.includes(from) ?? true;
+    return from === to || (sends && holds);
+  }
+
+  /** The node that replaces a lost or drained one. Rules name institutions, so a world with rules keeps them all. */
+  successorOf(node: NodeMachine): NodeSetup {
+    if (this.chance.is(0.3)) return { ...node.setup, institution: node.institution };
+    return this.drawNode(this.hasRules ? node.institution : undefined);
+  }
+
+  private drawRules(names: readonly string[]): void {
+    const { chance, rules } = this;
+    for (let count = 0; count < names.length; count++) {
+      const from = chance.pick(names) as string;
+      const partners = names.filter((name) => name !== from && this.allows(from, name));
+      if (partners.length <= PARTNERS_MIN) continue;
+      const to = chance.pick(partners) as string;
+      const [owner, option, excluded] = chance.is(0.5)
+        ? ([from, 'replication.maySendTo', to] as const)
+        : ([to, 'replication.mayHoldFrom', from] as const);
+      const listed = (rules.get(owner)?.[option] ?? names).filter((name) => name !== excluded);
+      rules.set(owner, { ...rules.get(owner), [option]: listed });
+    }
+  }
+
+  private drawNode(institution: string | undefined): NodeSetup {
+    const { chance } = this;
+    const genomes: Record<string, string> = {};
+    for (const [key, contents] of Object.entries(GENOMES)) {
+      const content = chance.pick(contents);
+      if (content !== undefined) genomes[key] = content;
+    }
+    return {
+      institution,
+      tools: TOOLS.filter(([, share]) => chance.is(share)).map(([tool]) => tool),
+      genomes,
+      failingTools: chance.is(0.4) ? ['fragile'] : [],
+      hasLongRuns: true,
+      options: {
+        'jobs.slots': chance.int(2, 5),
+        'jobs.lend': chance.is(0.5),
+        'jobs.offload': chance.is(0.5),
+        ...this.rules.get(institution ?? ''),
+      },
+    };
+  }
+}
