@@ -13,13 +13,20 @@ interface InWorld {
   breaks: string;
 }
 
+/** One of the random worlds with the seeds from 1 to `seeds` breaks this promise. */
+export interface InRandomWorlds {
+  name: string;
+  seeds: number;
+  breaks: string;
+}
+
 /** The fault lies in a part that worlds replace by a double: this test of the real part fails. */
 export interface BelowDoubles {
   name: string;
   test: { file: string; title: string };
 }
 
-export type Mend = (InWorld | BelowDoubles) & { edits: readonly Edit[] };
+export type Mend = (InWorld | InRandomWorlds | BelowDoubles) & { edits: readonly Edit[] };
 
 const LOST = 'nothing acknowledged is lost';
 const SERVED = 'everybody is served';
@@ -107,6 +114,21 @@ export const MENDS: readonly Mend[] = [
     name: 'late-account',
     breaks: 'a drain ends',
     edits: [['node/network/drain/freeze.ts', 'await accounts.handOver(context);', '']],
+  },
+  {
+    name: 'lost-upload',
+    seeds: 20,
+    breaks: LOST,
+    edits: [['node/jobs/handover/across-homes.ts', ' && !accepting.has(id)', '']],
+  },
+  {
+    name: 'replaced-result',
+    seeds: 20,
+    breaks: 'a good result stays',
+    edits: [
+      ['node/jobs/handover/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
+      ['node/jobs/handover/ranked-outcome.ts', 'result: resultDigest(outcome)', 'result: undefined'],
+    ],
   },
   {
     name: 'clock-jump',
