@@ -34,9 +34,12 @@ export class Institutions {
     private readonly chance: Chance,
   ) {
     const owners: string[] = [];
+    // Most siblings belong to one institution, so that it often has enough nodes for local-only accounts.
+    const largest = nameOfNode(chance.int(0, PARTNERS_MIN + 1));
     for (let index = 0; index < nodes; index++) {
-      const isSibling = index > PARTNERS_MIN && chance.is(0.35);
-      owners.push(isSibling ? (chance.pick(owners) as string) : nameOfNode(index));
+      const isSibling = index > PARTNERS_MIN && chance.is(0.45);
+      const sibling = chance.is(0.8) ? largest : (chance.pick(owners) as string);
+      owners.push(isSibling ? sibling : nameOfNode(index));
     }
     this.hasRules = chance.is(0.6);
     if (this.hasRules) this.drawRules([...new Set(owners)]);

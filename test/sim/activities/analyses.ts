@@ -8,7 +8,7 @@ import type { Researcher } from '../researcher.js';
 import { bodyOf } from '../web.js';
 import type { World } from '../world.js';
 import type { Activity } from './activity.js';
-import { blobOfResult, canRun, checkResult, RESULT_PROMISES, type Result, type Step } from './results.js';
+import { blobOfResult, canRun, checkResult, epochAt, RESULT_PROMISES, type Result, type Step } from './results.js';
 
 interface Invocation {
   id: string;
@@ -95,12 +95,16 @@ export class Analyses implements Activity {
     const { history } = start;
     let input = start.dataset;
     for (let left = count; left > 0; left--) {
-      const { step, job, output } = await user.ask('submits a job', async (_parts, account, node) => {
+      const { step, epoch, job, output } = await user.ask('submits a job', async (_parts, account, node) => {
         const step = this.drawStep(node);
-        return { step, ...(await submitTool(node, account, { ...step, history, input })) };
+        return {
+          step,
+          epoch: epochAt(node, account),
+          ...(await submitTool(node, account, { ...step, history, input })),
+        };
       });
       this.world.trace.step(`job ${job} makes ${output} from ${input} with ${JSON.stringify(step)}`);
-      this.workOf(user).results.set(output, { history, step, seen: new Set() });
+      this.workOf(user).results.set(output, { history, step, epoch, seen: new Set() });
       if (order === 'chained') input = output;
     }
   }

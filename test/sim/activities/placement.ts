@@ -15,12 +15,12 @@ export class Placement {
     private readonly institutions: Institutions,
   ) {}
 
-  /** Makes some accounts local-only. Their institutions have a second node, without which no drain could end. */
+  /** Makes some accounts local-only. Their institutions have three nodes, or their data could never be safe. */
   async restrictSome(chance: Chance): Promise<void> {
     if (!this.institutions.hasRules) return;
     for (const user of this.users) {
       const siblings = this.world.nodes.filter(({ institution }) => institution === user.institution);
-      if (siblings.length < 2 || !chance.is(0.4)) continue;
+      if (siblings.length < 3 || !chance.is(0.5)) continue;
       await user.ask('becomes local-only', (_parts, _account, node) =>
         node.command('user-local-only', { login: user.name, localOnly: true }),
       );

@@ -32,6 +32,8 @@ export interface Step {
 export interface Result {
   history: string;
   step: Step;
+  /** The epoch of the home that accepted the job. The user has not moved while it is unchanged. */
+  epoch?: number;
   /** The blobs that the user has seen as this output while it was ok. */
   seen: Set<string>;
 }
@@ -39,6 +41,11 @@ export interface Result {
 export function canRun({ setup }: NodeMachine, { tool, version, ref, genome }: Step): boolean {
   const hasTool = setup.tools?.some((one) => one.id === tool && one.version === version) ?? false;
   return hasTool && (ref === undefined || setup.genomes?.[ref] === genome);
+}
+
+export function epochAt(home: NodeMachine, account: string): number | undefined {
+  const lease = home.services.core.guests.current(account);
+  return lease?.standIn === undefined ? lease?.epoch : undefined;
 }
 
 /** Undefined unless the dataset is ok. */
@@ -52,7 +59,7 @@ export async function checkResult(
   world: World,
   user: Researcher,
   dataset: string,
-  { history, step, seen }: Result,
+  { history, step, epoch, seen }: Result,
 ): Promise<void> {
   const home = await homeOf(world, user);
   const view = await home.ask(({ log }) => log.view(user.account as string));
@@ -96,12 +103,8 @@ export async function checkResult(
     if (canRun(home, step) || !namesNeed) throw broken('runs', `is ${shown.state} at ${home.name}: ${reason}`);
   } else if (outcome.state !== 'ok') {
     if (outcome.exitCode !== BROKEN_PROGRAM) throw broken('lack', `is ${outcome.state}: ${outcome.message}`);
-    if (
-      lentAttempt(job) &&
-      canRun(home, step) &&
-      !home.failingTools.has(step.tool) &&
-      outcome.epoch === home.services.core.guests.current(view.account)?.epoch
-    ) {
+    const worksAtHome = canRun(home, step) && !home.failingTools.has(step.tool);
+    if (lentAttempt(job) && worksAtHome && epoch === epochAt(home, view.account)) {
       throw broken('lender', `did not run again at ${home.name}`);
     }
   } else {

@@ -145,8 +145,10 @@ export class Rights implements Activity {
     }
     this.expect(RIGHTS, user, await user.call('GET', `/api/libraries/${lab.library}`), isInGroup ? granted : denied);
     const foreign = this.chance.pick(this.labs.filter((other) => other !== lab));
-    if (foreign)
-      this.expect(RIGHTS, user, await user.call('GET', `/api/libraries/${foreign.library}`), [...denied, 503]);
+    const response = foreign && (await user.call('GET', `/api/libraries/${foreign.library}`));
+    // At her own node an administrator reads everything that the node may hold (decision 011).
+    const isAdminThere = user === lab.admin && response?.node === lab.node;
+    if (response && !isAdminThere) this.expect(RIGHTS, user, response, [...denied, 503]);
     if (user !== lab.admin) return;
     const quotas = await user.call('GET', '/api/quotas');
     if (quotas.node.institution !== user.institution) this.expect(ADMIN, user, quotas, denied);

@@ -104,10 +104,10 @@ export class Sharing implements Activity {
     const isDue = isSettled || time.now >= (change?.replicatedAt ?? time.now) + FRESH_MS;
     const { status, body, node } = await reader.call('GET', `/api/histories/${history}`);
     if (!isDue || change === undefined || change !== share.change) return;
-    const mayBeHere = this.placement.allows(owner, node) === true;
-    if (status === 503 && !(isSettled && mayBeHere)) return;
+    const mayRead = this.placement.allows(owner, node) === true && (!owner.isLocalOnly || reader.isLocalOnly);
+    if (status === 503 && !(isSettled && mayRead)) return;
     const isDenied = status === 403 || status === 404;
-    if (change.isShared ? status === 200 || (isDenied && !mayBeHere) : isDenied) return;
+    if (change.isShared ? status === 200 || (isDenied && !mayRead) : isDenied) return;
     const what = `history ${history} of ${owner.name} is ${change.isShared ? '' : 'no longer '}shared with ${reader.name}`;
     const response = `${node.name} responds ${status} ${status === 200 ? '' : JSON.stringify(body)}`;
     watch.report(new Broken('sharing is right at every node', `${what}, and ${response}`, [node.name]));
