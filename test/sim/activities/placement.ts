@@ -18,7 +18,8 @@ export class Placement {
   /** Makes some accounts local-only. Their institutions have three nodes, or their data could never be safe. */
   async restrictSome(chance: Chance): Promise<void> {
     if (!this.institutions.hasRules) return;
-    for (const user of this.users) {
+    // The library of a local-only administrator would be closed to her ordinary colleagues.
+    for (const user of this.users.filter(({ isAdmin }) => !isAdmin)) {
       const siblings = this.world.nodes.filter(({ institution }) => institution === user.institution);
       if (siblings.length < 3 || !chance.is(0.5)) continue;
       await user.ask('becomes local-only', (_parts, _account, node) =>
