@@ -18,6 +18,9 @@ export const PLACES = {
   melbourne: { name: 'University of Melbourne', at: '-37.81,144.96', address: '127.0.1.13' },
 } as const satisfies Record<string, Place>;
 
+/** A fourth institution, which is a member for one chapter only. */
+export const BASEL: Place = { name: 'University of Basel', at: '47.56,7.58', address: '127.0.1.15' };
+
 const LOGS = 'logs';
 
 export const COORDINATOR_ADDRESS = '127.0.1.1';

@@ -3,7 +3,7 @@ import { accessSync, constants, existsSync, readdirSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { delimiter, join } from 'node:path';
 import { defineErrors } from '../../protocol/runtime/errors.js';
-import { COORDINATOR_ADDRESS, PLACES } from './network.js';
+import { BASEL, COORDINATOR_ADDRESS, PLACES } from './network.js';
 
 export const demoErrors = defineErrors('demo', {
   'port-taken': {
@@ -38,7 +38,7 @@ export async function checkMachine(options: { folder: string | undefined; port: 
   if (folder !== undefined && existsSync(folder) && readdirSync(folder).length > 0)
     throw demoErrors('not-empty', { folder });
   for (const program of PROGRAMS) if (!isInstalled(program)) throw demoErrors('no-program', { program });
-  for (const address of [COORDINATOR_ADDRESS, ...Object.values(PLACES).map((place) => place.address)])
+  for (const address of [COORDINATOR_ADDRESS, BASEL.address, ...Object.values(PLACES).map((place) => place.address)])
     await tryToListen(address, port);
   for (const address of MORE_ADDRESSES) await tryToListen(address, 0);
 }

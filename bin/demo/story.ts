@@ -4,6 +4,7 @@
  * itself. Each chapter stands on the one before: after a failure the rest is not reached.
  */
 import { alone } from './chapters/alone.js';
+import { bundles } from './chapters/bundles.js';
 import { crash } from './chapters/crash.js';
 import { drain } from './chapters/drain.js';
 import { join } from './chapters/join.js';
@@ -28,6 +29,7 @@ export const CHAPTERS: readonly Chapter[] = [
   refused,
   lies,
   lending,
+  bundles,
 ];
 
 export async function tell(scene: Scene, chapters: readonly Chapter[] = CHAPTERS): Promise<void> {

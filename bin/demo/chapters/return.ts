@@ -5,7 +5,7 @@ import type { Chapter, Scene } from '../scene.js';
 const SERVE_MS = 90_000;
 
 export const comeBack: Chapter = {
-  step: '12 return',
+  step: '13 return',
   title: 'Uppsala comes back',
   telling: () =>
     'That was the story. So that you have a whole network to play with, Uppsala comes back: as a new node, with an empty folder, a new key and a new invitation. What was drained is gone for good.',
