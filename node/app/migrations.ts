@@ -1,17 +1,21 @@
 /** The migrations of a node's data folder, oldest first. What each format holds is in docs/UPGRADING.md. */
 
+import type { StoredRecord } from '../../protocol/account/patch.js';
 import { writeOutSmallBlobs } from '../../protocol/blobs/format-2.js';
 import { sharedPlaces } from '../../protocol/blobs/shared-folder.js';
 import { dropForgedSegments } from '../../protocol/erasure/forged-segments.js';
 import { dropAccountIndexes, indexAccounts, logObstacles } from '../../protocol/log/format-2.js';
 import { libraryObstacles } from '../../protocol/log/library-obstacles.js';
+import { asFarAsKnown } from '../../protocol/log/merge.js';
+import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
 import { DataFolder } from '../../protocol/runtime/data-folder.js';
 import { type Migration, obstaclesIn, type Step } from '../../protocol/runtime/store/migrations/migration.js';
-import type { Store } from '../../protocol/runtime/store/store.js';
+import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { counted } from '../../protocol/runtime/text/amounts.js';
 import { institutionLogId, standaloneLogId } from '../../protocol/trust/institution.js';
 import { exportRows } from '../accounts/institution/rights-migration.js';
 import { JOB_NAMESPACES } from '../jobs/namespaces.js';
+import type { JobNote } from '../jobs/queue/queue.js';
 import { NODE_NAMESPACE } from '../namespaces.js';
 import { readNetworkRecord } from '../network/network-record.js';
 import { placementObstacles } from '../network/placement/undo.js';
@@ -44,8 +48,27 @@ async function unfinishedChanges(store: Store): Promise<string[]> {
   return [];
 }
 
+/** Version 0.2.0 would run such a job with whatever it has under the key, or with an empty path. */
+async function jobsWithReferences(store: Store): Promise<string[]> {
+  let jobs = 0;
+  for await (const [, bytes] of store.iterate(JOB_NAMESPACES.queue)) {
+    const note = readJson<JobNote>(bytes);
+    const record = readJson<StoredRecord>(await store.get(LOG_NAMESPACE.record, `${note?.account}/job/${note?.job}`));
+    const references = record && asFarAsKnown(record).references;
+    if (Array.isArray(references) && references.length > 0) jobs += 1;
+  }
+  if (jobs === 0) return [];
+  return [
+    `it has ${counted(jobs, 'unfinished job')} whose reference data the older version would not check (start the node, let them end or cancel them, and stop it)`,
+  ];
+}
+
 /** Checks for stored data that 0.2.0 would misread, or whose restrictions it would ignore. */
-const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [placementObstacles, libraryObstacles];
+const FORMAT_3_OBSTACLES: readonly Migration['obstacles'][] = [
+  jobsWithReferences,
+  placementObstacles,
+  libraryObstacles,
+];
 
 const checkInstitutionLogs: Step = {
   doing: "checking the institutions' logs",

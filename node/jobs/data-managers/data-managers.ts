@@ -37,7 +37,7 @@ export interface DataManagersOptions {
 }
 
 /** Among the parameters of a job: the PeerId of the node whose tables it fills. */
-const NODE_PARAMETER = '__tables_of__';
+export const NODE_PARAMETER = '__tables_of__';
 const OUTPUT_FORMAT = 'data_manager_json';
 const OUTPUT_BYTES_MAX = 16 * 2 ** 20;
 

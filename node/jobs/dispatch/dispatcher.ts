@@ -273,7 +273,7 @@ export class Dispatcher {
     // A stop of the node forgives the attempts of jobs in this phase.
     if (isEarly) this.events.moved(item, 'starting', RECORDING);
     try {
-      const isIntact = item.note.fetch !== undefined || (await this.events.verifyInputs?.(item)) !== false;
+      const isIntact = (await this.events.verifyInputs?.(item)) !== false;
       // Hashing a large input takes long enough for the job's inputs to change.
       if (!isIntact || !this.events.mayRun(item, view)) return next(item, { is: 'noted', start: 'refused' });
       const run = { attempt: item.attempt, folder: this.runEnd.folderOf(item), ...this.router.provision(item) };

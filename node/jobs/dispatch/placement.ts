@@ -5,6 +5,7 @@ import type { AccountView, JobRecord } from '../../../protocol/account/records.j
 import type { Lack } from '../../toolbox/capabilities.js';
 import { operationOf } from '../collection-ops/operations.js';
 import { operationReadiness } from '../collection-ops/readiness.js';
+import { NODE_PARAMETER } from '../data-managers/data-managers.js';
 import { lentAttempt } from '../lending/fence.js';
 import type { EndWithout } from '../outputs/outcome.js';
 import type { JobConversion } from '../submit/conversions.js';
@@ -73,6 +74,10 @@ export function placeOf(
   }
   if (!facts.isHome) {
     return { in: 'waiting', reason: "waits for the account's home to be here again", jobs: [], blobs: [] };
+  }
+  if ((job.params[NODE_PARAMETER] ?? facts.peerId) !== facts.peerId) {
+    const reason = 'this data manager fills the tables of another node, and goes on when your account is back there';
+    return { in: 'paused', reason, jobs: [], blobs: [] };
   }
   const operation = operationOf(job.tool);
   const ready = operation ? operationReadiness(view, job, operation, facts) : readiness(view, job, facts);

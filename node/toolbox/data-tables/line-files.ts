@@ -129,10 +129,16 @@ async function rootsOf(table: DataTable, column: number, path: string, disk: Ref
   const suffixes = names
     .filter((name) => name !== base && name.startsWith(base))
     .map((name) => name.slice(base.length));
-  // The files of `hg38_female` begin with `hg38` too, but belong to their own line.
+  // The files of `hg38_female` and `hg38.p14` begin with `hg38` too, but belong to their own lines.
+  // A number or `rev` after the dot names a part of this index, whatever the other lines are.
+  const others = table.rows.flatMap(({ [column]: other }) =>
+    other?.startsWith(path) ? [other.slice(path.length)] : [],
+  );
   const isOfOtherLine = (suffix: string) =>
-    table.rows.some(({ [column]: other }) => other?.startsWith(`${path}_`) && `${path}${suffix}`.startsWith(other));
-  const separated = suffixes.filter((suffix) => suffix[0] === '.' || (suffix[0] === '_' && !isOfOtherLine(suffix)));
+    others.some(
+      (other) => /^(?:_|\.(?!(?:\d+|rev)$))/.test(other) && suffix.startsWith(other[0] === '.' ? `${other}.` : other),
+    );
+  const separated = suffixes.filter((suffix) => /^[._]/.test(suffix) && !isOfOtherLine(suffix));
   const own = stats === undefined && separated.length === 0 ? suffixes : separated;
   const roots = [itself, ...own.map((suffix) => ({ path: path + suffix, suffix }))];
   const dictionary = join(folder, `${parse(base.replace(/\.gz$/, '')).name}.dict`);

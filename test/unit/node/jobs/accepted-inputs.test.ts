@@ -2,13 +2,14 @@ import { chmodSync, readFileSync, rmSync, utimesSync, writeFileSync } from 'node
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { afterEach, describe, expect, it, vi } from 'vitest';
+import { NODE_MIGRATIONS } from '../../../../node/app/migrations.js';
 import { DatasetFiles } from '../../../../node/data/datasets/dataset-files.js';
 import { toolContext } from '../../../../node/jobs/submit/tool-context.js';
 import { StepValues } from '../../../../node/workflows/invocations/step-values.js';
 import { draftOf } from '../../../../protocol/account/entries.js';
 import { systemClock } from '../../../../protocol/runtime/clock.js';
 import { FakeExecutor } from '../../../fixtures/node/jobs/fakes.js';
-import { ANNA, HISTORY, nextId, removeWorlds, World } from '../../../fixtures/node/jobs/world.js';
+import { ANNA, HISTORY, nextId, removeWorlds, submission, World } from '../../../fixtures/node/jobs/world.js';
 
 afterEach(removeWorlds);
 
@@ -31,6 +32,25 @@ it('an upload that is accepted during a merge survives a restart', async () => {
   await world.open();
   const failure = world.ended(job).then(({ message }) => message);
   expect(await Promise.race([world.fake.until(1), failure])).toBeUndefined();
+});
+
+it('a data manager that was accepted for another node waits for its return there', async () => {
+  const world = await (await World.create()).open();
+  const [made] = await world.jobs.submit(ANNA, [{ ...submission(''), state: { __tables_of__: 'node-b' } }]);
+  expect(world.jobs.local(made?.job ?? '')).toMatchObject({
+    state: 'paused',
+    reason: expect.stringContaining('another node'),
+  });
+});
+
+it('an unfinished job with reference data keeps the node from going back to 0.2.0', async () => {
+  const world = await (await World.create()).open();
+  const obstacles = () => NODE_MIGRATIONS.find(({ to }) => to === 3)?.obstacles(world.store);
+  const { job } = await world.submit('map');
+  expect(await obstacles()).toEqual([]);
+  const references = [{ table: 'all_fasta', key: 'hg38', digest: 'abc' }];
+  await world.log.append(ANNA, () => [draftOf('job.pinned', { id: job, references })]);
+  expect(await obstacles()).toEqual([expect.stringContaining('1 unfinished job whose reference data')]);
 });
 
 function flipByte(path: string): void {

@@ -61,6 +61,14 @@ it.each([
   expect((await digest()) === before).toBe(isSame);
 });
 
+it.each(['hg38_female', 'hg38.p14'])('the index of the line %s is not part of hg38', async (other) => {
+  const { folder, write, digest } = await nodeWith('hg38', { 'hg38.bwt': 'index' });
+  const before = await digest();
+  write(`${other}.bwt`, 'another index');
+  write('bwa_indexes.loc', `g\tg\tg\t${folder}/hg38\no\to\to\t${folder}/${other}\n`);
+  expect(await digest()).toBe(before);
+});
+
 it('a restart reads only the files that have changed, and a circular link is not followed', async () => {
   const { folder, write, start, line, digest } = await nodeWith('db', { 'db/a': 'A', 'db/b': 'B' });
   symlinkSync('.', join(folder, 'db/loop'));
