@@ -1,5 +1,5 @@
 /**
- * What each account's open and recent work needs, as its homes reported it. An account has one row of bounded size, so
+ * The needs of each account's open and recent work, as its homes reported them. An account has one row of bounded size, so
  * choosing its home reads no log, and works when the former home has crashed.
  */
 import { z } from 'zod';
@@ -16,7 +16,7 @@ export interface Demand {
   open: Fingerprint[];
   /** See `DemandReport`. */
   next: Fingerprint[];
-  /** What she used or asked for lately, apart from `open`. */
+  /** The needs of the user's recent work and requests, apart from `open`. */
   recent: Fingerprint[];
   isPinned: boolean;
 }

@@ -84,7 +84,7 @@ export class Moves {
     return move.go && move.isUrgent;
   }
 
-  /** What the account would lose if its home left now. Undefined: nothing. An empty list: no node can take it. */
+  /** The tools and reference data that the account would lose if its home left now. Undefined: nothing. An empty list: no node can take it. */
   async lossOnLeaving(account: Account): Promise<Fingerprint[] | undefined> {
     const { homes, demands, catalogs } = this.deps;
     const { node } = nearest({ exclude: [account.home] }, await homes.candidates(account));

@@ -1,4 +1,4 @@
-/** What keeps the coordinator from going back to 0.2.0, which would give any account any home. */
+/** The reasons why the coordinator cannot go back to 0.2.0, which would give any account any home. */
 import { latestRule, PlacementRules } from '../../protocol/placement/rules.js';
 import { readJson, type Store } from '../../protocol/runtime/store/store.js';
 import { counted } from '../../protocol/runtime/text/amounts.js';

@@ -1,4 +1,4 @@
-/** Who uses what: one row for each user of the institution or at home here, for the administrator's commands and page. */
+/** Storage use, with one row for each user of the institution or at home here, for the administrator's commands and page. */
 import { type AccountRecord, type AccountView, isVisitor } from '../../protocol/account/records.js';
 import type { Accounts } from './accounts.js';
 

@@ -10,8 +10,7 @@ import { Elsewhere } from '../jobs/handover/remote-runs.js';
 import { Absence } from '../network/away/absence.js';
 import { AtWork } from '../network/away/at-work.js';
 import { WrittenUntil } from '../network/deletion/written-until.js';
-import { createLeaving, type Leaving } from '../network/drain/leaving.js';
-import { filesThatStay } from '../network/drain/staying.js';
+import type { Leaving } from '../network/drain/leaving.js';
 import { Assignments } from '../network/homes/assignments.js';
 import { Homecoming } from '../network/homes/failback.js';
 import { Homes } from '../network/homes/homes.js';
@@ -34,6 +33,7 @@ import { Providing } from '../peers/providing.js';
 import type { Welcome } from '../peers/registration.js';
 import { Adoption } from './member-adoption.js';
 import { createBundles, type MemberBundles } from './member-bundles.js';
+import { createMemberDrain } from './member-drain.js';
 import { createDetours, type JoinedDetours } from './member-failover.js';
 import { createFit, type Fit } from './member-fit.js';
 import { createAdministration, createInstitutionParts } from './member-institutions.js';
@@ -129,17 +129,14 @@ export class JoinedParts implements NetworkListener, Part {
         paused: options['replication.paused'],
       })),
     );
-    const limits = () => ({
-      hours: options['replication.hours'],
-      maxBytesPerSecond: options['replication.maxBytesPerSecond'],
-    });
     const isAsked = () => this.atWork.isAskedNow();
     this.blobReplicator = new BlobReplicator(
       { blobs, ledger, lane: network.lanes, holders: this.holders, isAsked, blobRules, clock, random, logger },
       live.follow(() => ({
         maySendTo: options['replication.maySendTo'],
         copies: options['replication.copies'],
-        ...limits(),
+        hours: options['replication.hours'],
+        maxBytesPerSecond: options['replication.maxBytesPerSecond'],
         repairBytesPerSecond: options['replication.repairBytesPerSecond'],
         busyBytesPerSecond: options['replication.busyBytesPerSecond'],
         pushDeadlineMs: BLOB_PUSH_MS,
@@ -284,50 +281,7 @@ export class JoinedParts implements NetworkListener, Part {
       logger,
     });
     this.bundles = createBundles(deps, network, (signal) => this.fit.reporter.flushCatalog(signal));
-    this.leaving = createLeaving(
-      {
-        bundles: this.bundles.leaving,
-        references: deps.domain.capabilities.references,
-        handover,
-        gate: deps.gate,
-        uploads,
-        jobs,
-        homes: this.homes,
-        log,
-        leases,
-        closeGuests: (signal) => this.detour.guide.standIn.closeAll(signal),
-        assigned: async function* () {
-          for await (const { account } of directory.leases()) yield account;
-        },
-        blobs,
-        ledger,
-        lane: lanes,
-        offerAccount: (peer, account, signal) => lanes.offerAccount(peer, account, signal),
-        holders: this.holders,
-        copies: {
-          setCopies: (...wanted) => this.blobReplicator.setCopies(...wanted),
-          // Hand-overs wait for the log, so a drain lifts its pause too.
-          setPaused: (paused) => this.setPaused(paused),
-          isPaused: () => this.isPaused(),
-          recount: () => this.blobReplicator.recount(),
-          refusals: () => this.blobReplicator.refusals(),
-          bytesPerSecond: () => this.blobReplicator.bytesPerSecond(),
-        },
-        unserved: this.fit.unserved,
-        blobRules,
-        staying: (signal) => filesThatStay(log, core.key.peerId, signal),
-        clock,
-        logger,
-      },
-      live.follow(() => ({
-        node: core.key.peerId,
-        coordinator: record.coordinator,
-        boot: core.info.boot,
-        copies: options['replication.copies'],
-        limits: limits(),
-        deadlineMs: options['drain.deadlineMinutes'] * 60_000,
-      })),
-    );
+    this.leaving = createMemberDrain(deps, this, handover);
     this.atWork = new AtWork({ clock });
     this.absence = new Absence({
       ...{ leases, homes, uploads, coordinator: handover, gate: deps.gate, jobs, clock, logger },

@@ -18,11 +18,11 @@ export interface PlacementReport {
   localOnly: boolean;
   /** The other institutions that may hold her data. Null: all. */
   maySendTo: readonly string[] | null;
-  /** What this means, for the user. */
+  /** An explanation for the user. */
   explanation: string;
   /** Other serving nodes of this node's institution that may hold her data. */
   siblings: number;
-  /** Who may have had copies when the account became local-only. Null if another node keeps that list. */
+  /** The holders that may have had copies when the account became local-only. Null if another node keeps that list. */
   outside: OutsideHolder[] | null;
 }
 

@@ -1,4 +1,4 @@
-/** What a job or a workflow needs from the node that runs it: tools and reference data. */
+/** The tools and reference data that a job or a workflow needs from the node that runs it. */
 import { z } from 'zod';
 
 /** A line of a data table. Two institutions can use one key for different files, so `digest` identifies the content. */

@@ -19,11 +19,11 @@ const accounts = z.array(entityId).max(ACCOUNTS_PER_CALL_MAX);
 
 const demandReport = z.object({
   account: entityId,
-  /** What its unfinished jobs and invocations need. */
+  /** The needs of the account's unfinished jobs and invocations. */
   open: fingerprints(ACCOUNT_NEEDS_MAX),
-  /** What one job or step needs whose inputs are ready. Empty unless the caller lacks something of `open`. */
+  /** The needs of one job or step whose inputs are ready. Empty unless the caller lacks something of `open`. */
   next: fingerprints(ACCOUNT_NEEDS_MAX),
-  /** What the work that it submitted since the last report needed. */
+  /** The needs of the work that was submitted since the last report. */
   used: fingerprints(ACCOUNT_NEEDS_MAX),
   /** Whether open work has fixed versions or digests that a 0.2.0 node would ignore. */
   isPinned: z.boolean(),

@@ -8,7 +8,7 @@ export class ShownTimes {
   /** No true apply time of the account is above this. */
   private ceiling = Number.POSITIVE_INFINITY;
   private highestHidden: number | undefined;
-  /** What hidden times are shown as. The account's row keeps it, so that it stays the same after a restart. */
+  /** The time that is shown in place of hidden times. The account's row keeps it, so that it stays the same after a restart. */
   substitute: number | undefined;
 
   /** `now` is above every true apply time. `latest` is the time of the account's last change. */

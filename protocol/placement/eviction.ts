@@ -61,7 +61,7 @@ export interface EvictionDeps {
   log: () => Pick<AccountLog, 'vector' | 'unload'>;
   blobs: () => Pick<BlobStore, 'has' | 'remove' | 'removeRemnants'>;
   usage: Pick<Usage, 'refresh'>;
-  /** What only a node has to consider. */
+  /** The facts that only a node has to consider. */
   node?: {
     whyBusy(account: string): string | undefined;
     isNeeded(blob: string): Promise<boolean>;

@@ -1,4 +1,4 @@
-/** What advertising tools costs a node and the coordinator. No two nodes have the same catalog. */
+/** The cost of advertising tools for a node and the coordinator. No two nodes have the same catalog. */
 import { gapsFor } from '../../coordinator/homes/fit.js';
 import { nearest, type RoutingNode } from '../../coordinator/members/routing.js';
 import { Catalog, fingerprintOf } from '../../protocol/account/catalog.js';

@@ -1,5 +1,5 @@
 /**
- * What the wait for a second holder costs a write. A node and the coordinator run as processes, with a relay between them
+ * The cost of a write's wait for a second holder. A node and the coordinator run as processes, with a relay between them
  * that adds the round trip. The same node is measured with `replication.waitSeconds` at 0 and at its default.
  */
 import { once } from 'node:events';

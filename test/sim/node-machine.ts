@@ -37,7 +37,7 @@ export function initialise(
   DataFolder.create(folder, { kind, peerId: key.peerId, storeId: randomHex(chance, 16), createdAt, ...more });
 }
 
-/** What distinguishes a node from the others. Every node also has the tool `cat1`. */
+/** The set-up that distinguishes a node from the others. Every node also has the tool `cat1`. */
 export interface NodeSetup {
   /** Nodes of one institution are siblings. The default is the node's own name. */
   institution?: string;

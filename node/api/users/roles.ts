@@ -190,7 +190,7 @@ export const roleRoutes: Routes<'accounts'> = (app, { accounts }) => {
 
 type NamedRole = Pick<Role, 'id' | 'name' | 'description' | 'type'>;
 
-/** What a user may choose for her datasets: her own role, those that came of sharing, and her institution's. */
+/** The roles that a user may choose for her datasets: her own, those that came of sharing, and her institution's. */
 export function choosableRoles(accounts: ApiDeps['accounts'], view: AccountView | undefined): NamedRole[] {
   const own = view?.get('account', view.account);
   const shared = view ? [...view.list('role')] : [];

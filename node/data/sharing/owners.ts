@@ -129,7 +129,7 @@ export class Owners {
   }
 
   /**
-   * What is published (`EVERYBODY`), or shared with an account. The items of an owner whose log cannot be checked are left
+   * The items that are published (`EVERYBODY`), or shared with an account. The items of an owner whose log cannot be checked are left
    * out. Error: `sharing/unconfirmed`, in place of a list that may be empty only because nodes do not respond.
    */
   async listed(kind: RecordKind, whom: string, { isPart = false }: ListOptions = {}): Promise<Listed[]> {

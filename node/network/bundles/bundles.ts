@@ -1,4 +1,4 @@
-/** What the `bundle` commands do at a member. A bundle that fails does not keep the others of the same command back. */
+/** Carries out the `bundle` commands at a member. A bundle that fails does not keep the others of the same command back. */
 import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
 import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import type { AvailableBundle, BundlePeer, BundlePeers, Discovery } from './discovery.js';

@@ -56,7 +56,7 @@ export class Discovery {
 
   constructor(private readonly deps: DiscoveryDeps) {}
 
-  /** What this node tells a member that asks. */
+  /** This node's response to a member that asks. */
   page({ institution, after = '' }: ListRequest): ListPage {
     const rest = this.deps.held
       .servable()

@@ -1,4 +1,4 @@
-/** What publishing and installing use of the node's toolbox and data tables. */
+/** The parts of the node's toolbox and data tables that publishing and installing use. */
 import { silentLogger } from '../../../protocol/runtime/logging/logger.js';
 import type { Capabilities } from '../../toolbox/capabilities.js';
 import type { DataTables, DataTablesOptions } from '../../toolbox/data-tables/data-tables.js';

@@ -1,4 +1,4 @@
-/** What this node could publish: its Tool Shed repositories, the tools in its tool folders, and its reference data. */
+/** The candidates for this node's bundles: its Tool Shed repositories, the tools in its tool folders, and its reference data. */
 import { existsSync } from 'node:fs';
 import { realpath } from 'node:fs/promises';
 import { basename, dirname, isAbsolute, join, parse, relative } from 'node:path';

@@ -34,7 +34,7 @@ export interface DrainPlan {
   jobs: { running: number; queued: number };
   /** Linked files, which nobody gets. */
   staying: Staying;
-  /** What no other node can serve. Null when the coordinator cannot say. */
+  /** The tools, genomes and users that no other node can serve. Null when the coordinator cannot say. */
   unserved?: Unserved | null | undefined;
   copies: number;
   domains: number;

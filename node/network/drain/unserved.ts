@@ -7,7 +7,7 @@ import { counted } from '../../../protocol/runtime/text/amounts.js';
 interface UnservedUser<N> {
   account: string;
   username: string;
-  /** What her next home would lack. Empty when no node can be her home. */
+  /** The needs that the user's next home would not meet. Empty when no node can be her home. */
   needs: N[];
 }
 

@@ -171,7 +171,7 @@ export class Detours implements DetourGuide, HomeGate, Part {
     return servingHome((await this.search({ account })).words);
   }
 
-  /** What this node tells a member that searches. */
+  /** This node's response to a member that searches. */
   async whereabouts(whom: Whom): Promise<Whereabouts> {
     const { leases, guests, log, coordinator, registration } = this.deps;
     const hearsCoordinator = registration.registered;

@@ -1,4 +1,4 @@
-/** What one account's unfinished jobs and invocations need. It is updated one piece of work at a time. */
+/** The needs of one account's unfinished jobs and invocations. They are updated one piece of work at a time. */
 import { type Fingerprint, fingerprintOf } from '../../../protocol/account/catalog.js';
 import { type Need, needsOfInvocation, needsOfJob } from '../../../protocol/account/needs.js';
 import type { AccountView } from '../../../protocol/account/records.js';

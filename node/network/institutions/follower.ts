@@ -53,7 +53,7 @@ interface Copy {
   round: { startedAt: number; ended: Promise<void> } | undefined;
   /** The pulls under way, by peer. Each resolves with whether the peer answered. */
   pulls: Map<string, Promise<boolean>>;
-  /** What the peers of those pulls have. */
+  /** The log positions of the peers of those pulls. */
   announced: Map<string, Vector>;
   /** Whether any peer has answered since this node started. */
   isAnswered: boolean;

@@ -1,4 +1,4 @@
-/** What keeps a node from going back to 0.2.0, which would send its whole journal to any log partner. */
+/** The reasons why a node cannot go back to 0.2.0, which would send its whole journal to any log partner. */
 import { LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
 import { journalRow, segmentRow } from '../../../protocol/log/rows.js';
 import { EVICTED_NAMESPACE } from '../../../protocol/placement/eviction.js';

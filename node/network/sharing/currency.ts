@@ -5,7 +5,7 @@ import type { Vector } from '../../../protocol/log/segment.js';
 export interface Evidence {
   self: string;
   ours: Vector;
-  /** What each peer that answered has of the log. */
+  /** The log position of each peer that answered. */
   theirs: ReadonlyMap<string, Vector>;
   /** The coordinator's answer, if it gave one. */
   extent: LogExtent | undefined;

@@ -43,7 +43,7 @@ export interface ReferenceDataDeps {
 
 export type ReferenceState = 'present' | 'missing' | 'different' | 'checking' | 'unreadable';
 
-/** What the last listing of a key's files found. */
+/** The result of the last listing of a key's files. */
 interface Listing {
   reference: Reference;
   /** The digest of the lines' text, which shows that the table was edited. */

@@ -55,7 +55,7 @@ export class WorkflowNeeds implements PinnedNeeds {
 
   constructor(private readonly deps: WorkflowNeedsDeps) {}
 
-  /** What the run would use at this node now. Errors: `toolbox/reference-unreadable`. */
+  /** The tools and reference data that the run would use at this node now. Errors: `toolbox/reference-unreadable`. */
   async pin(view: AccountView, definition: WorkflowDefinition, run: Run): Promise<StepNeeds> {
     const context = toolContext(view, run.history, this.deps);
     const steps = knownStates(definition, run).map(({ step, stateFor }) => ({

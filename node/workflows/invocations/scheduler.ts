@@ -124,7 +124,7 @@ export class Scheduler implements Part {
     return this.table.get(invocation)?.lacks.get(step)?.reason;
   }
 
-  /** What a node must have to plan the first such step. */
+  /** The needs that a node must meet to plan the first such step. */
   awaitedBy(invocation: string): Need[] {
     return this.table.get(invocation)?.lacks.values().next().value?.needs ?? [];
   }

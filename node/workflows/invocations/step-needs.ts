@@ -1,4 +1,4 @@
-/** What a step of an accepted workflow needs from its node, and how it says that it has to wait. */
+/** The needs of a step of an accepted workflow, and the notice that it has to wait. */
 import { draftOf } from '../../../protocol/account/entries.js';
 import type { Draft, JsonObject } from '../../../protocol/account/entry.js';
 import { describeNeed, type Need, needKey, type Reference } from '../../../protocol/account/needs.js';

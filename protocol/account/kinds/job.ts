@@ -141,7 +141,7 @@ export const job = defineKind<JobRecord, Submitted>()({
   defaults: { attempts: {}, cancelled: false },
   isShareable: true,
   listedFor: ({ outcome }) => nodesOfLinks(Object.values(outcome?.outputs ?? {})),
-  // What it made is needed by the datasets that show it. A rival has no datasets until it is kept.
+  // A job's outputs are needed by the datasets that show them. A rival has no datasets until it is kept.
   needs: (job) => (job.outcome ? [...blobsBeside(job.outcome), ...unkeptResults(job).flatMap(blobsOfRun)] : []),
   entries: {
     'job.submitted': entry({

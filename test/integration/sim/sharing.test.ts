@@ -1,4 +1,4 @@
-/** What readers at other nodes see while the owner's home, its partners or the coordinator are down. */
+/** Shared items at other nodes while the owner's home, its partners or the coordinator are down. */
 import { expect, it } from 'vitest';
 import { playScript, type Scene } from '../../sim/mends/scene.js';
 import type { NodeMachine } from '../../sim/node-machine.js';

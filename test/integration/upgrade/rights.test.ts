@@ -1,4 +1,4 @@
-/** Who may write an institution's log, and what an upgrade and its undo do with roles and quotas. */
+/** The permitted writers of an institution's log, and roles and quotas across an upgrade and its undo. */
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { Quotas } from '../../../node/accounts/quotas.js';

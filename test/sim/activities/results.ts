@@ -1,4 +1,4 @@
-/** What must hold for the output of a job once the network has settled. */
+/** The invariants of a job's output once the network has settled. */
 import { lentAttempt } from '../../../node/jobs/lending/fence.js';
 import { type AccountView, contentOf } from '../../../protocol/account/records.js';
 import { Broken, homeOf, textAt } from '../checks.js';

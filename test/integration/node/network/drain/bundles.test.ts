@@ -16,7 +16,7 @@ const GENOME: HeldBundle = {
   files: [],
 };
 
-/** What a member responds so many minutes into the drain. Undefined is no response. */
+/** A member's response so many minutes into the drain. Undefined is no response. */
 type Member = (minutes: number) => OfferResponse | undefined;
 
 const response = (state: 'held' | 'wanted', receivedBytes = 0) => ({

@@ -1,0 +1,79 @@
+/** Connects a drain to the parts of a member whose work it hands over. */
+import { createLeaving, type Leaving } from '../network/drain/leaving.js';
+import { filesThatStay } from '../network/drain/staying.js';
+import type { Homes } from '../network/homes/homes.js';
+import type { BlobReplicator } from '../network/replication/blob-replicator.js';
+import type { HolderWatch } from '../network/replication/holder-watch.js';
+import type { HandoverClient } from '../peers/handover-client.js';
+import type { Network } from '../peers/network.js';
+import type { MemberBundles } from './member-bundles.js';
+import type { JoinedDetours } from './member-failover.js';
+import type { Fit } from './member-fit.js';
+import type { JoinedDeps } from './member-peers.js';
+import type { MemberPlacement } from './member-placement.js';
+
+interface DrainedParts {
+  network: Network;
+  homes: Homes;
+  detour: JoinedDetours;
+  holders: HolderWatch;
+  blobReplicator: BlobReplicator;
+  bundles: MemberBundles;
+  fit: Fit;
+  placement: MemberPlacement;
+  isPaused(): boolean;
+  setPaused(paused: boolean): void;
+}
+
+export function createMemberDrain(deps: JoinedDeps, parts: DrainedParts, handover: HandoverClient): Leaving {
+  const { core, ledger, record } = deps;
+  const { jobs, uploads } = deps.domain;
+  const { options, live, log, blobs, leases } = core;
+  const { clock, logger } = core.runtime;
+  const { directory, lanes } = parts.network;
+  const { blobRules } = parts.placement;
+  return createLeaving(
+    {
+      bundles: parts.bundles.leaving,
+      references: deps.domain.capabilities.references,
+      handover,
+      gate: deps.gate,
+      uploads,
+      jobs,
+      homes: parts.homes,
+      log,
+      leases,
+      closeGuests: (signal) => parts.detour.guide.standIn.closeAll(signal),
+      assigned: async function* () {
+        for await (const { account } of directory.leases()) yield account;
+      },
+      blobs,
+      ledger,
+      lane: lanes,
+      offerAccount: (peer, account, signal) => lanes.offerAccount(peer, account, signal),
+      holders: parts.holders,
+      copies: {
+        setCopies: (...wanted) => parts.blobReplicator.setCopies(...wanted),
+        // Hand-overs wait for the log, so a drain lifts its pause too.
+        setPaused: (paused) => parts.setPaused(paused),
+        isPaused: () => parts.isPaused(),
+        recount: () => parts.blobReplicator.recount(),
+        refusals: () => parts.blobReplicator.refusals(),
+        bytesPerSecond: () => parts.blobReplicator.bytesPerSecond(),
+      },
+      unserved: parts.fit.unserved,
+      blobRules,
+      staying: (signal) => filesThatStay(log, core.key.peerId, signal),
+      clock,
+      logger,
+    },
+    live.follow(() => ({
+      node: core.key.peerId,
+      coordinator: record.coordinator,
+      boot: core.info.boot,
+      copies: options['replication.copies'],
+      limits: { hours: options['replication.hours'], maxBytesPerSecond: options['replication.maxBytesPerSecond'] },
+      deadlineMs: options['drain.deadlineMinutes'] * 60_000,
+    })),
+  );
+}
