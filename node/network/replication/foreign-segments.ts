@@ -23,7 +23,8 @@ const ACCOUNTS_AT_ONCE = 16;
 export interface ForeignSegmentsDeps {
   log: Pick<AccountLog, 'census' | 'vector' | 'writers'>;
   leases: LeaseSource;
-  ledger: Pick<Ledger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'>;
+  ledger: Pick<Ledger, 'foreignConfirmation' | 'confirmForeign' | 'safeForeignEntries'> &
+    Partial<Pick<Ledger, 'isRestored'>>;
   lane: SegmentLane;
   /** Whether placement rules keep the account from the peer. */
   withholds?: (account: string, peer: string) => Promise<boolean> | undefined;
@@ -150,8 +151,10 @@ export class ForeignSegments {
     await ledger.confirmForeign(account, peer, here, storeId);
   }
 
+  /** The writers whose journals cover their segments completely. */
   private async ownWriters(): Promise<Set<string>> {
-    return new Set((await this.deps.log.writers()).map(({ writer }) => writer));
+    const { log, ledger } = this.deps;
+    return new Set((await log.writers()).map(({ writer }) => writer).filter((writer) => !ledger.isRestored?.(writer)));
   }
 
   /** Describes the segments that are not this node's own; undefined when there are none. */

@@ -13,6 +13,7 @@
  * | ledger.foreign   | account/peer  | JSON: storeId, digest, entries  |
  * | ledger.cursor    | writer        | position looked through         |
  * | ledger.own       | store         | id of the own store: see `start` |
+ * | ledger.own       | restored      | the writers whose journals came from a backup |
  */
 import { z } from 'zod';
 import type { BlobId } from '../../../protocol/blobs/blob.js';
@@ -87,6 +88,7 @@ export class Ledger implements Part {
   /** holder → account → what it has of what others wrote. */
   private readonly foreign = new Map<string, Map<string, Foreign>>();
   private readonly cursors = new Map<string, number>();
+  private restoredWriters = new Set<string>();
   /** holder → the store that everything it confirmed is in; '' for more than one, until the older ones lapse. */
   private readonly stores = new Map<string, string>();
   private readonly listeners = new Listeners<LedgerChange>();
@@ -111,9 +113,17 @@ export class Ledger implements Part {
     const { storeId } = this.options;
     const known = await store.get(NS_OWN, 'store');
     if (storeId !== undefined && (known === undefined || readJson(known) !== storeId)) {
-      if (known !== undefined) await this.forgetCopies();
-      await store.commit([json(NS_OWN, 'store', storeId)]);
+      const ops = [json(NS_OWN, 'store', storeId)];
+      if (known !== undefined) {
+        await this.forgetCopies();
+        const writers: string[] = [];
+        for await (const [writer] of store.iterate(NS_CURSOR)) writers.push(writer);
+        ops.push(json(NS_OWN, 'restored', writers));
+      }
+      await store.commit(ops);
     }
+    const restored = await store.get(NS_OWN, 'restored');
+    this.restoredWriters = new Set(restored && z.array(z.string()).parse(readJson(restored)));
     await this.table.start();
     for (const { peer, storeId } of this.table.stores()) this.note(peer, storeId);
     for await (const [key, bytes] of store.iterate(NS_LOG)) {
@@ -137,6 +147,11 @@ export class Ledger implements Part {
   /** Before the start: who has which blob is asked anew. So it is when this node had left the network, and comes back. */
   forgetCopies(): Promise<void> {
     return this.table.forgetHolders();
+  }
+
+  /** Whether the writer's journal came from a backup. Its segments may then have later entries, which came back from holders. */
+  isRestored(writer: string): boolean {
+    return this.restoredWriters.has(writer);
   }
 
   /** How far a writer's journal has been looked through for blobs to track. */

@@ -74,3 +74,22 @@ describe('entries that the repository has', () => {
       },
     }));
 });
+
+it('a restored node gives the repository the entries that it wrote after its backup and got back from partners', () =>
+  playScript({
+    nodes: 3,
+    async play(scene) {
+      const { world } = scene;
+      const home = scene.node('Uppsala');
+      const anna = await scene.user('anna', home);
+      const backup = home.backUp();
+      world.coordinator.kill();
+      anna.staysAt = home;
+      await scene.upload(anna);
+      await scene.untilSafe(anna, home);
+      scene.putBack(home, backup);
+      home.rejoin();
+      await scene.restart(world.coordinator);
+      await scene.restart(home);
+    },
+  }));
