@@ -168,7 +168,8 @@ async function createServices(core: NodeCore, site: Site, disconnect: () => Prom
   const sharedFolder = options['storage.sharedFolder'];
   if (sharedFolder !== null) await refuseOwnData(options['uploads.fileSources'], sharedFolder);
 
-  const { ledger, replication, secondHolder } = createReplication(core, () => domain.jobs.uploadsLeft);
+  const untracked = (): number => domain.jobs.uploadsLeft + domain.jobs.undelivered;
+  const { ledger, replication, secondHolder } = createReplication(core, untracked);
   // Every service that writes is added below and so stops earlier: its last changes still reach the peers.
   lifecycle.add('network', { stop: disconnect });
   const isPaused = (): boolean =>

@@ -65,7 +65,7 @@ export class Replication implements Part {
       /** Counts what other nodes wrote for accounts at home here. */
       foreignAtRisk: (copies: number, domainOf: DomainOf) => number;
       isForeignSafe: (account: string, copies: number, domainOf: DomainOf) => boolean;
-      /** Accepted uploads that are no blobs yet: files of this node alone. */
+      /** Counts what only this node has and no entry names yet: accepted uploads, and results that await delivery to a home. */
       uploadsLeft?: () => number;
     },
     private readonly options: { copies: number },

@@ -1,4 +1,4 @@
-import { describe, it } from 'vitest';
+import { describe, expect, it } from 'vitest';
 import { playScript } from '../../sim/mends/scene.js';
 
 describe('entries that the repository has', () => {
@@ -91,5 +91,22 @@ it('a restored node gives the repository the entries that it wrote after its bac
       home.rejoin();
       await scene.restart(world.coordinator);
       await scene.restart(home);
+    },
+  }));
+
+it('a former home shows an upload as at risk until the new home has it', () =>
+  playScript({
+    nodes: 4,
+    async play(scene) {
+      const [former, home] = [scene.node('Uppsala'), scene.node('Freiburg')];
+      const anna = await scene.user('anna', former);
+      former.runMs = 20_000;
+      await scene.upload(anna);
+      await scene.rehome(anna, home);
+      const reconnect = scene.cutOff(former, [home, scene.world.coordinator]);
+      await scene.until('the upload has ended', () => former.parts.jobs.uploadsLeft === 0);
+      expect(former.parts.replication.status().atRisk.blobs).toBe(1);
+      reconnect();
+      await scene.until('nothing is at risk', () => former.isAllSafe);
     },
   }));
