@@ -193,7 +193,7 @@ program
 
 program
   .command('confirm')
-  .description('The cost of a write's wait for a second holder, at 0 and 150 ms of round trip.')
+  .description('What the wait for a second holder costs a write, at 0 and 150 ms of round trip.')
   .option('--json', 'print one JSON object')
   .option('--runs <count>', 'each figure is the median of so many runs', whole, 3)
   .option('--writes <count>', 'writes of each client in one measurement', whole, 30)
@@ -308,7 +308,7 @@ program
 
 program
   .command('catalog')
-  .description('The cost of advertising tools for a node and the coordinator, and how long the choice of a home takes.')
+  .description('What advertising tools costs a node and the coordinator, and how long the choice of a home takes.')
   .option('--json', 'print one JSON object')
   .option('--runs <count>', 'each figure is the median of so many runs', whole, 21)
   .option('--nodes <counts...>', 'how many nodes, for each case', wholes)
