@@ -183,6 +183,7 @@ export class FoldedView implements AccountView {
   }
 
   jobsWithRivals(): ReadonlySet<string> {
+    if (this.successor) return this.successor.jobsWithRivals();
     return this.outlines.jobsWithRivals();
   }
 

@@ -51,7 +51,7 @@ export class DatasetFiles {
   async bring({ id, linked }: MainFile, { account, name, ms, signal }: Awaited): Promise<SeenFile> {
     const { blobs, bringBlob, clock } = this.deps;
     if (linked !== undefined) return { id, path: await this.linksFor(linked, name).path(linked, name) };
-    if (!(await this.isIntact(id))) {
+    if (!blobs.has(id) || !(await this.isIntact(id))) {
       if (bringBlob === undefined) throw datasetErrors('elsewhere', { name });
       try {
         await within(clock, ms, signal, (limit) => bringBlob(account, id, limit));
@@ -71,7 +71,7 @@ export class DatasetFiles {
     const { bringBlob } = this.deps;
     const { id, size, linked } = file;
     const { account, name, ms: waitMs, signal } = awaited;
-    const isHere = linked === undefined && (await this.isIntact(id));
+    const isHere = linked === undefined && this.deps.blobs.has(id) && (await this.isIntact(id));
     if (isHere || linked !== undefined || bringBlob === undefined) {
       if (!isHere) await this.bring(file, awaited);
       return (range) => this.read(file, name, range);

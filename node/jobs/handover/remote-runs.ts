@@ -160,7 +160,8 @@ export class Elsewhere implements Part {
     await this.takeBack(outOfReach, OUT_OF_REACH);
     for (const peer of this.asking.keys()) if (!there.has(peer)) this.asking.delete(peer);
     for (const peer of this.unanswered.keys()) if (!there.has(peer)) this.unanswered.delete(peer);
-    const waits = [next];
+    // An upload whose run was taken back now waits for its bytes, with a grace period of its own.
+    const waits = [next, lost.length > 0 ? RETRY_MS : undefined];
     const due: Promise<void>[] = [];
     for (const [peer, jobs] of there) {
       const asking = this.asked(peer, jobs.length, now);

@@ -66,6 +66,8 @@ export class LogReplicator implements LogPartners, Part {
   private readonly toCount: Wakeup;
   private readonly progressed = new Listeners();
   private paused: boolean;
+  /** No partner responded when they were last chosen. A cut connection looks open, so a new partner has to answer first. */
+  private isCutOff = false;
 
   constructor(
     private readonly deps: {
@@ -228,6 +230,7 @@ export class LogReplicator implements LogPartners, Part {
 
   /** Chooses the partners: the holders or the options are others. */
   assign(): void {
+    if (this.workers.size > 0) this.isCutOff = [...this.workers.values()].every(({ progress }) => progress.isLost);
     const holders = this.deps.holders.list().filter(({ peer }) => this.deps.separate?.mayFollow(peer) ?? true);
     const repositories = holders.filter((holder) => holder.kind === 'repository' && canReach(holder));
     const { chosen } = place(
@@ -298,13 +301,16 @@ export class LogReplicator implements LogPartners, Part {
   /** Two loops, because a large account that was adopted takes minutes, and new entries must not wait for it. */
   private startWorker(peer: string): void {
     const { clock, lane, log, holders } = this.deps;
-    const progress = new PartnerProgress({
-      probe: (signal) => lane.position(peer, log.writer, signal),
-      isConnected: () => holderOf(holders, peer)?.connected === true,
-      onChange: () => this.progressed.tell(),
-      background: this.background,
-      clock,
-    });
+    const progress = new PartnerProgress(
+      {
+        probe: (signal) => lane.position(peer, log.writer, signal),
+        isConnected: () => holderOf(holders, peer)?.connected === true,
+        onChange: () => this.progressed.tell(),
+        background: this.background,
+        clock,
+      },
+      this.isCutOff ? 'silent' : 'new',
+    );
     const holder = holderOf(holders, peer);
     const isSibling = holder?.kind === 'node' && holder.domain === holders.domain;
     const worker = {

@@ -21,7 +21,6 @@ type PartnerState = 'new' | 'responding' | 'silent' | 'failing';
 export class PartnerProgress {
   /** Whether the partner has had everything at some time since its last failure. */
   hasCaughtUp = false;
-  private state: PartnerState = 'new';
   /** The positions by writer. The ledger has them one fsync later, which a response need not wait for. */
   private readonly positions = new Map<string, number>();
 
@@ -33,7 +32,12 @@ export class PartnerProgress {
       background: Pick<Background, 'run'>;
       clock: Clock;
     },
+    private state: PartnerState = 'new',
   ) {}
+
+  get isLost(): boolean {
+    return this.state === 'silent' || this.state === 'failing';
+  }
 
   get isResponding(): boolean {
     return this.state === 'responding' || (this.state === 'new' && this.deps.isConnected());

@@ -4,6 +4,7 @@
  */
 
 import { type Entry, timeOf } from '../../account/entry.js';
+import type { StoredRecord } from '../../account/patch.js';
 import type { RecordKind, Records } from '../../account/records.js';
 import type { AccountLog } from '../../log/account-log.js';
 import { REDUCER_VERSION } from '../../log/fold.js';
@@ -107,8 +108,7 @@ export class StoredLog {
     if (stored?.created === undefined) return undefined;
     return {
       record: toPlain(stored) as unknown as Records[K],
-      // The entries of an account stay dated in the future after a fast clock.
-      writtenAt: msOf(stored.created) > stored.applied + WRONG_CLOCK_MS ? stored.applied : msOf(stored.created),
+      writtenAt: firstWritten(stored, msOf(stored.created)),
       writer: stored.created.slice(16),
       isRepeated: stored.last.createdAt?.[0] !== stored.created,
       contentStamp: stored.best.content?.stamp,
@@ -118,4 +118,10 @@ export class StoredLog {
   ownerOf(id: string): Promise<string | undefined> {
     return this.deps.log().ownerOf(id);
   }
+}
+
+/** An account's entries stay dated in the future after a fast clock. The record's own date is then the same at every holder. */
+function firstWritten({ applied, last }: StoredRecord, stampMs: number): number {
+  const createdAt = last.createdAt?.[1];
+  return stampMs > applied + WRONG_CLOCK_MS && typeof createdAt === 'number' ? createdAt : stampMs;
 }

@@ -248,6 +248,7 @@ describe('a peer that says anything', () => {
       'deletion',
       'placement',
       'detour',
+      'bundles',
       'lending',
     ]);
     expect(channels.map(({ protocol }) => protocol)).toEqual(['lane', 'register']);
