@@ -38,6 +38,8 @@ export const MENDS: readonly Mend[] = [
     edits: [
       ['node/jobs/outputs/outcome.ts', 'epoch: 0, unable: true,', 'unable: true,'],
       ['protocol/account/outcome-rank.ts', 'isUnable(outcome) ? UNABLE : ', ''],
+      ['node/jobs/handover/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
+      ['node/jobs/handover/ranked-outcome.ts', 'result: resultDigest(outcome)', 'result: undefined'],
     ],
   },
   {
@@ -108,7 +110,7 @@ export const MENDS: readonly Mend[] = [
   {
     name: 'outcome-twice',
     breaks: 'a job ends once',
-    edits: [['node/jobs/handover/outbox.ts', 'knownAttempt >= attempt', 'knownAttempt > attempt']],
+    edits: [['node/jobs/handover/ranked-outcome.ts', 'isKnown ? undefined :', 'isKnown ? good :']],
   },
   {
     name: 'late-account',
