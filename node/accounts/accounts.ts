@@ -421,6 +421,17 @@ export class Accounts implements Part {
     return { view, record: redacted(record) };
   }
 
+  /** The records of those of these users whom this node administers, wherever their homes are. */
+  async recordsOf(users: readonly string[]): Promise<AccountRecord[]> {
+    const isRemote = users.every((id) => this.isHome(id)) ? undefined : await this.remote.fetchAll();
+    const records: AccountRecord[] = [];
+    for (const id of users.filter((one) => this.isHome(one) || isRemote?.(one))) {
+      const record = (await this.deps.accountLog.view(id, { inPassing: true })).get('account', id);
+      if (record !== undefined) records.push(redacted(record));
+    }
+    return records;
+  }
+
   byLogin(login: string): Promise<DirectoryAccount | undefined> {
     return this.deps.directory.find(login);
   }

@@ -138,7 +138,7 @@ function summary({ id, name }: Quota): Summary {
 }
 
 async function details(accounts: ApiDeps['accounts'], quota: Quota): Promise<Details> {
-  const users = await Promise.all(quota.users.map((id) => accounts.record(id).catch(() => undefined)));
+  const users = await accounts.recordsOf(quota.users);
   return {
     model_class: 'Quota',
     id: quota.id,
@@ -149,7 +149,7 @@ async function details(accounts: ApiDeps['accounts'], quota: Quota): Promise<Det
     operation: quota.operation,
     quota_source_label: null,
     default: quota.defaultFor ? [{ model_class: 'DefaultQuotaAssociation', type: quota.defaultFor }] : [],
-    users: users.flatMap((user) => (user ? [{ model_class: 'UserQuotaAssociation', user: plainUser(user) }] : [])),
+    users: users.map((user) => ({ model_class: 'UserQuotaAssociation', user: plainUser(user) })),
     groups: quota.groups.flatMap((id) => {
       const group = accounts.roles.group(id);
       return group

@@ -164,6 +164,28 @@ describe('an administrator', () => {
       expect(await onAda('user-revoke')).toMatchObject({ keys: 2 });
       await scene.restart(freiburg);
     }));
+
+  it('sees the users of a quota wherever their homes are', () =>
+    play(async ({ scene, freiburg, admin, ada, ben }) => {
+      const in_users = [ada.id, ben.id];
+      const quota = await admin.ok('POST', '/api/quotas', { name: 'lab', description: '', amount: '1GB', in_users });
+      await scene.rehome(ada.user, freiburg);
+      const users = in_users.map((id) => ({ user: { id } }));
+      expect(await admin.ok('GET', `/api/quotas/${quota.id}`)).toMatchObject({ users });
+    }));
+
+  it("cannot change a guest's identities by acting as her", () =>
+    play(async ({ scene, freiburg, admin, ada, ben, host }) => {
+      await scene.rehome(ada.user, freiburg);
+      for (const [method, path] of [
+        ['POST', '/authnz/campus/login'],
+        ['DELETE', '/authnz/campus/disconnect'],
+      ] as const) {
+        expect(await host.status(method, `${path}?run_as=${ada.id}`)).toBe(403);
+        // For a user of her own institution, the request gets as far as the unknown provider.
+        expect(await admin.status(method, `${path}?run_as=${ben.id}`)).toBe(404);
+      }
+    }));
 });
 
 describe('a library', () => {
