@@ -195,7 +195,7 @@ describe('a start', () => {
     const file = join(folder, 'folder.json');
     const text = readFileSync(file, 'utf8');
     writeFileSync(file, JSON.stringify({ ...JSON.parse(text), format: 99, unheardOf: true }));
-    await expectRefusedStart(folder, /was written by a newer version \(format 99; this program reads up to 2\)/);
+    await expectRefusedStart(folder, /was written by a newer version \(format 99; this program reads up to 3\)/);
     writeFileSync(file, text.slice(0, 40));
     await expectRefusedStart(folder, /folder\.json is damaged: it is not JSON/);
     writeFileSync(file, text);
