@@ -69,6 +69,12 @@ export class Quotas {
     return limits.length === 0 ? undefined : Math.min(...limits);
   }
 
+  /** False for a hosted user who has her own institution's quotas. */
+  applyTo(account: string): boolean {
+    const own = this.rights.own();
+    return (this.rights.of(account) ?? own) === own;
+  }
+
   /** Errors: `accounts/quota-exists`, `accounts/too-many`. */
   async create(fields: Omit<Quota, 'id' | 'deleted'>): Promise<Quota> {
     const after = { ...fields, id: this.deps.ids.next(), deleted: false };

@@ -113,6 +113,8 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
     async 'user-quota'(args) {
       const asked = parseArguments(z.object({ login, amount }), args);
       const account = await find(asked.login);
+      if (asked.amount !== null && !accounts.quotas.applyTo(account))
+        throw commandErrors('hosted-quota', { login: asked.login });
       if (asked.amount !== null) await setOwnQuota(accounts.quotas, await summary(account), asked.amount);
       return summary(account);
     },

@@ -24,6 +24,11 @@ export const commandErrors = defineErrors('command', {
     say: 'The node must run for this, because {reason}.',
     mend: 'Start it, and run the command again.',
   },
+  'hosted-quota': {
+    kind: 'conflict',
+    say: '{login} belongs to another institution, whose quotas apply to her.',
+    mend: 'Ask an administrator of her institution, or limit all hosted users with hosting.quotaBytes.',
+  },
   'not-confirmed': {
     kind: 'bad-request',
     say: 'This would delete {login} for good, with {histories} and {size}; nothing was changed.',

@@ -165,13 +165,16 @@ describe('an administrator', () => {
       await scene.restart(freiburg);
     }));
 
-  it('sees the users of a quota wherever their homes are', () =>
-    play(async ({ scene, freiburg, admin, ada, ben }) => {
+  it('sees the users of a quota wherever their homes are, and a host cannot set one', () =>
+    play(async ({ scene, freiburg, admin, ada, ben, command }) => {
       const in_users = [ada.id, ben.id];
       const quota = await admin.ok('POST', '/api/quotas', { name: 'lab', description: '', amount: '1GB', in_users });
       await scene.rehome(ada.user, freiburg);
       const users = in_users.map((id) => ({ user: { id } }));
       expect(await admin.ok('GET', `/api/quotas/${quota.id}`)).toMatchObject({ users });
+      await expect(command(freiburg, 'user-quota', { login: 'ada', amount: '5GB' })).rejects.toThrow(
+        'another institution',
+      );
     }));
 
   it("cannot change a guest's identities by acting as her", () =>
