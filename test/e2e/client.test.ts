@@ -88,7 +88,11 @@ describe('the web client', () => {
     await signedInAs(USER.username).waitFor();
     await page.getByText('This history is empty.').waitFor();
     expect(await historyName().textContent()).toBe('Unnamed history');
-    await page.frameLocator('iframe[name="frame"]').first().getByText('This is a Galaxy node.').waitFor();
+    await page
+      .frameLocator('iframe[name="frame"]')
+      .first()
+      .getByText('a Galaxy node that is not part of a network')
+      .waitFor();
     await browser.screenshot('2-home');
   });
 
