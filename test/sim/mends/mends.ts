@@ -119,7 +119,6 @@ export const MENDS: readonly Mend[] = [
   },
   {
     name: 'lost-upload',
-    seeds: 20,
     breaks: LOST,
     edits: [['node/jobs/handover/across-homes.ts', ' && !accepting.has(id)', '']],
   },

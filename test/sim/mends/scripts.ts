@@ -40,6 +40,31 @@ export const SCRIPTS = {
     await scene.restart(home);
   }),
 
+  'lost-upload': withAnna(async (scene, { world, anna, home, second }) => {
+    const reconnect = scene.cutOff(home);
+    anna.staysAt = home;
+    await world.until(anna.newHistory());
+    anna.staysAt = undefined;
+    await scene.rehome(anna, second);
+    // On this disk, some upload is always being accepted until the merge is over. None ends before the restart.
+    second.diskMs = { min: 50, max: 50 };
+    second.runMs = 60_000;
+    // An upload that starts at once is not affected, so these take all slots.
+    for (let count = 0; count < 8; count++) await scene.upload(anna);
+    let isMerging = false;
+    second.parts.log.onApplied(({ own }) => {
+      isMerging ||= !own;
+    });
+    reconnect();
+    await scene.until('the merge begins', () => isMerging);
+    const uploads = Array.from({ length: 40 }, (_, index) =>
+      world.time.sleep(index * 25).then(() => anna.upload(historyOf(anna))),
+    );
+    await world.until(Promise.all(uploads));
+    second.runMs = 100;
+    await scene.restart(second);
+  }),
+
   'safe-word': withAnna(async (scene, { world, anna, home }) => {
     home.runMs = 100;
     const run = async () => {
