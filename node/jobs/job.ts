@@ -51,6 +51,8 @@ export interface JobService extends JobStateSource {
 }
 
 export interface SubmitOptions {
+  /** The jobs belong to a workflow that another node accepted, so they wait for missing programs and are not refused. */
+  waitsForPrograms?: boolean | undefined;
   /** A job that failed, whose outputs the one job of this request makes in its place. */
   replaces?: string | undefined;
   /**

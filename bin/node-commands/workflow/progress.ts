@@ -20,6 +20,8 @@ export interface InvocationAnswer {
   outputs: Record<string, { id: string }>;
   output_collections: Record<string, { id: string }>;
   output_values: Record<string, unknown>;
+  /** The steps that wait for a tool or reference data. */
+  waiting?: { reason: string }[];
   messages: { reason: string; workflow_step_id?: unknown; details?: string | null; output_name?: string }[];
 }
 

@@ -197,6 +197,10 @@ class Run {
             this.telling.say(`${step} waits for you: ${this.client.base}/workflows/invocations/${id}`);
           said.add(step);
         }
+        for (const { reason } of invocation.waiting ?? []) {
+          if (!said.has(reason)) this.telling.say(`A step cannot start yet: ${reason}.`);
+          said.add(reason);
+        }
         // The larger the answer, the rarer the question.
         const tookMs = systemClock.monotonic() - startedAt;
         await sleep(systemClock, Math.min(LOOK_MS.most, Math.max(LOOK_MS.least, 5 * tookMs)), this.signal);

@@ -94,7 +94,7 @@ export class Submitter {
     account: string,
     asked: Submission[],
     implicit: ImplicitCollection[] = [],
-    { replaces, jobs, drafts = [], request }: SubmitOptions = {},
+    { replaces, jobs, drafts = [], request, waitsForPrograms }: SubmitOptions = {},
   ): Promise<SubmittedJob[]> {
     const admitted = asked.map((one) => this.admitted(account, one));
     const submissions = await withReferences(this.deps, await this.deps.log.view(account), admitted);
@@ -105,8 +105,7 @@ export class Submitter {
     await this.deps.requireRoom?.(account);
     const view = await this.deps.log.view(account);
     const running = submissions.filter(({ known }) => known === undefined);
-    // A step belongs to an accepted workflow, so its jobs wait for missing programs and are not refused.
-    const checked = jobs && this.deps.capabilities ? { ...this.deps, programs: undefined } : this.deps;
+    const checked = waitsForPrograms ? { ...this.deps, programs: undefined } : this.deps;
     await inTurns(running, async (some) => {
       refuseUnrunnable(checked, view, some, { peerId: this.peerId, now: this.deps.clock.now() });
       for (const { tool, state: params, inputs, skipped } of some) {

@@ -123,7 +123,11 @@ export class StepRun {
     if (actions.some(({ type }) => type === 'EmailAction')) {
       drafts.push(...(await this.deps.notices.drafts(view.account, jobs)));
     }
-    await this.deps.jobs.submit(view.account, submissions, implicit, { jobs, drafts });
+    await this.deps.jobs.submit(view.account, submissions, implicit, {
+      jobs,
+      drafts,
+      waitsForPrograms: pinned?.hasMoved,
+    });
   }
 
   private toolAt(invocation: Invocation, step: number): Tool | undefined {
