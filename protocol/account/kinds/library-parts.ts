@@ -40,6 +40,8 @@ function unwrap(copy: { type: string; payload: JsonObject }) {
 export const libraryLink = defineKind<LibraryLinkRecord, Link>()({
   defaults: {},
   isShareable: true,
+  // A copied entry folds into a dataset or a job, and that record needs its blobs.
+  needs: () => [],
   listedFor: (record) => (record.contributes ? [record.library, CONTRIBUTIONS] : [record.library]),
   entries: {
     'library.linked': entry({

@@ -96,10 +96,11 @@ beforeAll(async () => {
   await node.start();
   loadedAtStart = [];
   await eventually('both are read', () => loadedAtStart.push(...takeLoaded()) >= 2);
-  // Its tool is not installed, so it ends as soon as it is taken up.
-  await eventually('the job is taken up', async () => {
-    return (await node.parts.log.census.of(accounts[WAITING] as string)).tally?.openJobs === 0;
-  });
+  // The job's tool is not installed, so it waits once it is taken up. The tests need it to have failed.
+  await eventually('the job is taken up', () => node.parts.jobs.local(jobOf(WAITING))?.state === 'waiting');
+  await node.parts.log.append(accounts[WAITING] as string, () => [
+    jobEnded(jobOf(WAITING), { state: 'error', outputs: {} }),
+  ]);
   await node.parts.jobs.jobSide.store.commit([{ ns: LOG_NAMESPACE.account, key: hex(1), delete: true }]);
   loadedAtStart.push(...takeLoaded());
   for (const key of Object.values(keys)) await get('/api/users/current', key);
