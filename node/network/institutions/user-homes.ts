@@ -9,7 +9,7 @@ import type { AtOtherHomes } from '../../data/sharing/owners.js';
 export interface NetworkUserHomesDeps {
   institution: string;
   institutionOf(account: string): Promise<string | undefined>;
-  /** Whether an institution has a node that has not left for good. */
+  /** Whether an institution has a node that has not left permanently. */
   hasNode(institution: string): boolean;
   /** The directory's list of the institution's users at other nodes. Errors: `directory/away`. */
   listedUsers(): AsyncIterable<string>;

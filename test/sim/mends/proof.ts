@@ -37,7 +37,7 @@ export async function prove(mend: Mend, isOut: boolean, options: Partial<WorldOp
   }
 }
 
-/** Stops at the first seed that breaks the mend's promise. If none does, the finding is any other broken promise. */
+/** Stops at the first seed that breaks the fix's promise. If none does, the finding is any other broken promise. */
 async function playSeeds({ seeds, breaks }: InRandomWorlds, options: Partial<WorldOptions>): Promise<Finding> {
   const { simulate } = await import('../simulation.js');
   const other: Finding = {};

@@ -75,7 +75,7 @@ async function requestFor(name: string, change = (source: Source) => source) {
   };
 }
 
-/** Resolves when the work has stopped for good at its nth commit, before or after that reached the disk. */
+/** Resolves when the work has halted permanently at its nth commit, before or after that reached the disk. */
 function crash(store: MemoryStore, nth: number, isSaved: boolean, work: () => Promise<unknown>): Promise<void> {
   const commit = store.commit.bind(store);
   return new Promise((resolve, reject) => {
