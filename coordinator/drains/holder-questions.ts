@@ -3,6 +3,7 @@
  * still lacks copies. A holder that does not answer is left in peace for a minute; one that has not the bytes that it says
  * it has is named to the caller, and nothing of it counts.
  */
+import { setMaxListeners } from 'node:events';
 import { chunkCount } from '../../protocol/blobs/manifest.js';
 import type { InventoryItem } from '../../protocol/calls/handover.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
@@ -141,6 +142,7 @@ export class HolderQuestions {
     // One question without an answer ends the others: such a holder would cost its deadline for each account.
     const silent = new AbortController();
     const asked = AbortSignal.any([signal, silent.signal]);
+    setMaxListeners(VECTORS_AT_ONCE, asked);
     const asking = Array.from({ length: VECTORS_AT_ONCE }, async () => {
       for (const item of accounts) {
         // A holder that follows other accounts does not serve this one: that is no fault of it.
