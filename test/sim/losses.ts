@@ -5,7 +5,8 @@
  */
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { isDomainError } from '../../protocol/runtime/errors.js';
+import { NODE_NAMESPACE } from '../../node/namespaces.js';
+import { describeError, isDomainError } from '../../protocol/runtime/errors.js';
 import type { Chance } from './chance.js';
 import { Broken } from './checks.js';
 import type { Backup, Machine } from './machine.js';
@@ -42,9 +43,11 @@ export class Losses {
     world.trace.step(`${node.name} is drained`);
     this.draining = node;
     node.command('drain').catch((error: unknown) => {
-      if (!isDomainError(error) || error.code === 'drain/interrupted') return;
+      // A node that ends after it has recorded the drain must continue it by itself. Before that it has promised nothing.
+      const isInterrupted = !isDomainError(error) || error.code === 'drain/interrupted';
+      if (isInterrupted && node.hasRow(NODE_NAMESPACE.drain, 'state')) return;
       if (this.draining === node) this.draining = undefined;
-      world.trace.step(`${node.name} stays: ${error.message}`);
+      world.trace.step(`${node.name} stays: ${describeError(error)}`);
     });
   }
 

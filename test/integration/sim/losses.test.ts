@@ -1,0 +1,28 @@
+import { expect, it } from 'vitest';
+import { Chance } from '../../sim/chance.js';
+import { Losses } from '../../sim/losses.js';
+import { playScript } from '../../sim/mends/scene.js';
+import { Operator } from '../../sim/operator.js';
+
+it.each([
+  { when: 'before', stays: true },
+  { when: 'after', stays: false },
+])('a node dies $when it has recorded its drain, and stays: $stays', ({ stays }) =>
+  playScript({
+    nodes: 5,
+    async play(scene) {
+      const { world } = scene;
+      const node = scene.node('Uppsala');
+      const chance = new Chance('losses');
+      const operator = new Operator(world, chance);
+      const losses = new Losses(world, operator, chance);
+      await scene.user('anna', node);
+      losses.drain(node);
+      if (!stays) await scene.until('the drain is recorded', () => node.hasRow('drain', 'state'));
+      await scene.restart(node);
+      await world.until(losses.untilDrained());
+      expect(operator.failures).toEqual([]);
+      expect(world.nodes.includes(node)).toBe(stays);
+    },
+  }),
+);
