@@ -1,5 +1,6 @@
 /** A user of a random world. She also has an API key, and her requests wait for a second holder as the API's do. */
 import { LOG_NAMESPACE } from '../../protocol/log/namespaces.js';
+import { nodeNumberOf } from '../../protocol/wire/ids.js';
 import type { Chance } from './chance.js';
 import { Broken, homeOf } from './checks.js';
 import { blobOf } from './executor.js';
@@ -89,6 +90,25 @@ export class Researcher extends User {
     if (response.status === 500 && node.isServing)
       this.world.watch.report(new Broken('everybody is served', what, [node.name]));
     return { ...response, request, node };
+  }
+
+  /**
+   * Whether a 503 hides an item as well as a 404 does. The node that made the item must be lost and not revoked, so that
+   * changes of hers may wait there, and an id of that node that does not exist must get the same answer.
+   */
+  async isAnsweredAsUnknown({ request, status, body, node }: Response, id: string): Promise<boolean> {
+    if (status !== 503) return false;
+    const { coordinator, nodes } = this.world;
+    const maker = coordinator.parts.registry
+      .list()
+      .find(({ record }) => record.nodeNumber === nodeNumberOf(id))?.record;
+    if (maker?.state === 'revoked' || maker?.state === 'drained') return false;
+    if (nodes.some(({ key }) => key.peerId === maker?.peerId)) return false;
+    // An id begins with its time, so this one is older than the world.
+    const unknown = `04${id.slice(2)}`;
+    const [method = '', path = ''] = request.replace(id, unknown).split(' ');
+    const other = JSON.stringify((await this.callAt(node, method, path)).body);
+    return other.includes(unknown) && other.replace(unknown, id) === JSON.stringify(body);
   }
 
   override ask<T>(what: string, work: Work<T>, at?: NodeMachine): Promise<T> {

@@ -24,7 +24,7 @@ export const homeErrors = defineErrors('homes', {
   },
   'waits-elsewhere': {
     kind: 'unavailable',
-    say: 'The item {id} has not reached this node. If you made it at {node}, it waits at {node}, which does not respond.',
+    say: 'The item {id} was not found at this node. If you made it at {node}, it waits at {node}, which does not respond.',
     mend: 'Try again when that node is back.',
   },
   incomplete: {

@@ -1,6 +1,7 @@
 /** Responses wait for a second holder. All times here are simulated. */
 import { expect, it } from 'vitest';
 import { playScript, type Scene } from '../../sim/mends/scene.js';
+import { PASSWORD } from '../../sim/user.js';
 import { apiOf } from '../../support/scene-api.js';
 
 const play = (script: (scene: Scene) => Promise<void>) => playScript({ nodes: 4, hasWeb: true, play: script });
@@ -113,6 +114,37 @@ it("an id that waits at an absent node gives 503 with that node's name, to its o
     await world.pass(45_000);
     for (const path of paths) expect((await get(path)).status, path).toBe(200);
     expect((await get('/api/datasets/0123456789abcdef')).status).toBe(404);
+  }));
+
+it('a hidden library of an absent node gets the same answer as one that does not exist', () =>
+  play(async (scene) => {
+    const { world, home, anna, api } = await setUp(scene);
+    const admin = await scene.user('admin', home);
+    await world.until(
+      home.command('user-create', { email: admin.email, username: null, password: PASSWORD, admin: true }),
+    );
+    const adminApi = await apiOf(scene, admin);
+    const hidden = String((await adminApi(home, 'POST', '/api/libraries', { name: 'Cohort' })).body.id);
+    const role = await adminApi(home, 'POST', '/api/roles', { name: 'cohort', description: 'cohort' });
+    await adminApi(home, 'POST', `/api/libraries/${hidden}/permissions`, {
+      action: 'set_permissions',
+      'access_ids[]': [role.body.id],
+    });
+    const answerFor = async (id: string) => {
+      const { status, body } = await api(scene.homeOf(anna), 'GET', `/api/libraries/${id}`);
+      return { status, text: JSON.stringify(body).replace(id, 'ID') };
+    };
+    const expectBoth = async (status: number) =>
+      expect(await answerFor(hidden)).toEqual({ ...(await answerFor(`04${hidden.slice(2)}`)), status });
+    await expectBoth(404);
+    await world.pass(5000);
+    scene.lose(home);
+    await world.pass(20_000);
+    await world.until(anna.comeBack());
+    await expectBoth(503);
+    await scene.revoke(home);
+    await world.pass(5000);
+    await expectBoth(404);
   }));
 
 it('the first write after a full disk is answered with what it made', () =>

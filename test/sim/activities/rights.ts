@@ -143,7 +143,10 @@ export class Rights implements Activity {
         new Broken(QUOTA, `${user.name} has ${quota} bytes at ${name} instead of ${expected}`, [name]),
       );
     }
-    this.expect(RIGHTS, user, await user.call('GET', `/api/libraries/${lab.library}`), isInGroup ? granted : denied);
+    const own = await user.call('GET', `/api/libraries/${lab.library}`);
+    if (isInGroup) this.expect(RIGHTS, user, own, granted);
+    else if (!denied.includes(own.status) && !(await user.isAnsweredAsUnknown(own, lab.library)))
+      this.expect(RIGHTS, user, own, denied);
     const foreign = this.chance.pick(this.labs.filter((other) => other !== lab));
     const response = foreign && (await user.call('GET', `/api/libraries/${foreign.library}`));
     // At her own node an administrator reads everything that the node may hold (decision 011).

@@ -102,11 +102,12 @@ export class Sharing implements Activity {
     const { time, watch } = this.world;
     const { owner, reader, history, change } = share;
     const isDue = isSettled || time.now >= (change?.replicatedAt ?? time.now) + FRESH_MS;
-    const { status, body, node } = await reader.call('GET', `/api/histories/${history}`);
+    const answer = await reader.call('GET', `/api/histories/${history}`);
+    const { status, body, node } = answer;
     if (!isDue || change === undefined || change !== share.change) return;
     const mayRead = this.placement.allows(owner, node) === true && (!owner.isLocalOnly || reader.isLocalOnly);
     if (status === 503 && !(isSettled && mayRead)) return;
-    const isDenied = status === 403 || status === 404;
+    const isDenied = status === 403 || status === 404 || (await reader.isAnsweredAsUnknown(answer, history));
     if (change.isShared ? status === 200 || (isDenied && !mayRead) : isDenied) return;
     const what = `history ${history} of ${owner.name} is ${change.isShared ? '' : 'no longer '}shared with ${reader.name}`;
     const response = `${node.name} responds ${status} ${status === 200 ? '' : JSON.stringify(body)}`;
