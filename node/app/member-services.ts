@@ -38,6 +38,7 @@ import { createDetours, type JoinedDetours } from './member-failover.js';
 import { createFit, type Fit } from './member-fit.js';
 import { createAdministration, createInstitutionParts } from './member-institutions.js';
 import { createLending } from './member-lending.js';
+import { createOrphanedEntries } from './member-orphans.js';
 import { DHT_BLOB_BYTES_MIN, type JoinedDeps, type NetworkListener } from './member-peers.js';
 import { createPlacement, type MemberPlacement } from './member-placement.js';
 import { createSharedReads, type SharedReads } from './member-sharing.js';
@@ -325,6 +326,8 @@ export class JoinedParts implements NetworkListener, Part {
       this.lifecycle.add('watch over holders', this.holders);
       for (const part of this.placement.afterNetwork) this.lifecycle.add(...part);
       this.lifecycle.add('log replicator', this.logReplicator);
+      const orphaned = createOrphanedEntries(this.deps, this, (account) => this.homeOf(account));
+      this.lifecycle.add('entries of lost nodes', orphaned);
       this.lifecycle.add('blob replicator', this.blobReplicator);
       this.lifecycle.add("custody of institutions' logs", this.institutions.custody);
       this.lifecycle.add("follower of institutions' logs", this.institutions.follower);

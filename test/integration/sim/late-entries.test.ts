@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { playScript } from '../../sim/mends/scene.js';
+import { holdersOfLog, localOnly } from '../../support/placement-scene.js';
 
 describe('entries that the repository has', () => {
   it('reach a home that was down while their writer was drained, though everybody restarted', () =>
@@ -71,6 +72,58 @@ describe('entries that the repository has', () => {
         await scene.restart(former);
         await scene.until('the home has died', () => !home.isRunning);
         await scene.restart(home);
+      },
+    }));
+});
+
+describe('entries that only the log partners of a lost node have', () => {
+  it.each(['dead', 'revoked'])('reach a home that took over while the partners were down: the writer is %s', (fate) =>
+    playScript({
+      nodes: 4,
+      async play(scene) {
+        const { world } = scene;
+        const [former, home] = [scene.node('Uppsala'), scene.node('Freiburg')];
+        const partners = [scene.node('Lyon'), scene.node('Delft')];
+        const anna = await scene.user('anna', former);
+        home.kill();
+        world.coordinator.kill();
+        anna.staysAt = former;
+        await scene.dataset(anna);
+        await scene.untilSafe(anna, former);
+        scene.lose(former);
+        for (const partner of partners) partner.kill();
+        await scene.restart(world.coordinator);
+        await scene.restart(home);
+        await world.pass(5000);
+        await scene.rehome(anna, home);
+        if (fate === 'revoked') await scene.revoke(former);
+        for (const partner of partners) await scene.restart(partner);
+      },
+    }),
+  );
+
+  it('reach the home of a local-only account, and nobody outside', () =>
+    playScript({
+      nodes: 4,
+      setups: { Freiburg: { institution: 'Uppsala' }, Delft: { institution: 'Uppsala' } },
+      async play(scene) {
+        const { world } = scene;
+        const [former, home, partner] = [scene.node('Uppsala'), scene.node('Freiburg'), scene.node('Delft')];
+        const anna = await scene.user('anna', former);
+        await localOnly(scene, former, anna, true);
+        anna.isLocalOnly = true;
+        await world.pass(30_000);
+        home.kill();
+        await world.until(anna.newHistory());
+        await world.pass(5000);
+        scene.lose(former);
+        partner.kill();
+        await scene.restart(home);
+        await world.pass(5000);
+        await scene.rehome(anna, home);
+        await scene.restart(partner);
+        await world.pass(30_000);
+        expect(await holdersOfLog(scene, anna)).toEqual(['Delft', 'Freiburg']);
       },
     }));
 });

@@ -15,7 +15,7 @@ describe.each(MENDS)('the mend $name', (mend) => {
   });
 
   if ('test' in mend) it('has its test', () => expect(readFileSync(mend.test.file, 'utf8')).toContain(mend.test.title));
-  else if (!('seeds' in mend)) it('holds in its world', () => playScript(SCRIPTS[mend.name]));
+  else it('holds in its world', () => playScript(SCRIPTS[mend.name]));
 });
 
 it('an edit that does not fit the source any more is refused by name', () => {

@@ -13,20 +13,13 @@ interface InWorld {
   breaks: string;
 }
 
-/** One of the random worlds with the seeds from 1 to `seeds` breaks this promise. */
-export interface InRandomWorlds {
-  name: string;
-  seeds: number;
-  breaks: string;
-}
-
 /** The fault lies in a part that worlds replace by a double: this test of the real part fails. */
 export interface BelowDoubles {
   name: string;
   test: { file: string; title: string };
 }
 
-export type Mend = (InWorld | InRandomWorlds | BelowDoubles) & { edits: readonly Edit[] };
+export type Mend = (InWorld | BelowDoubles) & { edits: readonly Edit[] };
 
 const LOST = 'nothing acknowledged is lost';
 const SERVED = 'everybody is served';
@@ -124,12 +117,16 @@ export const MENDS: readonly Mend[] = [
   },
   {
     name: 'replaced-result',
-    seeds: 20,
     breaks: 'a good result stays',
     edits: [
       ['node/jobs/handover/ranked-outcome.ts', '{ ...outcome, epoch: 0 }', 'outcome'],
       ['node/jobs/handover/ranked-outcome.ts', 'result: resultDigest(outcome)', 'result: undefined'],
     ],
+  },
+  {
+    name: 'lost-writer',
+    breaks: LOST,
+    edits: [['node/network/homes/orphaned-entries.ts', 'await this.findAccounts();', '']],
   },
   {
     name: 'clock-jump',

@@ -5,11 +5,10 @@ import { promisify } from 'node:util';
 import { packageRoot } from '../../../protocol/runtime/package.js';
 import { Limit } from '../../../protocol/runtime/waiting/limit.js';
 import type { WorldOptions } from '../world.js';
-import { type BelowDoubles, type InRandomWorlds, MENDS, type Mend } from './mends.js';
+import { type BelowDoubles, MENDS, type Mend } from './mends.js';
 import { sourcesWithout, takeOut } from './take-out.js';
 
 const PROOF_MS = 20 * 60_000;
-const SEED_MINUTES = 10;
 
 export interface Finding {
   /** The promise that broke, or the title of the test that failed. Absent when everything held. */
@@ -24,7 +23,6 @@ export function describeFinding({ broken }: Finding): string {
 export async function prove(mend: Mend, isOut: boolean, options: Partial<WorldOptions>): Promise<Finding> {
   if ('test' in mend) return runTest(mend.test, isOut ? sourcesWithout(mend) : new Map());
   if (isOut) await takeOut(mend);
-  if ('seeds' in mend) return playSeeds(mend, options);
   const { Broken } = await import('../checks.js');
   const { playScript } = await import('./scene.js');
   const { SCRIPTS } = await import('./scripts.js');
@@ -35,20 +33,6 @@ export async function prove(mend: Mend, isOut: boolean, options: Partial<WorldOp
     if (!(error instanceof Broken)) throw error;
     return { broken: { promise: error.promise, what: error.what } };
   }
-}
-
-/** Stops at the first seed that breaks the fix's promise. If none does, the finding is any other broken promise. */
-async function playSeeds({ seeds, breaks }: InRandomWorlds, options: Partial<WorldOptions>): Promise<Finding> {
-  const { simulate } = await import('../simulation.js');
-  const other: Finding = {};
-  for (let seed = 1; seed <= seeds; seed++) {
-    const { broken } = await simulate({ ...options, seed, minutes: SEED_MINUTES });
-    if (broken === undefined) continue;
-    const found = { promise: broken.promise, what: `${broken.what} (seed ${seed})` };
-    if (found.promise === breaks) return { broken: found };
-    other.broken ??= found;
-  }
-  return other;
 }
 
 async function runTest({ file, title }: BelowDoubles['test'], sources: Map<string, string>): Promise<Finding> {

@@ -50,6 +50,7 @@ export class Scene {
   private readonly users: User[] = [];
   /** Files that were acknowledged to their senders, and that no job has taken yet. */
   private readonly sent: SentFile[] = [];
+  private readonly kept: { user: User; dataset: string; text: string }[] = [];
   private readonly revoked: NodeMachine[] = [];
 
   constructor(
@@ -129,6 +130,13 @@ export class Scene {
       if (result !== undefined) return result;
     }
     throw new Error(`the script waited in vain for dataset ${dataset}`);
+  }
+
+  /** Waits for a good result, which must still be there when everything is checked. */
+  async keepResult(user: User, dataset: string): Promise<void> {
+    const { state, text } = await this.result(user, dataset);
+    if (state !== 'ok') throw new Error(`the script needs a good result, and dataset ${dataset} is ${state}: ${text}`);
+    this.kept.push({ user, dataset, text });
   }
 
   /** She sends a file by TUS, and uses it only when everything is checked. */
@@ -256,6 +264,11 @@ export class Scene {
     for (const { name, key } of this.revoked) {
       const state = world.coordinator.parts.registry.get(key.peerId)?.record.state;
       if (state !== 'revoked') throw new Broken('a revoked node stays out', `${name} is ${state}`, ['coordinator']);
+    }
+    for (const { user, dataset, text } of this.kept) {
+      const now = await this.result(user, dataset);
+      if (now.state === 'ok' && now.text === text) continue;
+      throw new Broken('a good result stays', `dataset ${dataset} of ${user.name} is now ${now.state}: ${now.text}`);
     }
     for (const user of users) {
       for (const check of USER_CHECKS) await this.promised('everybody is served', user, check(world, user));

@@ -65,6 +65,40 @@ export const SCRIPTS = {
     await scene.restart(second);
   }),
 
+  'replaced-result': {
+    ...withAnna(async (scene, { world, anna, home, second }) => {
+      const input = await scene.dataset(anna);
+      home.runMs = 10_000;
+      const { output } = await scene.run(anna, 'fragile', input);
+      await world.pass(5000);
+      const reconnect = scene.cutOff(home);
+      anna.staysAt = home;
+      await scene.keepResult(anna, output);
+      await scene.rehome(anna, second);
+      anna.staysAt = second;
+      if ((await scene.result(anna, output)).state !== 'error') throw new Error('the second run did not fail');
+      reconnect();
+      await world.pass(30_000);
+    }),
+    setups: {
+      Uppsala: { tools: [{ id: 'fragile' }] },
+      Freiburg: { tools: [{ id: 'fragile' }], failingTools: ['fragile'] },
+    },
+  },
+
+  'lost-writer': {
+    ...withAnna(async (scene, { world, anna, home, second }) => {
+      scene.cutOff(home, [second, world.coordinator]);
+      await scene.rehome(anna, second);
+      await world.pass(60_000);
+      anna.staysAt = home;
+      await scene.dataset(anna);
+      await scene.untilSafe(anna, home);
+      scene.lose(home);
+    }),
+    nodes: 4,
+  },
+
   'safe-word': withAnna(async (scene, { world, anna, home }) => {
     home.runMs = 100;
     const run = async () => {

@@ -1,0 +1,123 @@
+/**
+ * Passes on the entries of nodes that are lost. A writer normally brings its entries to the repository itself. If it is lost
+ * before that, only its log partners have them, and the account's home may have asked those too early or not reached them.
+ * So every holder offers such accounts to the repository, which forwards what is new to the home (decision 030).
+ * Nothing is stored, because a start finds the same nodes lost and compares their accounts again.
+ */
+import { LOG_NAMESPACE, parseSegmentKey } from '../../../protocol/log/namespaces.js';
+import { segmentRow } from '../../../protocol/log/rows.js';
+import { type Clock, sleep } from '../../../protocol/runtime/clock.js';
+import { describeError, isDomainError } from '../../../protocol/runtime/errors.js';
+import { Background, type Part } from '../../../protocol/runtime/lifecycle.js';
+import type { Logger } from '../../../protocol/runtime/logging/logger.js';
+import { readJson, type Store } from '../../../protocol/runtime/store/store.js';
+import { within } from '../../../protocol/runtime/waiting/deadline.js';
+import { Wakeup } from '../../../protocol/runtime/waiting/wakeup.js';
+import { canReach, type Holders, holderOf } from '../replication/holders.js';
+import type { LogCourier } from './gathering.js';
+
+const OFFER_MS = 60_000;
+/** Holders can change many times a second, and each round looks at all members. */
+const ROUND_PAUSE_MS = 3000;
+const RETRY_MS = 30_000;
+
+export interface OrphanedEntriesDeps {
+  self: string;
+  repository: string;
+  store: Pick<Store, 'iterate'>;
+  holders: Holders;
+  /** The members that are dead or revoked. */
+  lostNodes(): string[];
+  courier: Pick<LogCourier, 'offerAccount'>;
+  homeOf(account: string): Promise<string | undefined>;
+  isPaused(): boolean;
+  clock: Clock;
+  logger: Logger;
+}
+
+export class OrphanedEntries implements Part {
+  private readonly background: Background;
+  private readonly wakeup: Wakeup;
+  /** The accounts that still have to be offered. */
+  private readonly pending = new Set<string>();
+  private knownLost = new Set<string>();
+  private release: (() => void) | undefined;
+
+  constructor(private readonly deps: OrphanedEntriesDeps) {
+    this.background = new Background({ log: deps.logger });
+    this.wakeup = new Wakeup(deps.clock);
+  }
+
+  async start(): Promise<void> {
+    this.release = this.deps.holders.onChange(() => this.wakeup.wake());
+    this.background.run('pass on entries of lost nodes', (signal) => this.run(signal));
+  }
+
+  stop(): Promise<void> {
+    this.release?.();
+    return this.background.stop();
+  }
+
+  private async run(signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.deps;
+    while (!signal.aborted) {
+      let isDone = false;
+      try {
+        await this.findAccounts();
+        await this.offerPending(signal);
+        isDone = this.pending.size === 0;
+      } catch (error) {
+        logger.warn({ reason: describeError(error) }, 'the search for entries of lost nodes failed and is repeated');
+      }
+      await sleep(clock, ROUND_PAUSE_MS, signal).catch(() => {});
+      await this.wakeup.wait(signal, isDone ? undefined : RETRY_MS);
+    }
+  }
+
+  private async findAccounts(): Promise<void> {
+    const lost = this.deps.lostNodes();
+    const newlyLost = new Set(lost.filter((peer) => !this.knownLost.has(peer)));
+    if (newlyLost.size > 0) {
+      for await (const [name, row] of this.deps.store.iterate(LOG_NAMESPACE.segment)) {
+        const key = parseSegmentKey(name);
+        if (key && newlyLost.has(segmentRow.parse(readJson(row)).node)) this.pending.add(key.account);
+      }
+    }
+    this.knownLost = new Set(lost);
+  }
+
+  private async offerPending(signal: AbortSignal): Promise<void> {
+    const { repository, isPaused, clock, logger } = this.deps;
+    for (const account of this.pending) {
+      if (signal.aborted || isPaused() || !this.reaches(repository)) return;
+      try {
+        if (await within(clock, OFFER_MS, signal, (limit) => this.offer(account, limit))) this.pending.delete(account);
+      } catch (error) {
+        // The receiver would give the same answer again.
+        if (isDomainError(error, 'log/untrusted') || isDomainError(error, 'placement/forbidden'))
+          this.pending.delete(account);
+        logger.debug({ account, err: error }, 'entries of a lost node were not passed on');
+      }
+    }
+  }
+
+  /** An account that the repository may not hold goes straight to its home. Returns false while that is out of reach. */
+  private async offer(account: string, signal: AbortSignal): Promise<boolean> {
+    const { self, repository, courier, homeOf } = this.deps;
+    try {
+      await courier.offerAccount(repository, account, signal);
+    } catch (error) {
+      if (!isDomainError(error, 'placement/forbidden')) throw error;
+      const home = await homeOf(account);
+      if (home === undefined || home === self) return true;
+      if (!this.reaches(home)) return false;
+      await courier.offerAccount(home, account, signal);
+    }
+    return true;
+  }
+
+  private reaches(peer: string): boolean {
+    const holder = holderOf(this.deps.holders, peer);
+    return holder !== undefined && canReach(holder);
+  }
+}
