@@ -7,8 +7,8 @@
  * its first sign-in.
  */
 
-import type { EntryPayload } from '../../protocol/account/entries.js';
-import type { Draft, JsonObject, JsonValue } from '../../protocol/account/entry.js';
+import { draftOf, type EntryPayload } from '../../protocol/account/entries.js';
+import type { JsonObject, JsonValue } from '../../protocol/account/entry.js';
 import { type AccountRecord, type AccountView, isPurged, isVisitor } from '../../protocol/account/records.js';
 import type { AccountLog, LeaseSource } from '../../protocol/log/account-log.js';
 import { CautiousClock } from '../../protocol/runtime/cautious-clock.js';
@@ -19,8 +19,8 @@ import { type Logger, silentLogger } from '../../protocol/runtime/logging/logger
 import type { Random } from '../../protocol/runtime/random.js';
 import type { Store } from '../../protocol/runtime/store/store.js';
 import type { Signer } from '../../protocol/trust/identity.js';
-import { CLOCK_SKEW_MAX_MS } from '../../protocol/wire/limits.js';
 import { checkEmail, checkPassword, checkUsername } from './account-rules.js';
+import { Administration, redacted, type UserFilter } from './administration/administration.js';
 import { RemoteUsers, type RemoteUsersDeps } from './administration/remote-users.js';
 import { Admins } from './admins.js';
 import { Admission, type AdmissionDeps, isUnverified } from './admission/admission.js';
@@ -31,12 +31,14 @@ import { Identities } from './auth/identities.js';
 import { Logins } from './auth/logins.js';
 import type { Hasher, PasswordOptions } from './auth/passwords.js';
 import { PresentedLinks } from './auth/presented-links.js';
+import { type AskRevocations, applyMissedRevocations, nextCutoff } from './auth/revocations.js';
 import { isRevoked, LIFE_MS_MAX, type Session, type SessionIssuers, Sessions, sessionCutoff } from './auth/session.js';
 import type { Directory, DirectoryAccount } from './directory.js';
 import { accountErrors } from './errors.js';
 import { HomedAccounts, type Sought } from './homed-accounts.js';
 import type { Institutions } from './institution/institutions.js';
 import type { RightsStore } from './institution/rights.js';
+import { People } from './people.js';
 import { Quotas } from './quotas.js';
 import { Roles } from './roles.js';
 import { Usage } from './usage.js';
@@ -83,10 +85,6 @@ export interface SignedIn {
   handOff?: string;
 }
 
-/** Far above what one account may have; a bound for what a log from elsewhere holds. */
-const KEYS_ASKED_MAX = 200;
-const LISTED_MAX = 1000;
-
 export class Accounts implements Part {
   readonly sessions: Sessions;
   readonly links: PresentedLinks;
@@ -100,6 +98,8 @@ export class Accounts implements Part {
   readonly visitors: Visitors;
   readonly homed: HomedAccounts;
   readonly remote: RemoteUsers;
+  readonly administration: Administration;
+  readonly people: People;
   private readonly logins: Logins;
   private unsubscribe: (() => void) | undefined;
 
@@ -130,6 +130,8 @@ export class Accounts implements Part {
     this.logins = new Logins(deps, options.passwordHashing);
     this.homed = new HomedAccounts(deps);
     this.remote = new RemoteUsers(deps);
+    this.administration = new Administration({ ...deps, accounts: this });
+    this.people = new People({ ...deps, accounts: this });
     this.identities = new Identities(deps);
     this.keys = new AccountKeys({ ...deps, mustBeHere: (account) => this.mustBeHere(account) });
   }
@@ -225,15 +227,8 @@ export class Accounts implements Part {
     const view = await this.deps.accountLog.view(session.account);
     const record = view.get('account', session.account);
     if (!record || record.deleted || isRevoked(session, view)) return undefined;
-    if (session.actor !== undefined && !(await this.mayAct(session.actor))) return undefined;
+    if (session.actor !== undefined && !(await this.administration.mayAct(session.actor))) return undefined;
     return { session, view };
-  }
-
-  /** Whether she still administers this node, and is still signed in herself. */
-  private async mayAct({ account, session: id, issuedAt, cutoff }: NonNullable<Session['actor']>): Promise<boolean> {
-    if (!this.isAdmin(account)) return false;
-    const view = await (this.isHome(account) ? this.deps.accountLog : this.remote).view(account);
-    return view.get('account', account)?.deleted !== true && !isRevoked({ account, id, issuedAt, cutoff }, view);
   }
 
   async signOut(session: Pick<Session, 'account' | 'id'>): Promise<void> {
@@ -247,14 +242,9 @@ export class Accounts implements Part {
     return this.sessions.issue(account, undefined, actor, sessionCutoff(await this.deps.accountLog.view(account)));
   }
 
-  /** The cutoff always rises, so that it revokes sessions also while the clock is behind. */
-  private async nextCutoff(account: string, leadMs: number): Promise<number> {
-    return Math.max(sessionCutoff(await this.deps.accountLog.view(account)) + 1, this.deps.clock.now() + leadMs);
-  }
-
   /** Ends every sign-in there is. */
   async signOutEverywhere(account: string): Promise<void> {
-    const sessionsNotBefore = await this.nextCutoff(account, 1);
+    const sessionsNotBefore = await nextCutoff(this.deps, account, 1);
     await this.append(account, 'account.updated', { id: account, sessionsNotBefore });
   }
 
@@ -292,7 +282,7 @@ export class Accounts implements Part {
     await this.append(account, 'account.updated', {
       id: account,
       passwordHash,
-      sessionsNotBefore: await this.nextCutoff(account, 0),
+      sessionsNotBefore: await nextCutoff(this.deps, account, 0),
     });
   }
 
@@ -328,7 +318,7 @@ export class Accounts implements Part {
     let value: T | undefined;
     await this.deps.accountLog.append(account, (view) => {
       value = change(view.get('account', account)?.preferences[key] ?? null);
-      return [draft('account.updated', { id: account, preferences: { [key]: value } })];
+      return [draftOf('account.updated', { id: account, preferences: { [key]: value } })];
     });
     return value as T;
   }
@@ -337,27 +327,12 @@ export class Accounts implements Part {
     await this.append(account, 'account.updated', { id: account, currentHistory: history });
   }
 
-  /** A deleted account cannot sign in and its keys do not hold; nothing of it is removed. */
-  async setDeleted(account: string, deleted: boolean): Promise<void> {
-    const { purged, email } = await this.record(account);
-    if (purged && !deleted) throw accountErrors('is-purged', { email });
-    await this.append(account, 'account.updated', {
-      id: account,
-      deleted,
-      ...(deleted ? { sessionsNotBefore: await this.nextCutoff(account, 1) } : {}),
-    });
+  setDeleted(account: string, deleted: boolean): Promise<void> {
+    return this.administration.setDeleted(account, deleted);
   }
 
-  /**
-   * For good, and only what was deleted before; her things are purged by whoever calls. Her identities at providers are
-   * free to open another account. Errors: `accounts/not-deleted`.
-   */
-  async purge(account: string): Promise<void> {
-    const { deleted, email } = await this.record(account);
-    if (!deleted) throw accountErrors('not-deleted', { email });
-    await this.keys.revokeAll(account);
-    await this.identities.unlink(account);
-    await this.append(account, 'account.purged', { id: account });
+  purge(account: string): Promise<void> {
+    return this.administration.purge(account);
   }
 
   /** Brings the rights that decide a request up to date: those of this node's institution, and of the user's. */
@@ -366,31 +341,8 @@ export class Accounts implements Part {
     await Promise.all([institutions?.refresh(), account && institutions?.refresh(account)]);
   }
 
-  /** Removes an erased account from this node's administrators, roles, groups and quotas. */
-  async erase(account: string): Promise<void> {
-    await this.admins.revoke(account);
-    await this.roles.removeUser(account);
-    await this.quotas.removeUser(account);
-    await this.visitors.signedUp(account);
-  }
-
-  /** After a take-over: what the directory knows to be taken back, and the log that came here does not say. */
-  async takeBack(
-    account: string,
-    ask: (hashes: string[]) => Promise<{ revoked: string[]; sessionsNotBefore: number }>,
-  ): Promise<void> {
-    const active = activeKeys(await this.deps.accountLog.view(account)).slice(0, KEYS_ASKED_MAX);
-    const { revoked, sessionsNotBefore } = await ask(active.map(({ hash }) => hash));
-    await this.deps.accountLog.append(account, (view) => {
-      const record = view.get('account', account);
-      if (record === undefined) return [];
-      const gone = activeKeys(view).filter(({ hash }) => revoked.includes(hash));
-      const drafts = gone.map(({ id }) => draft('key.revoked', { id }));
-      // The two are by different clocks: one change of password must not end the sign-ins that followed it.
-      const known = record.sessionsNotBefore;
-      const isLater = sessionsNotBefore > (known === undefined ? 0 : known + CLOCK_SKEW_MAX_MS);
-      return isLater ? [...drafts, draft('account.updated', { id: account, sessionsNotBefore })] : drafts;
-    });
+  takeBack(account: string, ask: AskRevocations): Promise<void> {
+    return applyMissedRevocations(this.deps.accountLog, account, ask);
   }
 
   /** An account that is at home here, by id. Errors: `accounts/not-found`, `accounts/elsewhere`. */
@@ -413,25 +365,6 @@ export class Accounts implements Part {
     return redacted((await this.viewOf(account)).get('account', account) as AccountRecord);
   }
 
-  /** As `viewOf` and `record`, but also for a user of this institution who is at home elsewhere. */
-  async administered(account: string): Promise<{ view: AccountView; record: AccountRecord }> {
-    const view = await ((await this.remote.has(account)) ? this.remote.view(account) : this.viewOf(account));
-    const record = view.get('account', account);
-    if (record === undefined) throw accountErrors('not-found', { id: account });
-    return { view, record: redacted(record) };
-  }
-
-  /** The records of those of these users whom this node administers, wherever their homes are. */
-  async recordsOf(users: readonly string[]): Promise<AccountRecord[]> {
-    const isRemote = users.every((id) => this.isHome(id)) ? undefined : await this.remote.fetchAll();
-    const records: AccountRecord[] = [];
-    for (const id of users.filter((one) => this.isHome(one) || isRemote?.(one))) {
-      const record = (await this.deps.accountLog.view(id, { inPassing: true })).get('account', id);
-      if (record !== undefined) records.push(redacted(record));
-    }
-    return records;
-  }
-
   byLogin(login: string): Promise<DirectoryAccount | undefined> {
     return this.deps.directory.find(login);
   }
@@ -447,37 +380,8 @@ export class Accounts implements Part {
     return found?.username === username ? found.account : undefined;
   }
 
-  /** Somebody who can be shared with, by address or id, wherever she is at home. */
-  async person(addressOrId: string): Promise<{ account: string; email: string } | undefined> {
-    const { directory } = this.deps;
-    const isId = /^[0-9a-f]{16}$/.test(addressOrId);
-    if (!isId && !addressOrId.includes('@')) return undefined;
-    const found = await (isId ? directory.byId(addressOrId) : directory.find(addressOrId)).catch(
-      async (error: unknown) => {
-        // While the directory is away, a log that is held here still shows whose an id is.
-        const email = isId && isDomainError(error, 'directory/away') && (await this.addressOf(addressOrId));
-        if (!email) throw error;
-        return { account: addressOrId, email };
-      },
-    );
-    if (found === undefined) return undefined;
-    const isGone = this.isHome(found.account) && (await this.record(found.account)).deleted;
-    return isGone ? undefined : { account: found.account, email: found.email };
-  }
-
-  /** Whether a user was erased, or purged according to the log that is held here. */
-  async isRemoved(account: string): Promise<boolean> {
-    return this.deps.isErased?.(account) || isPurged(await this.deps.accountLog.view(account, { inPassing: true }));
-  }
-
-  /** The present address of a user of any node. While the directory is away, only the logs held here can tell it. */
-  async addressOf(account: string): Promise<string | undefined> {
-    try {
-      return (await this.deps.directory.byId(account))?.email;
-    } catch (error) {
-      if (!isDomainError(error)) throw error;
-      return (await this.deps.accountLog.view(account, { inPassing: true })).get('account', account)?.email;
-    }
+  person(addressOrId: string): Promise<{ account: string; email: string } | undefined> {
+    return this.people.find(addressOrId);
   }
 
   /** The accounts at home here that can have what is sought. */
@@ -485,16 +389,8 @@ export class Accounts implements Part {
     return this.homed.views(sought);
   }
 
-  /** The institution's users and the others at home here, oldest first, at most 1000. */
-  async list(filter: { deleted: boolean; email?: string; name?: string; any?: string }): Promise<AccountRecord[]> {
-    const found: AccountRecord[] = [];
-    for await (const user of this.homed.users(await this.remote.fetchAll())) {
-      const record = redacted(user.record);
-      if ((record.deleted ?? false) !== filter.deleted || !matches(record, filter)) continue;
-      found.push(record);
-      if (found.length >= LISTED_MAX) break;
-    }
-    return found;
+  list(filter: UserFilter): Promise<AccountRecord[]> {
+    return this.administration.list(filter);
   }
 
   membershipsOf(account: string): { roles: string[]; groups: string[]; isAdmin: boolean } {
@@ -505,12 +401,8 @@ export class Accounts implements Part {
     return this.admins.has(account);
   }
 
-  /** Errors: `accounts/unverified-admin`, because anybody can register the address of a future administrator. */
-  async grantAdmin(account: string): Promise<void> {
-    const source = (await this.remote.has(account)) ? this.remote : this.deps.accountLog;
-    const record = (await source.view(account)).get('account', account);
-    if (record && isUnverified(record)) throw accountErrors('unverified-admin', { email: record.email });
-    await this.admins.grant(account);
+  grantAdmin(account: string): Promise<void> {
+    return this.administration.grantAdmin(account);
   }
 
   revokeAdmin(account: string): Promise<void> {
@@ -559,47 +451,24 @@ export class Accounts implements Part {
       const record = current.get('account', account);
       if (isDone(record)) return [];
       const names = { id: account, email, username, passwordHash };
-      const first = record ? draft('account.updated', names) : draft('account.created', { ...names, createdAt });
+      const first = record ? draftOf('account.updated', names) : draftOf('account.created', { ...names, createdAt });
       return [first, ...this.admission.draftsForNew(account, source)];
     });
     await this.deps.audit?.record({ type: 'sign-up', owner: account, details: { by: source } });
   }
 
-  private async append<T extends Parameters<typeof draft>[0]>(
+  private async append<T extends Parameters<typeof draftOf>[0]>(
     account: string,
     type: T,
     payload: EntryPayload<T>,
   ): Promise<void> {
-    await this.deps.accountLog.append(account, () => [draft(type, payload)]);
+    await this.deps.accountLog.append(account, () => [draftOf(type, payload)]);
   }
 
   /** @deprecated Kept for programs written against 0.1.0. Use `view.usage()`. */
   usageOf(view: AccountView): { bytes: number; tags: string[] } {
     return view.usage();
   }
-}
-
-type OwnEntry = 'account.created' | 'account.updated' | 'account.purged' | 'key.revoked' | 'session.revoked';
-
-function draft<T extends OwnEntry>(type: T, payload: EntryPayload<T>): Draft {
-  return { type, payload: payload as JsonObject };
-}
-
-/** Administrators still see that a purged account existed, but not whose it was. */
-function redacted(record: AccountRecord): AccountRecord {
-  const username = `purged-${record.id}`;
-  return record.purged ? { ...record, username, email: `${username}@purged.invalid`, preferences: {} } : record;
-}
-
-function matches(record: AccountRecord, filter: { email?: string; name?: string; any?: string }): boolean {
-  const email = record.email.toLowerCase();
-  const name = record.username.toLowerCase();
-  const any = filter.any?.toLowerCase();
-  return (
-    (filter.email === undefined || email.includes(filter.email.toLowerCase())) &&
-    (filter.name === undefined || name.includes(filter.name.toLowerCase())) &&
-    (any === undefined || email.includes(any) || name.includes(any))
-  );
 }
 
 /** The directory's refusal in the words Galaxy's clients know. */

@@ -76,7 +76,7 @@ async function forget(core: NodeCore, domain: Domain, files: ErasedFiles, accoun
   await core.leases.erase(account);
   await core.guests.forget(account);
   await core.localDirectory.erase(account);
-  await accounts.erase(account);
+  await accounts.administration.erase(account);
   domain.scheduler.release(account);
   await within(core.runtime.clock, WORK_WAIT_MS, signal, async (limit) => {
     await orAborted(domain.uploads.erase(account), limit);

@@ -47,7 +47,7 @@ const DEFAULT_QUOTA = 'Default for users';
 
 export function userAdminCommands({ accounts, histories, mayHaveMoved = false }: UserAdminDeps): UserAdminCommands {
   const summary = async (account: string) =>
-    summaryOf(accounts, (await accounts.administered(account)).view) as UserSummary;
+    summaryOf(accounts, (await accounts.administration.user(account)).view) as UserSummary;
 
   const find = (name: string) => administeredAccount(accounts, name);
 
@@ -68,7 +68,7 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
     },
     async 'user-show'(args) {
       const account = await find(parseArguments(z.object({ login }), args).login);
-      const { view } = await accounts.administered(account);
+      const { view } = await accounts.administration.user(account);
       return {
         ...(summaryOf(accounts, view) as UserSummary),
         jobs: await jobCount(view),

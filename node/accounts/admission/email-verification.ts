@@ -20,7 +20,7 @@ const LIFE_HOURS = 24;
 const linkContent = z.object({ email: z.string(), currentEmail: z.string(), until: z.number() });
 
 export interface EmailVerificationDeps {
-  accounts: Pick<Accounts, 'record' | 'administered' | 'rename' | 'byLogin' | 'admission'>;
+  accounts: Pick<Accounts, 'record' | 'administration' | 'rename' | 'byLogin' | 'admission'>;
   mail: Pick<Mail, 'send'>;
   sealer: Pick<Sealer, 'seal' | 'open'>;
   url: () => string;
@@ -40,7 +40,7 @@ export class EmailVerification {
    */
   async send(account: string, clientAddress: string, newEmail?: string): Promise<void> {
     const { accounts, mail, sealer, clock } = this.deps;
-    const { record } = await accounts.administered(account);
+    const { record } = await accounts.administration.user(account);
     if (newEmail === undefined && !accounts.admission.awaitsVerification(record)) return;
     if (!this.attempts.allowed(account, clientAddress)) throw accountErrors('too-many-mails');
     this.attempts.failed(account, clientAddress);

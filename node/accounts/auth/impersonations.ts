@@ -42,7 +42,7 @@ export class Impersonations {
     const payload = {
       id,
       by: own.account,
-      byEmail: (await accounts.administered(own.account)).record.email,
+      byEmail: (await accounts.administration.user(own.account)).record.email,
       createdAt: clock.now(),
     };
     await accountLog.append(account, () => [{ type: 'impersonation.begun', payload }]);

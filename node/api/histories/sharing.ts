@@ -210,8 +210,8 @@ export function nameOfRole(accounts: ApiDeps['accounts'], view: AccountView, id:
 async function withAddresses(accounts: ApiDeps['accounts'], status: ReturnType<typeof sharingStatus>) {
   const users = [];
   for (const { id, email } of status.users_shared_with ?? []) {
-    if (await accounts.isRemoved(id)) continue;
-    users.push({ id, email: (email === id && (await accounts.addressOf(id))) || email });
+    if (await accounts.people.isRemoved(id)) continue;
+    users.push({ id, email: (email === id && (await accounts.people.addressOf(id))) || email });
   }
   return { ...status, users_shared_with: users };
 }

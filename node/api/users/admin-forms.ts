@@ -63,7 +63,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
     {
       path: '/admin/reset_user_password',
       async show(id) {
-        const { email } = (await accounts.administered(id)).record;
+        const { email } = (await accounts.administration.user(id)).record;
         await accounts.remote.requireInCharge(id);
         const password = (field: string, label: string) => ({ name: field, label, type: 'password', value: '' });
         return {
@@ -80,7 +80,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
         };
       },
       async save(id, body) {
-        const { email } = (await accounts.administered(id)).record;
+        const { email } = (await accounts.administration.user(id)).record;
         await accounts.remote.requireInCharge(id);
         await actOnUser({ accounts }, id, { type: 'set-password', ...parse(passwordForm, body) });
         log.info({ account: id }, 'password changed by an administrator');
@@ -90,7 +90,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
     {
       path: '/admin/manage_roles_and_groups_for_user',
       async show(id) {
-        const { email } = (await accounts.administered(id)).record;
+        const { email } = (await accounts.administration.user(id)).record;
         const { given, groups } = ofUser(accounts, id);
         return {
           title: `Roles and groups of ${email}`,
@@ -98,7 +98,7 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
         };
       },
       async save(id, body) {
-        const { email } = (await accounts.administered(id)).record;
+        const { email } = (await accounts.administration.user(id)).record;
         const wish = parse(members, body);
         const { given, groups } = ofUser(accounts, id);
         for (const role of changedIn(given, wish.in_roles)) {

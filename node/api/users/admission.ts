@@ -89,7 +89,7 @@ export const admissionRoutes: RouteFile = (app, context) => {
   /** Errors: `accounts/cannot-verify`, `accounts/already-verified`, and those of `send`. */
   const resend = async (request: FastifyRequest, accountOf: () => string) => {
     if (verification === undefined || options['mail.server'] === null) throw accountErrors('cannot-verify');
-    const { record } = await accounts.administered(accountOf());
+    const { record } = await accounts.administration.user(accountOf());
     if (!accounts.admission.awaitsVerification(record)) throw accountErrors('already-verified');
     await verification.send(record.id, request.clientAddress);
     return { message: 'A new link is on its way.' };

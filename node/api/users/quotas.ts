@@ -138,7 +138,7 @@ function summary({ id, name }: Quota): Summary {
 }
 
 async function details(accounts: ApiDeps['accounts'], quota: Quota): Promise<Details> {
-  const users = await accounts.recordsOf(quota.users);
+  const users = await accounts.administration.recordsOf(quota.users);
   return {
     model_class: 'Quota',
     id: quota.id,

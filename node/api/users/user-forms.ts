@@ -22,7 +22,7 @@ export function userFormRoutes(
   const { accounts, verification, options, log } = deps;
 
   app.get('/api/users/:id/information/inputs', async (request) => {
-    const { email, username } = (await accounts.administered(ownOrAny(request))).record;
+    const { email, username } = (await accounts.administration.user(ownOrAny(request))).record;
     return {
       email,
       username,

@@ -58,7 +58,7 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
     const { login, password } = basicAuth(request);
     const { account, here } = await accounts.signIn({ login, password, from: request.clientAddress });
     if (!here && !(accounts.isAdmin(account) && isDirect(request))) throw accountErrors('elsewhere');
-    const { record } = await accounts.administered(account);
+    const { record } = await accounts.administration.user(account);
     if (record.deleted) throw accountErrors('deleted');
     const newest = await accounts.keys.newest(account);
     const step = accounts.admission.pendingStep(record);

@@ -91,7 +91,8 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     const account = ownOrAny(request);
     const body = parse(updateBody, request.body);
     const activates =
-      body.active === true && accounts.admission.awaitsVerification((await accounts.administered(account)).record);
+      body.active === true &&
+      accounts.admission.awaitsVerification((await accounts.administration.user(account)).record);
     if (activates) requireAdmin(request);
     if (body.username != null) await actOnUser(deps, account, { type: 'rename', username: body.username });
     if (activates) await actOnUser(deps, account, { type: 'verify' });
@@ -127,14 +128,14 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
 
   const usage = async (request: FastifyRequest): Promise<Usage> => {
     const account = ownOrAny(request);
-    const { view } = await accounts.administered(account);
+    const { view } = await accounts.administration.user(account);
     const { bytes } = view.usage();
     return { quota_source_label: null, total_disk_usage: bytes, ...quotaOf(accounts, view, bytes) };
   };
   app.get('/api/users/:id/usage', async (request) => [await usage(request)]);
   app.get('/api/users/:id/usage/:label', (request) => usage(request));
   app.get('/api/users/:id/objectstore_usage', async (request) => {
-    const { bytes } = (await accounts.administered(ownOrAny(request))).view.usage();
+    const { bytes } = (await accounts.administration.user(ownOrAny(request))).view.usage();
     return [{ object_store_id: 'default', total_disk_usage: bytes }];
   });
   // Usage is derived at each question, so there is nothing to compute again: 204 is Galaxy's "done".
@@ -188,7 +189,7 @@ export async function credentialOwner(request: FastifyRequest, accounts: Account
 
 /** The view of a user whom this node administers. A purged user counts as missing. */
 export async function servedUser(accounts: Accounts, account: string): Promise<AccountView> {
-  const { view } = await accounts.administered(account);
+  const { view } = await accounts.administration.user(account);
   if (isPurged(view)) throw accountErrors('not-found', { id: account });
   return view;
 }
@@ -214,7 +215,7 @@ function isCurrent(request: FastifyRequest): boolean {
 }
 
 async function shown(accounts: Accounts, account: string): Promise<DetailedUser> {
-  const { view, record } = await accounts.administered(account);
+  const { view, record } = await accounts.administration.user(account);
   return detailedUser(record, view, accounts);
 }
 

@@ -13,11 +13,8 @@ import type {
 } from '../../../protocol/account/records.js';
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Clock } from '../../../protocol/runtime/clock.js';
-import { copyDraft } from '../datasets/copies.js';
 import type { Discarded } from '../model-store/import.js';
 import type { ReadStore } from '../model-store/read.js';
-import { JobLinks } from '../provenance/job-links.js';
-import type { MayRead } from '../provenance/lineage.js';
 import {
   type Community,
   hasRole,
@@ -27,12 +24,11 @@ import {
   readableBy,
 } from '../sharing/access.js';
 import { type AtOtherHomes, noteRead, Owners } from '../sharing/owners.js';
-import { withDefaultAccess } from '../sharing/restrictions.js';
+import { appendCopies, COPIES_MAX, type CopySource } from './dataset-copies.js';
 import { libraryErrors } from './errors.js';
 import { libraryDrafts } from './import.js';
 import type { LibraryHost } from './library-finder.js';
-import { asHolderOf } from './library-view.js';
-import { contributionLink, type LibraryLog, LibraryWriter } from './library-writer.js';
+import { contributionLink, LibraryWriter } from './library-writer.js';
 
 export interface LibrariesDeps {
   log: Pick<AccountLog, 'append' | 'view' | 'accounts' | 'ownerOf' | 'listedFor'>;
@@ -68,17 +64,8 @@ export type Restricted = { readonly [R in Right]?: readonly string[] | undefined
 export type LibraryChange = Omit<EntryPayload<'library.updated'>, 'id'>;
 export type FolderChange = Omit<EntryPayload<'library_folder.updated'>, 'id'>;
 
-/** What is put into a folder; `view`: of whoever has it. */
-export interface CopySource {
-  view: AccountView;
-  record: DatasetRecord;
-  /** Tells which records of `view` the copying user may read. */
-  mayRead?: MayRead | undefined;
-}
-
 const FOLDERS_MAX = 50_000;
 const DEPTH_MAX = 50;
-const COPIES_MAX = 10_000;
 
 export class Libraries {
   readonly writer: LibraryWriter;
@@ -297,7 +284,7 @@ export class Libraries {
     // A copy can share its original's job only in the curator's log, because readers see no other account's jobs.
     const sharesJobs = this.writer.logFor(owner, adder) === owner.account;
     const target = { log: this.writer.adding(owner, adder), account: owner.account, sharesJobs };
-    return this.copy(target, folder.id, given, message ? { message } : {});
+    return appendCopies(this.deps, target, folder.id, given, message ? { message } : {});
   }
 
   /** What the reader may read in a folder and further down, with the names of the folders around it. */
@@ -335,42 +322,12 @@ export class Libraries {
     const sources = datasets.map((record) => ({ view, record, mayRead }));
     // What was shut in with the library does not come to be everybody's by being copied.
     const target = { log: this.deps.log, account, sharesJobs: true };
-    return this.copy(target, history, sources, library.access?.length ? { access: [account] } : {});
+    return appendCopies(this.deps, target, history, sources, library.access?.length ? { access: [account] } : {});
   }
 
   private refuseLocalOnly(source: AccountView | undefined, library: AccountView): void {
     const { isLocalOnly } = this.deps.community;
     if (source && isLocalOnly?.(source.account) && !isLocalOnly(library.account)) throw libraryErrors('local-only');
-  }
-
-  private async copy(
-    { log, account, sharesJobs }: { log: LibraryLog; account: string; sharesJobs: boolean },
-    history: string,
-    sources: readonly CopySource[],
-    fields: JsonObject,
-  ): Promise<DatasetRecord[]> {
-    if (sources.length > COPIES_MAX) throw libraryErrors('too-many', { what: 'datasets at once', max: COPIES_MAX });
-    const ids = sources.map(() => this.deps.ids.next());
-    const { view } = await log.append(account, (now) => {
-      const first = now.nextHid(history);
-      const linksByOwner = new Map<string, JobLinks>();
-      const drafts = sources.map(({ view: shown, record, mayRead }, index) => {
-        const source = asHolderOf(shown, record.id);
-        const links = linksByOwner.get(source.account) ?? new JobLinks(source, { account, history, mayRead });
-        linksByOwner.set(source.account, links);
-        const to = { id: ids[index] as string, history, hid: first + index, at: this.deps.clock.now() };
-        const draft = record.purged
-          ? undefined
-          : copyDraft(source, record, { ...to, sharesJob: sharesJobs && source.account === account });
-        if (draft === undefined) throw libraryErrors('not-ready', { name: record.name });
-        // How it was shown where it comes from says nothing here.
-        const { deleted: _deleted, visible: _visible, ...payload } = draft.payload;
-        const copy = { type: draft.type, payload: { ...payload, ...fields } };
-        return withDefaultAccess(links.dataset(record, copy), now.get('history', history)?.newAccess);
-      });
-      return [...drafts, ...[...linksByOwner.values()].flatMap((links) => [...links.jobDrafts(now)])];
-    });
-    return ids.flatMap((id) => view.get('dataset', id) ?? []);
   }
 
   private async write(reader: Reader, owner: AccountView, id: string, change: LibraryChange): Promise<OwnedLibrary> {

@@ -1,0 +1,126 @@
+/** Lists, disables and purges users for this node's administrators. See docs/decisions/079-administrators.md. */
+import { draftOf } from '../../../protocol/account/entries.js';
+import type { AccountRecord, AccountView } from '../../../protocol/account/records.js';
+import type { Accounts, AccountsDeps } from '../accounts.js';
+import { isUnverified } from '../admission/admission.js';
+import { nextCutoff } from '../auth/revocations.js';
+import { isRevoked, type Session } from '../auth/session.js';
+import { accountErrors } from '../errors.js';
+
+export interface AdministrationDeps extends Pick<AccountsDeps, 'accountLog' | 'clock'> {
+  accounts: Accounts;
+}
+
+export interface UserFilter {
+  deleted: boolean;
+  email?: string;
+  name?: string;
+  any?: string;
+}
+
+const LISTED_MAX = 1000;
+
+export class Administration {
+  constructor(private readonly deps: AdministrationDeps) {}
+
+  /** A user who is at home here, or who belongs to this institution. Errors: `accounts/not-found`, `accounts/elsewhere`. */
+  async user(account: string): Promise<{ view: AccountView; record: AccountRecord }> {
+    const { accounts } = this.deps;
+    const view = await ((await accounts.remote.has(account))
+      ? accounts.remote.view(account)
+      : accounts.viewOf(account));
+    const record = view.get('account', account);
+    if (record === undefined) throw accountErrors('not-found', { id: account });
+    return { view, record: redacted(record) };
+  }
+
+  /** The records of those of these users whom this node administers, wherever their homes are. */
+  async recordsOf(users: readonly string[]): Promise<AccountRecord[]> {
+    const { accounts } = this.deps;
+    const isRemote = users.every((id) => accounts.isHome(id)) ? undefined : await accounts.remote.fetchAll();
+    const records: AccountRecord[] = [];
+    for (const id of users.filter((one) => accounts.isHome(one) || isRemote?.(one))) {
+      const record = (await this.deps.accountLog.view(id, { inPassing: true })).get('account', id);
+      if (record !== undefined) records.push(redacted(record));
+    }
+    return records;
+  }
+
+  /** The institution's users and the others at home here, oldest first, at most 1000. */
+  async list(filter: UserFilter): Promise<AccountRecord[]> {
+    const { accounts } = this.deps;
+    const found: AccountRecord[] = [];
+    for await (const user of accounts.homed.users(await accounts.remote.fetchAll())) {
+      const record = redacted(user.record);
+      if ((record.deleted ?? false) !== filter.deleted || !matches(record, filter)) continue;
+      found.push(record);
+      if (found.length >= LISTED_MAX) break;
+    }
+    return found;
+  }
+
+  /** Errors: `accounts/unverified-admin`, because anybody can register the address of a future administrator. */
+  async grantAdmin(account: string): Promise<void> {
+    const { accounts } = this.deps;
+    const source = (await accounts.remote.has(account)) ? accounts.remote : this.deps.accountLog;
+    const record = (await source.view(account)).get('account', account);
+    if (record && isUnverified(record)) throw accountErrors('unverified-admin', { email: record.email });
+    await accounts.admins.grant(account);
+  }
+
+  /** Whether the actor of an impersonation still administers this node, and is still signed in herself. */
+  async mayAct({ account, session: id, issuedAt, cutoff }: NonNullable<Session['actor']>): Promise<boolean> {
+    const { accounts } = this.deps;
+    if (!accounts.isAdmin(account)) return false;
+    const view = await (accounts.isHome(account) ? this.deps.accountLog : accounts.remote).view(account);
+    return view.get('account', account)?.deleted !== true && !isRevoked({ account, id, issuedAt, cutoff }, view);
+  }
+
+  /** A deleted account cannot sign in or use its keys. None of its data is removed. */
+  async setDeleted(account: string, deleted: boolean): Promise<void> {
+    const { accounts, accountLog } = this.deps;
+    const { purged, email } = await accounts.record(account);
+    if (purged && !deleted) throw accountErrors('is-purged', { email });
+    const cutoff = deleted ? { sessionsNotBefore: await nextCutoff(this.deps, account, 1) } : {};
+    await accountLog.append(account, () => [draftOf('account.updated', { id: account, deleted, ...cutoff })]);
+  }
+
+  /**
+   * Closes a deleted account permanently, and frees its identities for another account. The caller purges its histories.
+   * Errors: `accounts/not-deleted`.
+   */
+  async purge(account: string): Promise<void> {
+    const { accounts, accountLog } = this.deps;
+    const { deleted, email } = await accounts.record(account);
+    if (!deleted) throw accountErrors('not-deleted', { email });
+    await accounts.keys.revokeAll(account);
+    await accounts.identities.unlink(account);
+    await accountLog.append(account, () => [draftOf('account.purged', { id: account })]);
+  }
+
+  /** Removes an erased account from this node's administrators, roles, groups and quotas. */
+  async erase(account: string): Promise<void> {
+    const { accounts } = this.deps;
+    await accounts.admins.revoke(account);
+    await accounts.roles.removeUser(account);
+    await accounts.quotas.removeUser(account);
+    await accounts.visitors.signedUp(account);
+  }
+}
+
+/** Administrators still see that a purged account existed, but not whose it was. */
+export function redacted(record: AccountRecord): AccountRecord {
+  const username = `purged-${record.id}`;
+  return record.purged ? { ...record, username, email: `${username}@purged.invalid`, preferences: {} } : record;
+}
+
+function matches(record: AccountRecord, filter: UserFilter): boolean {
+  const email = record.email.toLowerCase();
+  const name = record.username.toLowerCase();
+  const any = filter.any?.toLowerCase();
+  return (
+    (filter.email === undefined || email.includes(filter.email.toLowerCase())) &&
+    (filter.name === undefined || name.includes(filter.name.toLowerCase())) &&
+    (any === undefined || email.includes(any) || name.includes(any))
+  );
+}

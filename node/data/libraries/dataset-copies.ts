@@ -1,0 +1,53 @@
+/** Copies datasets into a library's folder, or out of a library into a history. The caller has checked the permissions. */
+import type { JsonObject } from '../../../protocol/account/entry.js';
+import type { AccountView, DatasetRecord } from '../../../protocol/account/records.js';
+import type { Clock } from '../../../protocol/runtime/clock.js';
+import { copyDraft } from '../datasets/copies.js';
+import { JobLinks } from '../provenance/job-links.js';
+import type { MayRead } from '../provenance/lineage.js';
+import { withDefaultAccess } from '../sharing/restrictions.js';
+import { libraryErrors } from './errors.js';
+import { asHolderOf } from './library-view.js';
+import type { LibraryLog } from './library-writer.js';
+
+/** A dataset to copy, with its owner's view. */
+export interface CopySource {
+  view: AccountView;
+  record: DatasetRecord;
+  /** Tells which records of `view` the copying user may read. */
+  mayRead?: MayRead | undefined;
+}
+
+export const COPIES_MAX = 10_000;
+
+/** Writes all copies or none. Errors: `libraries/not-ready`, `libraries/too-many`. */
+export async function appendCopies(
+  deps: { ids: { next(): string }; clock: Pick<Clock, 'now'> },
+  { log, account, sharesJobs }: { log: LibraryLog; account: string; sharesJobs: boolean },
+  history: string,
+  sources: readonly CopySource[],
+  fields: JsonObject,
+): Promise<DatasetRecord[]> {
+  if (sources.length > COPIES_MAX) throw libraryErrors('too-many', { what: 'datasets at once', max: COPIES_MAX });
+  const ids = sources.map(() => deps.ids.next());
+  const { view } = await log.append(account, (now) => {
+    const first = now.nextHid(history);
+    const linksByOwner = new Map<string, JobLinks>();
+    const drafts = sources.map(({ view: shown, record, mayRead }, index) => {
+      const source = asHolderOf(shown, record.id);
+      const links = linksByOwner.get(source.account) ?? new JobLinks(source, { account, history, mayRead });
+      linksByOwner.set(source.account, links);
+      const to = { id: ids[index] as string, history, hid: first + index, at: deps.clock.now() };
+      const draft = record.purged
+        ? undefined
+        : copyDraft(source, record, { ...to, sharesJob: sharesJobs && source.account === account });
+      if (draft === undefined) throw libraryErrors('not-ready', { name: record.name });
+      // The copy of a hidden or deleted dataset is visible.
+      const { deleted: _deleted, visible: _visible, ...payload } = draft.payload;
+      const copy = { type: draft.type, payload: { ...payload, ...fields } };
+      return withDefaultAccess(links.dataset(record, copy), now.get('history', history)?.newAccess);
+    });
+    return [...drafts, ...[...linksByOwner.values()].flatMap((links) => [...links.jobDrafts(now)])];
+  });
+  return ids.flatMap((id) => view.get('dataset', id) ?? []);
+}
