@@ -13,6 +13,8 @@ export const NODE_NAMESPACE = {
   mail: 'mail',
   /** How far the standalone log has been copied into the institution's. */
   institution: 'institution',
+  /** The guests whom this node has disabled, each with the session cutoff that this wrote. */
+  disabledGuests: 'disabled-guests',
   audit: 'audit',
   /** Published and installed bundles, the chunk hashes of their files, and subscriptions to bundles. */
   bundles: 'bundles',

@@ -227,7 +227,8 @@ export class Accounts implements Part {
     const view = await this.deps.accountLog.view(session.account);
     const record = view.get('account', session.account);
     if (!record || record.deleted || isRevoked(session, view)) return undefined;
-    if (session.actor !== undefined && !(await this.administration.mayAct(session.actor))) return undefined;
+    if (session.actor !== undefined && !(await this.administration.mayAct(session.actor, session.account)))
+      return undefined;
     return { session, view };
   }
 

@@ -83,6 +83,7 @@ export function createSharing(core: NodeCore) {
       rolesOf: (account, owner) => accounts.roles.of(account, owner),
       admitsVisitors: options['sharing.visitors'],
       isLocalOnly: (account) => core.placement.isLocalOnly(account),
+      isForeign: (account) => !core.isOwnUser(account),
       isReadById: (owner) => options['sharing.readById'] && core.isOwnUser(owner),
       onRead: (read) => void core.audit.record({ type: 'read', ...read }),
     }),

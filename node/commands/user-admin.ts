@@ -100,6 +100,7 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
       const asked = parseArguments(z.object({ login, yes: z.boolean() }), args);
       if (histories === undefined) throw commandErrors('needs-running', { reason: "the user's jobs have to be ended" });
       const account = await find(asked.login);
+      await accounts.remote.requireInCharge(account);
       const before = await summary(account);
       if (!asked.yes) {
         const kept = { histories: counted(before.histories, 'history', 'histories'), size: niceSize(before.bytes) };

@@ -84,6 +84,7 @@ export function userCommands(
       const found = await accounts.byLogin(login);
       if (found === undefined) throw commandErrors('no-user', { login });
       const { remote } = accounts;
+      await remote?.requireInCharge(found.account);
       if (remote && (await remote.has(found.account))) {
         await actAtHome(remote, found.account, { type: 'set-password', password });
       } else await accounts.changePassword(found.account, { password });
@@ -107,6 +108,7 @@ export function linkCommands(
       const found = await accounts.byLogin(login);
       if (found === undefined) throw commandErrors('no-user', { login });
       const { remote } = accounts;
+      await remote?.requireInCharge(found.account);
       if (remote && (await remote.has(found.account)))
         return actAtHome(remote, found.account, { type: 'password-link' });
       return passwords.issue(found.account);

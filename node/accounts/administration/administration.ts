@@ -1,13 +1,15 @@
 /** Lists, disables and purges users for this node's administrators. See docs/decisions/079-administrators.md. */
 import { draftOf } from '../../../protocol/account/entries.js';
 import type { AccountRecord, AccountView } from '../../../protocol/account/records.js';
+import { readJson } from '../../../protocol/runtime/store/store.js';
+import { NODE_NAMESPACE } from '../../namespaces.js';
 import type { Accounts, AccountsDeps } from '../accounts.js';
 import { isUnverified } from '../admission/admission.js';
 import { nextCutoff } from '../auth/revocations.js';
-import { isRevoked, type Session } from '../auth/session.js';
+import { isRevoked, type Session, sessionCutoff } from '../auth/session.js';
 import { accountErrors } from '../errors.js';
 
-export interface AdministrationDeps extends Pick<AccountsDeps, 'accountLog' | 'clock'> {
+export interface AdministrationDeps extends Pick<AccountsDeps, 'accountLog' | 'clock' | 'store'> {
   accounts: Accounts;
 }
 
@@ -68,10 +70,13 @@ export class Administration {
     await accounts.admins.grant(account);
   }
 
-  /** Whether the actor of an impersonation still administers this node, and is still signed in herself. */
-  async mayAct({ account, session: id, issuedAt, cutoff }: NonNullable<Session['actor']>): Promise<boolean> {
+  /** Whether the actor of an impersonation still administers this node and the user, and is still signed in herself. */
+  async mayAct(
+    { account, session: id, issuedAt, cutoff }: NonNullable<Session['actor']>,
+    user: string,
+  ): Promise<boolean> {
     const { accounts } = this.deps;
-    if (!accounts.isAdmin(account)) return false;
+    if (!accounts.isAdmin(account) || (await accounts.remote.isGuest(user))) return false;
     const view = await (accounts.isHome(account) ? this.deps.accountLog : accounts.remote).view(account);
     return view.get('account', account)?.deleted !== true && !isRevoked({ account, id, issuedAt, cutoff }, view);
   }
@@ -83,6 +88,28 @@ export class Administration {
     if (purged && !deleted) throw accountErrors('is-purged', { email });
     const cutoff = deleted ? { sessionsNotBefore: await nextCutoff(this.deps, account, 1) } : {};
     await accountLog.append(account, () => [draftOf('account.updated', { id: account, deleted, ...cutoff })]);
+  }
+
+  /**
+   * A host may disable a guest to stop abuse, and may undo only that. Each disabling raises the session cutoff, so an unchanged
+   * cutoff shows that nobody else has disabled her since. Errors: `accounts/other-institution`.
+   */
+  async setGuestDeleted(account: string, deleted: boolean): Promise<void> {
+    const { accounts, accountLog, store } = this.deps;
+    await accounts.viewOf(account);
+    const row = { ns: NODE_NAMESPACE.disabledGuests, key: account };
+    const ownCutoff = readJson<number>(await store.get(row.ns, row.key));
+    const sessionsNotBefore = await nextCutoff(this.deps, account, 1);
+    await accountLog.append(account, (view) => {
+      const record = view.get('account', account);
+      if (deleted === (record?.deleted ?? false)) return [];
+      if (deleted) {
+        const drafts = [draftOf('account.updated', { id: account, deleted, sessionsNotBefore })];
+        return { drafts, also: [{ ...row, value: JSON.stringify(sessionsNotBefore) }] };
+      }
+      if (record?.purged || ownCutoff !== sessionCutoff(view)) throw accountErrors('other-institution');
+      return { drafts: [draftOf('account.updated', { id: account, deleted })], also: [{ ...row, delete: true }] };
+    });
   }
 
   /**
@@ -105,6 +132,7 @@ export class Administration {
     await accounts.roles.removeUser(account);
     await accounts.quotas.removeUser(account);
     await accounts.visitors.signedUp(account);
+    await this.deps.store.commit([{ ns: NODE_NAMESPACE.disabledGuests, key: account, delete: true }]);
   }
 }
 

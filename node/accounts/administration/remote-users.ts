@@ -62,12 +62,14 @@ export class RemoteUsers {
     }
   }
 
-  /**
-   * Guards a user's keys, password and address. They also open the nodes of her own institution, which she may
-   * administer, so a host's administrators must not obtain them. Errors: `accounts/other-institution`.
-   */
+  /** Whether the user belongs to another institution that still has a node. */
+  async isGuest(account: string): Promise<boolean> {
+    return (await this.deps.userHomes?.()?.isAdministeredElsewhere(account)) ?? false;
+  }
+
+  /** Hosting a user gives a node's administrators no control of her account. Errors: `accounts/other-institution`. */
   async requireInCharge(account: string): Promise<void> {
-    if (await this.deps.userHomes?.()?.isAdministeredElsewhere(account)) throw accountErrors('other-institution');
+    if (await this.isGuest(account)) throw accountErrors('other-institution');
   }
 
   private homes(): UserHomes {

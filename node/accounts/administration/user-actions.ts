@@ -18,14 +18,33 @@ export interface UserActionDeps {
   notifications?: Pick<Notifications, 'send'>;
 }
 
+/** `actor` is the account that asks, if any. Errors: the action's own, `accounts/other-institution`. */
 export async function actOnUser<A extends UserAction>(
   deps: UserActionDeps,
   account: string,
   action: A,
+  actor?: string,
 ): Promise<UserActionResult<A>> {
   const { remote } = deps.accounts;
   if (await remote.has(account)) return actAtHome(remote, account, action);
-  return (await actHere(deps, account, action)) as UserActionResult<A>;
+  const act = actor !== account && (await remote.isGuest(account)) ? actOnGuest : actHere;
+  return (await act(deps, account, action)) as UserActionResult<A>;
+}
+
+/** A host may notify a guest and lock her out. All other actions are reserved for her institution. */
+async function actOnGuest(
+  deps: UserActionDeps,
+  account: string,
+  action: UserAction,
+): Promise<UserActionResult<UserAction>> {
+  if (action.type === 'disable') {
+    await deps.accounts.administration.setGuestDeleted(account, action.disabled);
+    return {};
+  }
+  const isAllowed =
+    action.type === 'revoke-access' ? !action.identities : ['notify', 'sign-out', 'revoke-keys'].includes(action.type);
+  if (!isAllowed) throw accountErrors('other-institution');
+  return actHere(deps, account, action);
 }
 
 export async function actAtHome<A extends UserAction>(

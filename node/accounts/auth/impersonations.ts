@@ -33,11 +33,15 @@ export class Impersonations {
     },
   ) {}
 
-  /** The token of a session. Errors: `accounts/not-found`, `accounts/elsewhere`, `accounts/deleted`, `accounts/acts`. */
+  /**
+   * The token of a session.
+   * Errors: `accounts/not-found`, `accounts/elsewhere`, `accounts/deleted`, `accounts/acts`, `accounts/other-institution`.
+   */
   async begin(own: Session, account: string): Promise<string> {
     const { accounts, accountLog, ids, clock, log } = this.deps;
     if (own.actor !== undefined || account === own.account) throw accountErrors('acts');
     if ((await accounts.record(account)).deleted) throw accountErrors('deleted');
+    await accounts.remote.requireInCharge(account);
     const id = ids.next();
     const payload = {
       id,

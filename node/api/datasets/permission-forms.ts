@@ -9,7 +9,7 @@ import type { ApiDeps, Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { entityId, parse } from '../http/validation.js';
 import { choosableRoles } from '../users/roles.js';
-import { ownOrAny } from '../users/users.js';
+import { ownOrAny, ownOrInCharge } from '../users/users.js';
 
 const one = <S extends z.ZodType>(schema: S) => z.union([z.array(schema).max(100), schema.transform((id) => [id])]);
 const permissionsForm = z.object({
@@ -40,7 +40,7 @@ export const permissionFormRoutes: Routes<'histories' | 'accounts'> = (app, { hi
     return { inputs: permissionInputs(accounts, view, { access: view.get('account', view.account)?.newAccess }) };
   });
   app.put('/api/users/:id/permissions/inputs', async (request) => {
-    const view = await accounts.servedViewOf(ownOrAny(request));
+    const view = await accounts.servedViewOf(await ownOrInCharge(request, accounts));
     await accounts.setNewAccess(view.account, chosenRoles(accounts, view, request.body).access);
     return { message: 'Permissions have been saved.' };
   });

@@ -304,6 +304,7 @@ async function runAs(deps: AuthDeps, request: FastifyRequest, caller: Caller): P
     if (isDomainError(error, 'accounts/not-found')) throw apiErrors('bad-run-as', { id: named });
     throw error;
   });
+  if (named !== caller.account) await deps.accounts.remote.requireInCharge(named);
   const admin = caller.via === 'master-key' || deps.accounts.isAdmin(named);
   return { account: named, view, admin, via: caller.via, actingAdmin: { account: caller.account } };
 }

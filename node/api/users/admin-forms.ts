@@ -64,7 +64,6 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
       path: '/admin/reset_user_password',
       async show(id) {
         const { email } = (await accounts.administration.user(id)).record;
-        await accounts.remote.requireInCharge(id);
         const password = (field: string, label: string) => ({ name: field, label, type: 'password', value: '' });
         return {
           title: `New password for ${email}`,
@@ -81,7 +80,6 @@ function userForms(accounts: Accounts, passwords: ApiDeps['passwords'], log: Api
       },
       async save(id, body) {
         const { email } = (await accounts.administration.user(id)).record;
-        await accounts.remote.requireInCharge(id);
         await actOnUser({ accounts }, id, { type: 'set-password', ...parse(passwordForm, body) });
         log.info({ account: id }, 'password changed by an administrator');
         return `The password of ${email} has been changed.`;

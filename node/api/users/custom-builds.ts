@@ -6,7 +6,7 @@ import type { GenomeBuildRecord } from '../../../protocol/account/records.js';
 import { buildsOf } from '../../data/datasets/genome-builds.js';
 import type { Routes } from '../http/context.js';
 import { entityId, entityIdParam, parse } from '../http/validation.js';
-import { ownOrAny } from './users.js';
+import { ownOrAny, ownOrInCharge } from './users.js';
 
 type CustomBuild = components['schemas']['CustomBuildModel'];
 
@@ -19,9 +19,11 @@ const buildBody = z.object({
 
 export const customBuildRoutes: Routes<'accounts' | 'histories' | 'datasets' | 'genomeBuilds'> = (app, deps) => {
   const { accounts, histories, datasets, genomeBuilds } = deps;
-  const owner = (request: FastifyRequest) => accounts.servedViewOf(ownOrAny(request));
+  const owner = async (request: FastifyRequest) => accounts.servedViewOf(await ownOrInCharge(request, accounts));
 
-  app.get('/api/users/:id/custom_builds', async (request) => buildsOf(await owner(request)).map(customBuild));
+  app.get('/api/users/:id/custom_builds', async (request) =>
+    buildsOf(await accounts.servedViewOf(ownOrAny(request))).map(customBuild),
+  );
 
   app.put('/api/users/:id/custom_builds/:key', async (request, reply) => {
     const view = await owner(request);

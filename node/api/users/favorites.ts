@@ -5,7 +5,7 @@ import { z } from 'zod';
 import type { Routes } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parse } from '../http/validation.js';
-import { ownOrAny } from './users.js';
+import { ownOrAny, ownOrInCharge } from './users.js';
 
 type Favorites = Required<components['schemas']['FavoriteObjectsSummary']>;
 
@@ -30,7 +30,7 @@ const FAVORITES_MAX = 500;
 export const favoriteRoutes: Routes<'accounts'> = (app, { accounts }) => {
   const changed = async (request: FastifyRequest, change: (now: Favorites) => Favorites): Promise<Favorites> => {
     // A text that holds JSON: so Galaxy keeps it, and so the client reads it.
-    const value = await accounts.changePreference(ownOrAny(request), 'favorites', (old) =>
+    const value = await accounts.changePreference(await ownOrInCharge(request, accounts), 'favorites', (old) =>
       JSON.stringify(withoutEmpty(change(favoritesIn(old)))),
     );
     return favoritesIn(value);

@@ -29,11 +29,6 @@ export const openIdRoutes: RouteFile = (app, context) => {
   /** To a visitor's account no identity is linked: it ends with her cookie. */
   const userOf = ({ caller }: FastifyRequest) => (isNobody(caller) ? undefined : caller.account);
 
-  /** An identity opens the account at every node, so an administrator who acts as a guest must not change it. */
-  const refuseHost = async ({ caller: { account, actingAdmin } }: FastifyRequest) => {
-    if (actingAdmin && account !== undefined) await context.accounts.remote.requireInCharge(account);
-  };
-
   /** In a network by way of its address, as after a password. */
   const leadOn = async (request: FastifyRequest, reply: FastifyReply, signedIn: SignedIn, to: string) => {
     const { here, handOff } = signedIn;
@@ -53,7 +48,6 @@ export const openIdRoutes: RouteFile = (app, context) => {
   app.post('/authnz/:provider/login', async (request, reply) => {
     const { fields, files } = request.body || request.isMultipart() ? await readForm(request, uploads) : NOTHING;
     await releaseAll(files.values());
-    await refuseHost(request);
     const to = ownPath(parse(loginForm, fields).next);
     const provider = providerOf(request);
     const here = addressHere(request, server.networkUrl?.() ?? siteUrl(), options.publicUrl) ?? siteUrl();
@@ -67,7 +61,6 @@ export const openIdRoutes: RouteFile = (app, context) => {
     const provider = providerOf(request);
     reply.headers({ 'cache-control': 'no-store', 'referrer-policy': 'no-referrer' });
     try {
-      await refuseHost(request);
       const query = request.url.split('?').slice(1).join('?');
       const entered = await entrance.finish(provider, request.cookies[COOKIE] ?? '', query, userOf(request));
       reply.clearCookie(COOKIE, cookie(request));
@@ -125,7 +118,6 @@ export const openIdRoutes: RouteFile = (app, context) => {
   for (const url of ['/authnz/:provider/disconnect', '/authnz/:provider/disconnect/:email']) {
     app.delete(url, async (request) => {
       const { account } = requireAccount(request);
-      await refuseHost(request);
       const provider = providerOf(request);
       context.accounts.admission.require({ action: 'unlink-identity' }, account);
       if ((await identities.unlink(account, provider)) === 0) throw accountErrors('no-identity', { provider });

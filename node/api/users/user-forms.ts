@@ -9,7 +9,7 @@ import { requireCaller, setSessionCookie } from '../http/auth.js';
 import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { parse } from '../http/validation.js';
-import { credentialOwner, ownOrAny } from './users.js';
+import { ownOrAny, ownOrInCharge } from './users.js';
 
 const text = z.string().max(2048);
 const informationBody = z.object({ email: text.nullish(), username: text.nullish() });
@@ -41,7 +41,7 @@ export function userFormRoutes(
     };
   });
   app.put('/api/users/:id/information/inputs', async (request) => {
-    const account = await credentialOwner(request, accounts);
+    const account = await ownOrInCharge(request, accounts);
     const { email, username } = parse(informationBody, request.body);
     const source = request.caller.admin ? 'admin' : 'user';
     const change = { ...(email ? { email } : {}), ...(username ? { username } : {}) };
@@ -56,7 +56,7 @@ export function userFormRoutes(
   });
 
   app.get('/api/users/:id/password/inputs', async (request) => {
-    const account = await credentialOwner(request, accounts);
+    const account = await ownOrInCharge(request, accounts);
     const field = (name: string, label: string) => ({ name, type: 'password', label, value: '' });
     const own = account === request.caller.account;
     return {
@@ -68,7 +68,7 @@ export function userFormRoutes(
     };
   });
   app.put('/api/users/:id/password/inputs', async (request, reply) => {
-    const account = await credentialOwner(request, accounts);
+    const account = await ownOrInCharge(request, accounts);
     const body = parse(passwordBody, request.body);
     const own = account === request.caller.account;
     if (own && !body.current)

@@ -11,7 +11,7 @@ import type { ApiDeps } from '../http/context.js';
 import { apiErrors } from '../http/errors.js';
 import { sendText } from '../http/text.js';
 import { galaxyTime } from '../serializers/time.js';
-import { credentialOwner, ownOrAny, servedUser } from './users.js';
+import { ownOrAny, ownOrInCharge, servedUser } from './users.js';
 
 type Key = components['schemas']['APIKeyModel'];
 
@@ -19,7 +19,7 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
   const { accounts } = deps;
   // The web client shows one key, so regenerating it replaces all. Scripts rely on creating several keys.
   const create = async (request: FastifyRequest, replaces = request.session !== undefined) => {
-    const account = await credentialOwner(request, accounts);
+    const account = await ownOrInCharge(request, accounts);
     await servedUser(accounts, account);
     const authorize = () => requireUnrevoked(request, deps);
     if (await accounts.remote.has(account)) {
@@ -31,7 +31,7 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
     return replaces ? accounts.keys.replace(account, authorize) : accounts.keys.create(account, authorize);
   };
   const newestKey = async (request: FastifyRequest) => {
-    const account = await credentialOwner(request, accounts);
+    const account = await ownOrInCharge(request, accounts);
     if (await accounts.remote.has(account)) await accounts.remote.view(account);
     return accounts.keys.newest(account);
   };
@@ -64,7 +64,9 @@ export function userKeyRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'account
     const step = accounts.admission.pendingStep(record);
     // New terms must not stop scripts that already have a key.
     if (step !== undefined && (step !== 'accept-terms' || newest === undefined)) throw accountErrors(step);
-    return { api_key: (newest ?? (await actOnUser(deps, account, { type: 'create-key', replaces: false }))).key };
+    return {
+      api_key: (newest ?? (await actOnUser(deps, account, { type: 'create-key', replaces: false }, account))).key,
+    };
   });
 }
 

@@ -94,7 +94,8 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
       body.active === true &&
       accounts.admission.awaitsVerification((await accounts.administration.user(account)).record);
     if (activates) requireAdmin(request);
-    if (body.username != null) await actOnUser(deps, account, { type: 'rename', username: body.username });
+    if (body.username != null)
+      await actOnUser(deps, account, { type: 'rename', username: body.username }, request.caller.account);
     if (activates) await actOnUser(deps, account, { type: 'verify' });
     return shown(accounts, account);
   });
@@ -108,7 +109,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
     if (purge) {
       requireAdmin(request);
       await actOnUser(deps, account, { type: 'purge' });
-    } else await actOnUser(deps, account, { type: 'disable', disabled: true });
+    } else await actOnUser(deps, account, { type: 'disable', disabled: true }, request.caller.account);
     return shown(accounts, account);
   });
 
@@ -152,7 +153,7 @@ export function userRoutes(app: FastifyInstance, deps: Pick<ApiDeps, 'accounts' 
   }
 
   app.put('/api/users/:id/theme/:theme', async (request, reply) => {
-    const account = ownOrAny(request);
+    const account = await ownOrInCharge(request, accounts);
     const { theme } = request.params as { theme: string };
     if (!THEME.test(theme)) throw apiErrors('bad-parameter', { parameter: 'theme', reason: 'is not a name' });
     await accounts.setPreferences(account, { theme });
@@ -179,11 +180,10 @@ export function ownOrAny(request: FastifyRequest): string {
   return account;
 }
 
-/** As `ownOrAny`, for the routes that reveal or replace a user's means of signing in. */
-export async function credentialOwner(request: FastifyRequest, accounts: Accounts): Promise<string> {
+/** As `ownOrAny`, for the routes that change an account or reveal its keys. A guest's host is refused. */
+export async function ownOrInCharge(request: FastifyRequest, accounts: Accounts): Promise<string> {
   const account = ownOrAny(request);
-  const { caller } = request;
-  if (account !== caller.account || caller.actingAdmin) await accounts.remote.requireInCharge(account);
+  if (account !== request.caller.account) await accounts.remote.requireInCharge(account);
   return account;
 }
 

@@ -42,6 +42,8 @@ export interface Community {
   /** Whether an id alone opens this owner's unrestricted data, as in 0.2.0 (`sharing.readById`). */
   isReadById?(owner: string): boolean;
   isLocalOnly?(account: string): boolean;
+  /** Whether the user belongs to another institution than this node. */
+  isForeign?(account: string): boolean;
   /** Records that a record of another user was served. Called by the services, never by the decisions in this file. */
   onRead?(read: { actor: string | undefined; owner: string; kind: string; id: string }): void;
 }

@@ -168,7 +168,8 @@ export class Sharing {
     let changes: RestrictionChange[] = [];
     const libraries = new LibraryWriter(this.deps);
     const target = owner instanceof LibraryView ? { log: libraries.editing(owner, reader.view?.account) } : this.deps;
-    const manager = { ...reader, admin: reader.admin && !libraries.isForeign(owner) };
+    const isForeign = owner instanceof LibraryView ? libraries.isForeign(owner) : community.isForeign?.(owner.account);
+    const manager = { ...reader, admin: reader.admin && !isForeign };
     const view = await writerOf(target).write(owner.account, {
       name: 'changing the permissions of a dataset',
       *steps(now) {

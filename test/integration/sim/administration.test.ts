@@ -191,7 +191,80 @@ describe('an administrator', () => {
     }));
 });
 
+describe("a host's administrator", () => {
+  const refused = { code: 'accounts/other-institution' };
+
+  it("cannot act as a guest, change her account or open her data, until the guest's institution has left", () =>
+    play(async ({ scene, uppsala, freiburg, ada, host, library, command }) => {
+      const dataset = await scene.dataset(ada.user);
+      await scene.rehome(ada.user, freiburg);
+      const user = `/api/users/${ada.id}`;
+      for (const [path, body] of [
+        [user, { username: 'ada' }],
+        [`${user}/theme/blue`, {}],
+        [`${user}/favorites/tools`, { object_id: 'cat1' }],
+        [`${user}/permissions/inputs`, {}],
+        [`${user}/custom_builds/mine`, { name: 'mine', 'len|type': 'text', 'len|value': 'chr1 10' }],
+        [`/api/datasets/${dataset}/permissions`, { action: 'remove_restrictions' }],
+      ] as const) {
+        expect(await host.status('PUT', path, body), path).toBe(403);
+        await ada.ok('PUT', path, body);
+      }
+      for (const name of ['user-delete', 'user-passwd', 'user-link', 'user-verify', 'user-revoke']) {
+        const args = { login: 'ada', yes: true, password: 'a new password', identities: true };
+        await expect(command(freiburg, name, args), name).rejects.toMatchObject(refused);
+      }
+      await ada.ok('GET', library);
+      expect(await host.status('GET', `${library}?run_as=${ada.id}`)).toBe(403);
+
+      const { accounts } = freiburg.parts;
+      const run = <T>(work: () => Promise<T>) => scene.world.until(freiburg.ask(work));
+      const { session } = await run(() => accounts.openSession(host.id));
+      await expect(run(() => freiburg.services.domain.impersonations.begin(session, ada.id))).rejects.toMatchObject(
+        refused,
+      );
+      // Version 0.2.0 issued such sessions.
+      const actor = { account: host.id, session: session.id, issuedAt: session.issuedAt, impersonation: dataset };
+      const { token } = await run(() => accounts.openSession(ada.id, actor));
+      expect(await run(() => accounts.sessionOf(token))).toBeUndefined();
+
+      await scene.drain(uppsala);
+      await scene.world.pass(60_000);
+      await host.ok('GET', `${library}?run_as=${ada.id}`);
+      expect(await run(() => accounts.sessionOf(token))).toBeDefined();
+    }));
+
+  it('can disable a guest and undo that, but cannot purge her or undo what others decided', () =>
+    play(async ({ scene, freiburg, admin, ada, host, command }) => {
+      await scene.rehome(ada.user, freiburg);
+      const [user, undelete] = [`/api/users/${ada.id}`, `/api/users/deleted/${ada.id}/undelete`];
+      await host.ok('DELETE', user);
+      expect(await ada.status('GET', '/api/histories')).toBe(401);
+      expect(await host.status('DELETE', `${user}?purge=true`)).toBe(403);
+      await host.ok('POST', undelete);
+      await ada.ok('GET', '/api/histories');
+
+      for (const disablers of [[admin], [ada], [admin, host], [host, admin]]) {
+        for (const who of disablers) await who.ok('DELETE', user);
+        expect(await host.status('POST', undelete)).toBe(403);
+        await expect(command(freiburg, 'user-disable', { login: 'ada', disabled: false })).rejects.toMatchObject(
+          refused,
+        );
+        await admin.ok('POST', undelete);
+      }
+    }));
+});
+
 describe('a library', () => {
+  it('refuses additions at a host once the permission is withdrawn, and keeps the earlier ones', () =>
+    play(async ({ scene, freiburg, admin, ada, ben, library, root, add, textsFor }) => {
+      await scene.rehome(ada.user, freiburg);
+      await add(ada, 'b\n');
+      await admin.ok('POST', `${library}/permissions`, { 'add_ids[]': [ben.id] });
+      expect(await textsFor(ben)).toBe('a\nb\n');
+      expect(await ada.status('POST', `/api/folders/${root}`, { name: 'late' })).toBe(403);
+    }));
+
   it.each(['drained', 'crashed'])("is listed, read and added to after the institution's last node has %s", (how) =>
     play(async ({ scene, uppsala, freiburg, lyon, admin, ada, ben, root, add, upload, textsFor }) => {
       const outsider = await person(scene, 'otto', lyon);
