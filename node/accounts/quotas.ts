@@ -6,7 +6,7 @@
  */
 import type { Store } from '../../protocol/runtime/store/store.js';
 import { accountErrors } from './errors.js';
-import { defaultQuota, quotaSets, type UserKind } from './institution/quota-choice.js';
+import { applicableQuotas, defaultQuota, type UserKind } from './institution/quota-choice.js';
 import {
   groupsIn,
   listed,
@@ -63,10 +63,14 @@ export class Quotas {
     const groups = new Set(memberships.map(({ id }) => id));
     const active = listed(rights.quota, false);
     const given = active.filter(({ users, groups: of }) => users.includes(account) || of.some((id) => groups.has(id)));
-    const node = this.rights.nodeOf(account);
-    const byDefault = defaultQuota(active, kind, node);
-    const limits = quotaSets(given, node).flatMap((set) => limitOf(set, byDefault) ?? []);
-    return limits.length === 0 ? undefined : Math.min(...limits);
+    const nodes = { origin: this.rights.nodeOf(account), self: this.rights.self };
+    const { quotas, byDefault } = applicableQuotas({ active, given }, kind, nodes);
+    return limitOf(quotas, byDefault);
+  }
+
+  /** The default of the users who sign up at this node. Imports from siblings can leave an institution with several. */
+  defaultFor(kind: UserKind): Quota | undefined {
+    return defaultQuota(this.list({ deleted: false }), kind, this.rights.self);
   }
 
   /** False for a hosted user who has her own institution's quotas. */

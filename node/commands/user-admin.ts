@@ -49,7 +49,11 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
   const summary = async (account: string) =>
     summaryOf(accounts, (await accounts.administration.user(account)).view) as UserSummary;
 
-  const find = (name: string) => administeredAccount(accounts, name);
+  const find = async (name: string) => {
+    const account = await administeredAccount(accounts, name);
+    await accounts.refreshRights(account);
+    return account;
+  };
 
   const writable = (args: unknown): Promise<string> => {
     if (mayHaveMoved) throw commandErrors('needs-running', { reason: 'the account may have moved to another node' });
@@ -122,7 +126,8 @@ export function userAdminCommands({ accounts, histories, mayHaveMoved = false }:
     async 'default-quota'(args) {
       const asked = parseArguments(z.object({ amount }), args);
       const { quotas } = accounts;
-      const current = () => quotas.list({ deleted: false }).find(({ defaultFor }) => defaultFor === 'registered');
+      await accounts.refreshRights(undefined);
+      const current = () => quotas.defaultFor('registered');
       if (asked.amount !== null) {
         const wish = { amount: bytesOf(asked.amount), operation: '=', defaultFor: 'registered' } as const;
         const before = current() ?? allOf(quotas).find(({ name }) => name === DEFAULT_QUOTA);

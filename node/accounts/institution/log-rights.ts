@@ -16,6 +16,10 @@ export class LogRights implements RightsStore {
     deps.institutions.onChange((id) => this.snapshots.delete(id));
   }
 
+  get self(): string {
+    return this.deps.self;
+  }
+
   start(): Promise<void> {
     this.started ??= importRows(this.deps);
     return this.started;

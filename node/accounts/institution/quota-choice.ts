@@ -2,7 +2,7 @@
  * Decides which of an institution's quotas apply to a user. All functions are pure.
  *
  * Quotas that were imported from different nodes never applied together, and are not combined now: an administrator who gave a
- * user 10 GB more at each of two nodes did not mean 20 GB. Those of the node where she signed up count, or else the strictest.
+ * user 10 GB more at each of two nodes did not mean 20 GB.
  */
 import type { Right } from './rights.js';
 
@@ -18,10 +18,19 @@ export function defaultQuota(active: readonly Quota[], kind: UserKind, node: str
     .sort((a, b) => rank(a) - rank(b) || bytes(a) - bytes(b))[0];
 }
 
-/** Splits the quotas that name a user into the sets that may apply together. The set with the lowest limit applies. */
-export function quotaSets(given: readonly Quota[], node: string | undefined): (readonly Quota[])[] {
-  const sources = new Set(given.flatMap(({ importedFrom }) => importedFrom ?? []));
-  if (sources.size <= 1) return [given];
-  const counted = node !== undefined && sources.has(node) ? [node] : [...sources];
-  return counted.map((source) => given.filter(({ importedFrom }) => (importedFrom ?? source) === source));
+/**
+ * Chooses among the quotas `given` to a user who signed up at `origin`, as the node `self` applies them. The imports of one node
+ * count, on top of that node's default. A sibling's grant stays at that sibling, unless the sibling's default binds her too.
+ */
+export function applicableQuotas(
+  { active, given }: { active: readonly Quota[]; given: readonly Quota[] },
+  kind: UserKind,
+  { origin, self }: { origin: string | undefined; self: string | undefined },
+): { quotas: Quota[]; byDefault: Quota | undefined } {
+  const candidates = [origin, self, defaultQuota(active, kind, origin)?.importedFrom];
+  const source = candidates.find((node) => node && given.some(({ importedFrom }) => importedFrom === node)) ?? origin;
+  return {
+    quotas: given.filter(({ importedFrom }) => !importedFrom || importedFrom === source),
+    byDefault: defaultQuota(active, kind, source),
+  };
 }

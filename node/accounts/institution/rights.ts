@@ -35,6 +35,8 @@ export interface RightsChange {
 }
 
 export interface RightsStore {
+  /** This node's PeerId. A store without imported records needs none. */
+  readonly self?: string;
   start(): Promise<void>;
   /** The rights of this node's institution. */
   own(): Rights;

@@ -73,6 +73,20 @@ async function lab(scene: Scene, colleagueAt = 'Uppsala') {
   return { uppsala, ada, ben, group, dataset, setMembers };
 }
 
+/** Stores rows as 0.2.0 does, and restarts the node so that it imports them. */
+async function importRows(scene: Scene, node: NodeMachine, rows: [ns: string, fields: object][]): Promise<void> {
+  await at(scene, node, ({ store, ids }) =>
+    store.commit(
+      rows.map(([ns, fields]) => {
+        const id = ids.next();
+        return { ns, key: id, value: JSON.stringify({ ...fields, id, deleted: false }) };
+      }),
+    ),
+  );
+  await scene.restart(node);
+  await scene.world.pass(20_000);
+}
+
 async function holdersOfLog(scene: Scene): Promise<NodeMachine[]> {
   const holders = [];
   for (const node of scene.world.nodes) {
@@ -185,21 +199,14 @@ it("the rows of two nodes of an institution are imported without widening anybod
       [uppsala, ada, MB],
       [lyon, cleo, GB],
     ] as const) {
-      await at(scene, node, ({ store, ids }) => {
-        const row = (ns: string, fields: object, id = ids.next()) => ({
-          ns,
-          key: id,
-          value: JSON.stringify({ ...fields, id, deleted: false }),
-        });
-        return store.commit([
-          row('role', role('gpu', [member.id])),
-          row('quota', quota('all', bytes, { defaultFor: 'registered' })),
-          row('quota', quota('extra', MB, { operation: '+', users: [ada.id] })),
-        ]);
-      });
-      await scene.restart(node);
-      await scene.world.pass(20_000);
+      await importRows(scene, node, [
+        ['role', role('gpu', [member.id])],
+        ['quota', quota('all', bytes, { defaultFor: 'registered' })],
+        ['quota', quota('extra', MB, { operation: '+', users: [ada.id] })],
+      ]);
     }
+    const defaultAt = (node: NodeMachine) => scene.world.until(node.command('default-quota', { amount: null }));
+    expect([await defaultAt(uppsala), await defaultAt(lyon)]).toEqual([{ quotaBytes: MB }, { quotaBytes: GB }]);
     expect([await ada.quota(), await cleo.quota()]).toEqual([2 * MB, GB]);
     const matchesRule = (node: NodeMachine) =>
       [ada, cleo].map(({ id }) => node.parts.accounts.roles.namesOf(id).roles.includes('gpu'));
@@ -211,7 +218,35 @@ it("the rows of two nodes of an institution are imported without widening anybod
 
     await scene.world.until(uppsala.command('default-quota', { amount: '5MB' }));
     await scene.world.pass(10_000);
+    expect(await defaultAt(lyon)).toEqual({ quotaBytes: 5 * MB });
     expect([await ada.quota(), await cleo.quota()]).toEqual([6 * MB, 5 * MB]);
+  }, SIBLINGS));
+
+it("a sibling's imported grant stays at that sibling until an administrator assigns it", () =>
+  play(async (scene) => {
+    const [uppsala, lyon] = [scene.node('Uppsala'), scene.node('Lyon')];
+    const ada = await person(scene, 'ada', uppsala);
+    const herQuotas = async () => {
+      const found = [];
+      for (const node of [lyon, scene.node('Freiburg'), uppsala]) {
+        await scene.rehome(ada.user, node);
+        found.push(await ada.quota());
+      }
+      return found;
+    };
+    await importRows(scene, lyon, [
+      ['quota', quota('all', MB, { defaultFor: 'registered' })],
+      ['quota', quota('extra', GB, { operation: '+', users: [ada.id] })],
+    ]);
+    // Her own node has no limit yet, so Lyon's default binds her, and its exception comes along.
+    expect(await herQuotas()).toEqual([GB + MB, GB + MB, GB + MB]);
+    await importRows(scene, uppsala, [['quota', quota('all', 2 * MB, { defaultFor: 'registered' })]]);
+    expect(await herQuotas()).toEqual([GB + MB, 2 * MB, 2 * MB]);
+
+    const { quotas } = uppsala.parts.accounts;
+    const extra = quotas.list({ deleted: false }).find(({ name }) => name === 'extra');
+    await at(scene, uppsala, () => quotas.change(extra?.id as string, { users: [ada.id] }));
+    expect(await herQuotas()).toEqual([GB + 2 * MB, GB + 2 * MB, GB + 2 * MB]);
   }, SIBLINGS));
 
 it('a standalone node takes its roles and quotas into the network that it joins', () =>
