@@ -81,6 +81,7 @@ export function createSharing(core: NodeCore) {
   const community = live.follow(
     (): Community => ({
       rolesOf: (account, owner) => accounts.roles.of(account, owner),
+      isUnconfirmed: (role, owner) => core.institutions.isUnconfirmed(core.institutions.idDefining(role, owner)),
       admitsVisitors: options['sharing.visitors'],
       isLocalOnly: (account) => core.placement.isLocalOnly(account),
       isForeign: (account) => !core.isOwnUser(account),
@@ -112,6 +113,7 @@ function createLibraryHost({ institutions, neighbours, accounts, placement }: No
     ownInstitution: () => institutions.id,
     institutionOf: (account) => institutions.idOf(account),
     isLocalOnly: (account) => placement.isLocalOnly(account),
+    isUnconfirmed: (institution) => institutions.isUnconfirmed(institution),
     isHome: (account) => accounts.isHome(account),
     isUpgraded: () => neighbours.now.isUpgraded(),
     linkedLogs: async (libraries, maxAgeMs) => neighbours.now.libraryLinks?.of(libraries, maxAgeMs) ?? [],

@@ -24,10 +24,12 @@ export function createInstitutionParts(
   const self = core.key.peerId;
   const roster = new Roster(members);
   const nodesOf = (id: string) => roster.nodesOf(id);
+  const hasLeft = (peer: string) => members.get(peer) === undefined || peers.status(peer)?.state === 'drained';
   const follower = new InstitutionFollower({
     self,
     coordinator: record.coordinator,
     nodesOf,
+    hasLeft,
     log,
     courier: lanes,
     holders: peers,
@@ -37,10 +39,10 @@ export function createInstitutionParts(
   });
   institutions.fetcher = {
     refresh: (id, maxAgeMs) => follower.refresh(id, maxAgeMs),
+    isUnconfirmed: (id) => follower.isUnconfirmed(id),
     hasUpgradedNode: (id) =>
       nodesOf(id).some((peer) => peer === self || isUpgradedVersion(peers.status(peer)?.version)),
   };
-  const hasLeft = (peer: string) => members.get(peer) === undefined || peers.status(peer)?.state === 'drained';
   const custody = new Custody({
     institutions,
     homed: () => core.leases.accounts(),

@@ -16,6 +16,8 @@ import { retireStandaloneLog, type StandaloneLogDeps } from './standalone-log.js
 export interface InstitutionFetcher {
   /** Waits briefly, unless the copy here is recent. It never rejects. */
   refresh(id: string, maxAgeMs?: number): Promise<void>;
+  /** Whether no holder has responded for so long that the copy here must not open data. */
+  isUnconfirmed(id: string): boolean;
   /** Whether any node of the institution is known to run a version that writes the log. */
   hasUpgradedNode(id: string): boolean;
 }
@@ -83,6 +85,18 @@ export class Institutions implements Part {
     if (peer === this.deps.self) return this.id;
     const name = this.affiliations.institutionOfNode(peer);
     return name === undefined ? undefined : institutionLogId(name);
+  }
+
+  /**
+   * A role's id contains the number of the node that created it, and the coordinator has signed that node's institution. If the
+   * number is no member's, the owner's institution decides. In neither case can a third institution claim the id.
+   */
+  idDefining(role: string, owner: string): string | undefined {
+    return this.idOfNode(this.affiliations.creatorOf(role)) ?? this.idOf(owner);
+  }
+
+  isUnconfirmed(id: string | undefined): boolean {
+    return id !== undefined && (this.fetcher?.isUnconfirmed(id) ?? false);
   }
 
   /** The local copy of a log. Another institution's is undefined until `refresh` or `view` has been called for it. */

@@ -40,13 +40,8 @@ export class LogRights implements RightsStore {
     return institutions.fetcher?.hasUpgradedNode(id) === false ? undefined : rights;
   }
 
-  /**
-   * A role's id contains the number of the node that created it, and the coordinator has signed that node's institution. If the
-   * number is no member's, the owner's institution decides. In neither case can a third institution claim the id.
-   */
   defining(role: string, owner: string): Rights | undefined {
-    const { institutions } = this.deps;
-    return this.snapshot(institutions.idOfNode(institutions.affiliations.creatorOf(role)) ?? institutions.idOf(owner));
+    return this.snapshot(this.deps.institutions.idDefining(role, owner));
   }
 
   nodeOf(account: string): string | undefined {

@@ -11,6 +11,8 @@ export interface LibraryHost {
   ownInstitution(): string;
   institutionOf(account: string): string | undefined;
   isLocalOnly?(account: string): boolean;
+  /** Whether the copy of an institution's log is too old to decide on access. */
+  isUnconfirmed?(institution: string | undefined): boolean;
   isHome(account: string): boolean;
   /** Whether every member understands edits that are kept outside the curator's log. */
   isUpgraded(): boolean;

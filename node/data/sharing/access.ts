@@ -18,6 +18,7 @@ import { derivedId } from '../../../protocol/wire/ids.js';
 import { datasetsIn } from '../collections/places.js';
 import { isUpload } from '../datasets/job-state.js';
 import type { MayRead } from '../provenance/lineage.js';
+import { sharingErrors } from './errors.js';
 import { referencedIds } from './references.js';
 import { isGrant, restrictionOf } from './restrictions.js';
 
@@ -37,6 +38,8 @@ export interface Reader {
 export interface Community {
   /** The roles that administrators gave an account, directly or through its groups, as they count for `owner`'s data. */
   rolesOf(account: string, owner?: string): ReadonlySet<string>;
+  /** Whether the members of a role, as this node knows them, are too old to rely on. */
+  isUnconfirmed?(role: string, owner: string): boolean;
   /** Whether visitors may read what is published or shared by link. */
   admitsVisitors: boolean;
   /** Whether an id alone opens this owner's unrestricted data, as in 0.2.0 (`sharing.readById`). */
@@ -261,7 +264,7 @@ export function hasAccess(
   account: string,
   view: AccountView,
   record: Pick<DatasetRecord, 'access' | 'copiedFrom'>,
-  community: Pick<Community, 'rolesOf'>,
+  community: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
   return restrictionOf(view, record).every((role) => hasRole(account, view, role, community));
 }
@@ -271,23 +274,25 @@ export function mayManage(
   reader: Reader,
   view: AccountView,
   { manage }: Pick<DatasetRecord, 'manage'>,
-  community: Pick<Community, 'rolesOf'>,
+  community: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
   const account = reader.view?.account;
   if (reader.admin || account === view.account) return true;
   return account !== undefined && (manage ?? []).some((role) => hasRole(account, view, role, community));
 }
 
-/** A user's own role is called as her account; one that came of sharing stands in the log of who shared. */
+/**
+ * A user's private role has her account's id, and a sharing role is in the owner's log.
+ * Error: `sharing/rights-unconfirmed`, because a plain refusal would silently leave the data out of copies and exports.
+ */
 export function hasRole(
   account: string,
   view: AccountView,
   role: string,
-  { rolesOf }: Pick<Community, 'rolesOf'>,
+  community: Pick<Community, 'rolesOf' | 'isUnconfirmed'>,
 ): boolean {
-  return (
-    role === account ||
-    rolesOf(account, view.account).has(role) ||
-    (view.get('role', role)?.users.includes(account) ?? false)
-  );
+  if (role === account || view.get('role', role)?.users.includes(account)) return true;
+  if (!community.rolesOf(account, view.account).has(role)) return false;
+  if (community.isUnconfirmed?.(role, view.account)) throw sharingErrors('rights-unconfirmed');
+  return true;
 }

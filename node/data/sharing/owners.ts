@@ -84,12 +84,13 @@ export class Owners {
       if (!whole?.contains(id)) continue;
       // The permissions are in the curator's log, so that copy must be current too.
       await this.viewOf(whole.account);
+      if (this.deps.libraryHost?.isUnconfirmed?.(whole.institution)) throw sharingErrors('rights-unconfirmed');
       return isServed(whole, id) ? whole : undefined;
     }
     return isServed(view, id) ? view : undefined;
   }
 
-  /** All libraries, except those whose curator's log cannot be checked. */
+  /** All libraries, except those whose curator's or institution's log cannot be checked. */
   async libraries(): Promise<LibraryView[]> {
     const others = this.deps.otherHomes?.();
     const publishers = (await others?.ownersShowing?.(EVERYBODY)) ?? [];
@@ -98,7 +99,9 @@ export class Owners {
     const current = await others?.currentAmong?.(
       all.map(({ account }) => account).filter((id) => !isInstitutionLog(id)),
     );
-    return all.filter(({ account }) => isInstitutionLog(account) || (current?.has(account) ?? true));
+    return all
+      .filter(({ institution }) => !this.deps.libraryHost?.isUnconfirmed?.(institution))
+      .filter(({ account }) => isInstitutionLog(account) || (current?.has(account) ?? true));
   }
 
   /** As it is at her home, wherever that is. Error: `sharing/unconfirmed`. */

@@ -2,7 +2,8 @@
  * Keeps this node's copies of institutions' logs current while they are in use. Requests drive it, so an idle node sends nothing.
  *
  * A round asks the institution's nodes and the repository, and the log partners of each node that does not answer. If nobody
- * answers, the last known rights stay in force, because a node must serve its users while it is cut off.
+ * answers, the last known rights stay in force, because a node must serve its users while it is cut off. After an hour of that,
+ * another institution's log counts as unconfirmed, and no longer opens data.
  */
 import type { AccountLog } from '../../../protocol/log/account-log.js';
 import type { Vector } from '../../../protocol/log/segment.js';
@@ -27,6 +28,7 @@ export const followerErrors = defineErrors('institution', {
 const REFRESH_AFTER_MS = 3000;
 /** After this, a request waits for a round. */
 const AGE_MAX_MS = 8000;
+const UNCONFIRMED_AFTER_MS = 60 * 60_000;
 /** Each of a round's two stages waits this long. A slower pull continues in the background. */
 const STAGE_MS = 2000;
 const PULL_MS = 30_000;
@@ -39,6 +41,8 @@ export interface FollowerDeps {
   coordinator: string;
   /** The PeerIds of an institution's nodes, including those that have left. */
   nodesOf: (id: string) => readonly string[];
+  /** Whether a node was drained or revoked. */
+  hasLeft: (peer: string) => boolean;
   log: Pick<AccountLog, 'vector'>;
   courier: Pick<LogCourier, 'pull'>;
   holders: Pick<Holders, 'list' | 'get'>;
@@ -57,6 +61,8 @@ interface Copy {
   announced: Map<string, Vector>;
   /** Whether any peer has answered since this node started. */
   isAnswered: boolean;
+  /** When the first round since the last answer began, monotonic. */
+  silentSince: number | undefined;
 }
 
 export class InstitutionFollower implements Part {
@@ -83,6 +89,7 @@ export class InstitutionFollower implements Part {
     if (isOnlyWriter && copy.isAnswered) return;
     const now = clock.monotonic();
     if (now - (copy.round?.startedAt ?? Number.NEGATIVE_INFINITY) > Math.min(REFRESH_AFTER_MS, maxAgeMs)) {
+      copy.silentSince ??= now;
       const ended = this.round(id, copy).then(() => {
         copy.checkedAt = Math.max(copy.checkedAt, now);
       });
@@ -90,6 +97,15 @@ export class InstitutionFollower implements Part {
       this.background.run("follow an institution's log", () => ended);
     }
     if (!isOnlyWriter && now - copy.checkedAt > maxAgeMs) await copy.round?.ended;
+  }
+
+  /** The log of this node's institution is exempt, because its administrators can change it here. So is a log without a writer. */
+  isUnconfirmed(id: string): boolean {
+    const { self, clock, nodesOf, hasLeft } = this.deps;
+    const since = this.copies.get(id)?.silentSince;
+    if (since === undefined || clock.monotonic() - since < UNCONFIRMED_AFTER_MS) return false;
+    const nodes = nodesOf(id);
+    return !nodes.includes(self) && !nodes.every(hasLeft);
   }
 
   /** Fetches the log before a user of the institution is served here. Error: `institution/log-unavailable`. */
@@ -112,6 +128,7 @@ export class InstitutionFollower implements Part {
       pulls: new Map(),
       announced: new Map(),
       isAnswered: false,
+      silentSince: undefined,
     };
     this.copies.set(id, copy);
     return copy;
@@ -155,6 +172,7 @@ export class InstitutionFollower implements Part {
         courier.pull(peer, id, limit, (theirs) => copy.announced.set(peer, theirs)),
       );
       copy.isAnswered = true;
+      copy.silentSince = undefined;
       return true;
     } catch (error) {
       // A refusal is final, so waiting would lock the user out. An older repository serves this log to nobody.

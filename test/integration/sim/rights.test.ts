@@ -135,6 +135,40 @@ it.each(['drained', 'lost', 'revoked'])("roles and quotas outlive the institutio
   }),
 );
 
+it.each([
+  ['a host', 'Freiburg', 503],
+  ['a sibling', 'Lyon', 200],
+  ['the host of an institution that has left', 'Porto', 200],
+])('after an hour without any holder, %s (%s) answers %i for roles and libraries', (_who, name, status) =>
+  play(
+    async (scene) => {
+      const { uppsala, ada, ben, dataset } = await lab(scene);
+      await at(scene, uppsala, ({ accounts }) => accounts.grantAdmin(ben.id));
+      const library = (await ben.call('POST', '/api/libraries', { body: { name: 'Open' } })).body as { id: string };
+      const there = { at: scene.node(name) };
+      const statuses = async () => [
+        await ada.read(dataset, there),
+        (await ada.call('GET', `/api/libraries/${library.id}`, there)).status,
+      ];
+      for (const { user } of [ada, ben]) await scene.rehome(user, there.at);
+      if (name === 'Porto') await scene.drain(uppsala);
+      await scene.world.pass(30_000);
+      const others = [scene.world.coordinator, ...scene.world.nodes.filter((node) => node !== there.at)];
+      for (const machine of others) machine.kill();
+      expect(await statuses()).toEqual([200, 200]);
+      await scene.world.pass(58 * 60_000);
+      expect(await statuses()).toEqual([200, 200]);
+      await scene.world.pass(3 * 60_000);
+      expect(await statuses()).toEqual([status, status]);
+      expect([await ben.read(dataset, there), await ada.quota(there)]).toEqual([200, GB]);
+      for (const machine of others) await scene.restart(machine);
+      await scene.world.pass(60_000);
+      expect(await ada.read(dataset)).toBe(200);
+    },
+    name === 'Lyon' ? SIBLINGS : {},
+  ),
+);
+
 it('a host replaces the lost copies of the log of an institution that has left', () =>
   play(async (scene) => {
     const { uppsala, ada, ben } = await lab(scene);
