@@ -157,8 +157,9 @@ export class PeerBook implements Holders, Part {
     const routable = liveness === 'alive' || liveness === 'suspect';
     const said = word.get(peer)?.announcement;
     if (said === undefined) return known && { ...known, routable };
-    // That it is drained is the coordinator's word alone.
-    const state = said.state === 'drained' && known?.state !== 'drained' ? 'draining' : said.state;
+    // Only the coordinator can declare a drain complete, and the node's last announcement may be older than that.
+    const leaving = known?.state === 'drained' ? 'drained' : 'draining';
+    const state = said.state === 'draining' || said.state === 'drained' ? leaving : said.state;
     const { boot, addresses, capacityBytes, freeBytes } = said;
     const kept = known ?? { peerId: peer, publicUrl: null, slots: 0, queued: 0, running: 0 };
     return { ...kept, state, routable, boot, addresses, capacityBytes, freeBytes };

@@ -142,15 +142,15 @@ it.each([
 ])('after an hour without any holder, %s (%s) answers %i for roles and libraries', (_who, name, status) =>
   play(
     async (scene) => {
-      const { uppsala, ada, ben, dataset } = await lab(scene);
-      await at(scene, uppsala, ({ accounts }) => accounts.grantAdmin(ben.id));
+      const { uppsala, ada, ben, dataset } = await lab(scene, name === 'Lyon' ? name : 'Uppsala');
+      await at(scene, scene.homeOf(ben.user) as NodeMachine, ({ accounts }) => accounts.grantAdmin(ben.id));
       const library = (await ben.call('POST', '/api/libraries', { body: { name: 'Open' } })).body as { id: string };
       const there = { at: scene.node(name) };
       const statuses = async () => [
         await ada.read(dataset, there),
         (await ada.call('GET', `/api/libraries/${library.id}`, there)).status,
       ];
-      for (const { user } of [ada, ben]) await scene.rehome(user, there.at);
+      for (const { user } of [ada, ben]) if (scene.homeOf(user) !== there.at) await scene.rehome(user, there.at);
       if (name === 'Porto') await scene.drain(uppsala);
       await scene.world.pass(30_000);
       const others = [scene.world.coordinator, ...scene.world.nodes.filter((node) => node !== there.at)];
