@@ -3,6 +3,7 @@
  * A process that is killed reaches nothing any more: its timers are gone, its connections closed, its disk does not answer.
  * What is on the disk gets another path at that moment, because a few of its promises may still run.
  */
+import { setMaxListeners } from 'node:events';
 import {
   chmodSync,
   cpSync,
@@ -49,6 +50,8 @@ export class Process {
 
   constructor(time: VirtualTime, calendar: { offsetMs: number }) {
     this.clock = new MachineClock(time, calendar);
+    // Every request that is under way listens for the end of the process.
+    setMaxListeners(0, this.signal);
   }
 
   get signal(): AbortSignal {
