@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { describe, expect, it } from 'vitest';
+import { hashApiKey } from '../../../node/accounts/auth/api-keys.js';
 import { libraryObstacles } from '../../../protocol/log/library-obstacles.js';
 import { institutionLogId } from '../../../protocol/trust/institution.js';
 import { historyOf, playScript, type Scene } from '../../sim/mends/scene.js';
@@ -27,7 +28,7 @@ async function person(scene: Scene, name: string, node: NodeMachine, isAdmin = f
       },
     };
   };
-  return { user, id, at: client, ...client() };
+  return { user, id, key, at: client, ...client() };
 }
 type Person = Awaited<ReturnType<typeof person>>;
 
@@ -108,6 +109,15 @@ describe('an administrator', () => {
 
       await admin.at(uppsala).ok('GET', '/api/groups');
       await admin.ok('DELETE', `/api/users/${admin.id}/api_key`);
+      expect(await admin.at(uppsala).status('GET', '/api/groups')).toBe(401);
+    }));
+
+  it('cannot use a key whose revocation has reached only the directory', () =>
+    play(async ({ scene, uppsala, freiburg, admin }) => {
+      await scene.rehome(admin.user, freiburg);
+      await admin.at(uppsala).ok('GET', '/api/groups');
+      const revocation = { account: admin.id, hash: hashApiKey(admin.key), revoked: true };
+      await scene.world.until(freiburg.ask(() => freiburg.services.core.neighbours.directory.putKey(revocation)));
       expect(await admin.at(uppsala).status('GET', '/api/groups')).toBe(401);
     }));
 
