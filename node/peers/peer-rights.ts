@@ -1,7 +1,6 @@
 /** What other peers may read at this node, and leave here. Each answer is the reason why not, or undefined. */
 import type { BlobAccess } from '../../protocol/blobs/access.js';
 import type { Clock } from '../../protocol/runtime/clock.js';
-import { REPOSITORY_DOMAIN } from '../../protocol/trust/credential.js';
 import type { MemberList } from '../../protocol/trust/members.js';
 import type { DrainGate } from '../network/drain/gate.js';
 import type { PeerBook } from './peer-book.js';
@@ -19,6 +18,7 @@ export interface PeerRightsDeps {
 /** They are read at each question, because they may change while the node runs. */
 export interface PeerRightsOptions {
   mayHoldFrom: readonly string[] | null;
+  /** @deprecated It is ignored, because the list never excludes the repository. */
   maySendTo?: readonly string[] | null;
 }
 
@@ -36,12 +36,9 @@ export class PeerRights {
     return this.deps.members.admits(peer, this.deps.clock.now()) ? undefined : 'you are not a member of this network';
   }
 
-  /** For a repository that lost what it had. Where this node may not send copies, it does not offer them either. */
+  /** The coordinator lists a node's accounts to rebuild a lost repository. */
   mayList(peer: string): string | undefined {
-    if (peer !== this.deps.coordinator) return 'only the coordinator asks for it';
-    const allowed = this.options.maySendTo;
-    if (allowed == null || allowed.includes(REPOSITORY_DOMAIN)) return undefined;
-    return 'this node sends nothing to the repository (replication.maySendTo)';
+    return peer === this.deps.coordinator ? undefined : 'only the coordinator asks for it';
   }
 
   mayPush(peer: string, offered: readonly string[] = []): string | undefined {

@@ -44,6 +44,28 @@ describe('replication.maySendTo', () => {
       { nodes: 6 },
     ));
 
+  it('does not keep a rebuilt coordinator from finding an account whose home is down', () => {
+    const setup = { options: { 'replication.maySendTo': ['Uppsala', 'Freiburg', 'Lyon'] } };
+    return play(
+      async (scene) => {
+        const { world } = scene;
+        const home = scene.node('Uppsala');
+        const { user } = await anna(scene);
+        await scene.untilSafe(user, home);
+        home.kill();
+        world.coordinator.burn();
+        world.coordinator.makeFromKey();
+        await scene.restart(world.coordinator);
+        await world.pass(120_000);
+        expect(await world.until(world.coordinator.parts.directory.find('anna'))).toMatchObject({
+          account: user.account,
+        });
+        await scene.restart(home);
+      },
+      { nodes: 3, setups: { Uppsala: setup, Freiburg: setup, Lyon: setup } },
+    );
+  });
+
   it('makes the user wait and tells her why, also at a coordinator that was restored from before the rule', () =>
     play(
       async (scene) => {
