@@ -416,12 +416,12 @@ export const NODE_OPTIONS = {
   'replication.maxBytesPerSecond': liveOption(
     z.number().int().min(100_000).nullable(),
     null,
-    'How fast copies of data are sent, to all holders together, bytes a second. Changes are small and never wait. null: as fast as it goes.',
+    'How fast copies of data and bundles are sent, to all holders together, bytes a second. Changes are small and never wait. null: as fast as it goes.',
   ),
   'replication.busyBytesPerSecond': liveOption(
     z.number().int().min(100_000).nullable(),
     40_000_000,
-    'How fast copies of data are sent for a second after each request of a user, bytes a second, so that answers stay quick. A node that leaves does not keep to it. null: copies do not give way.',
+    'How fast copies of data and bundles are sent for a second after each request of a user, bytes a second, so that answers stay quick. A node that leaves does not keep to it. null: copies do not give way.',
   ),
   'replication.hours': liveOption(
     z.string().regex(HOURS, 'must be like "22:00-06:00"').nullable(),

@@ -1,5 +1,6 @@
 /** Builds the peer adapter (peers/) of a node that has joined. Part of the composition root, beside member.ts. */
 
+import type { Pace } from '../../protocol/blobs/pace.js';
 import type { Command, ErasureNews } from '../../protocol/calls/register.js';
 import type { DomainError } from '../../protocol/runtime/errors.js';
 import type { ByteStream } from '../../protocol/runtime/p2p/host.js';
@@ -39,6 +40,7 @@ export interface NetworkListener {
   readonly written: WrittenUntil['written'];
   readonly takesDetours: boolean;
   readonly placement?: TransferRules;
+  readonly blobReplicator?: { pace: Pace };
   logPartners(): string[];
   followers?(): string[];
   onWelcome(welcome: Welcome): Promise<void>;
@@ -73,6 +75,7 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
       accountLog: log,
       blobs,
       published: deps.domain.heldBundles,
+      pacePublished: (bytes) => listener()?.blobReplicator?.pace(bytes),
       leases,
       originOf: (account) => core.origins.of(account),
       gate: deps.gate,
@@ -109,7 +112,6 @@ export function createNetwork(deps: JoinedDeps, listener: () => NetworkListener 
       heartbeatMs: options['network.heartbeatMs'],
       capacityBytes: options['storage.capacityBytes'] ?? freeBytes,
       mayHoldFrom: mayHoldFrom(),
-      maySendTo: options['replication.maySendTo'],
     })),
   );
 }

@@ -5,6 +5,7 @@
 
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import { FastLane } from '../../protocol/blobs/fast-lane.js';
+import type { Pace } from '../../protocol/blobs/pace.js';
 import type { PublishedBlobs } from '../../protocol/blobs/serve.js';
 import { bringMembers } from '../../protocol/calls/bring-members.js';
 import type { Reachability } from '../../protocol/calls/join.js';
@@ -69,6 +70,7 @@ export interface NetworkDeps {
   accountLog: AccountLog;
   blobs: BlobStore;
   published?: PublishedBlobs | undefined;
+  pacePublished?: Pace | undefined;
   leases: HeldLeases;
   /** Which node made an account, as far as its leases here say. */
   originOf: (account: string) => string | undefined;
@@ -380,6 +382,7 @@ export class Network implements Part {
     const rights = new PeerRights({ members, peers, gate, clock, coordinator, isHome }, this.options);
     await servePeers({
       published: this.deps.published,
+      pacePublished: this.deps.pacePublished,
       placement: this.deps.placement?.(),
       ...{ host, fastLane, coordinator, members, peers, rights, origins, detection, faults },
       ...{ accountLog, blobs, store, storeId: info.storeId, acceptTunnel, takesDetours, clock, log },

@@ -1,6 +1,7 @@
 /** The protocols that a node serves to other members and to its coordinator. Who may use them is in peer-rights.ts. */
 import type { BlobStore } from '../../protocol/blobs/blob.js';
 import type { FastLane } from '../../protocol/blobs/fast-lane.js';
+import type { Pace } from '../../protocol/blobs/pace.js';
 import { type PublishedBlobs, serveBlobs } from '../../protocol/blobs/serve.js';
 import { MEMBERS_PAGE_CHARS, membersCall, reachCall } from '../../protocol/calls/members.js';
 import type { AccountLog } from '../../protocol/log/account-log.js';
@@ -35,6 +36,7 @@ export interface PeerServicesDeps {
   blobs: BlobStore;
   /** The files of bundles, which every member may fetch. */
   published?: PublishedBlobs | undefined;
+  pacePublished?: Pace | undefined;
   store: Store;
   storeId: string;
   /** HTTP that came through the coordinator. */
@@ -79,6 +81,7 @@ export async function servePeers(deps: PeerServicesDeps): Promise<void> {
   });
   const published = deps.published && {
     blobs: deps.published,
+    pace: deps.pacePublished,
     mayServe: (peer: string) => members.admits(peer, clock.now()),
   };
   const whyNotGiven = async (peer: string, blob: string) => placement?.blobRules.whyNotGiven(blob, peer);

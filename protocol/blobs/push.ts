@@ -40,6 +40,7 @@ import {
 } from './frames.js';
 import { GuardedStream } from './guarded-stream.js';
 import { chunkCount, chunkLength, chunkMatches, manifestLength, manifestToBytes } from './manifest.js';
+import { type Pace, paced } from './pace.js';
 import { readAhead, type Work } from './read-ahead.js';
 
 export interface PushDeps {
@@ -49,12 +50,8 @@ export interface PushDeps {
   blobs: Pick<BlobStore, 'size' | 'path' | 'manifest' | 'readSmall' | 'quarantine'>;
   clock: Clock;
   log: Logger;
-  /** Resolves when so many bytes may go. It returns nothing while no cap holds. */
-  pace?: ((bytes: number, signal?: AbortSignal) => Promise<void> | undefined) | undefined;
+  pace?: Pace | undefined;
 }
-
-/** What is paced goes in small parts, so that many who share a slow line all see it move. */
-const PACED_BYTES = 64 * 1024;
 
 export type PushOutcome =
   /** fsynced and recorded in that store; `sent` is false when it was there before. */
@@ -171,7 +168,7 @@ class Push {
     const failed = new Set<number>();
     const sending = pipe(
       this.packets(offered, unsent, failed),
-      (packets) => this.paced(packets),
+      paced(this.deps.pace, this.signal),
       send(this.stream, { end: false }),
     );
     const confirming = this.confirmations(offered, storeId, new Set(unsent.keys()), failed);
@@ -211,23 +208,6 @@ class Push {
       this.chunks.reusing(this.stream),
       toPackets,
     );
-  }
-
-  private async *paced(packets: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
-    const { pace } = this.deps;
-    if (pace === undefined) return yield* packets;
-    for await (const packet of packets) {
-      for (let start = 0; start < packet.length; start += PACED_BYTES) {
-        const part = packet.subarray(start, start + PACED_BYTES);
-        const turn = pace(part.length, this.signal);
-        if (turn === undefined) {
-          yield packet.subarray(start);
-          break;
-        }
-        await turn;
-        yield part;
-      }
-    }
   }
 
   /** No more offers; returns when the holder has ended as well. */

@@ -31,6 +31,7 @@ import {
 import { GuardedStream } from './guarded-stream.js';
 import { Holding } from './hold.js';
 import { chunkLength, manifestToBytes } from './manifest.js';
+import { type Pace, paced } from './pace.js';
 import { readAhead, type Work } from './read-ahead.js';
 
 /** Files outside the store that peers may fetch as blobs. They can be withdrawn at any time, so they never count as copies. */
@@ -40,7 +41,7 @@ export interface ServeDeps {
   host: Pick<Host, 'handle'>;
   fastLane?: Pick<FastLane, 'serve'> | undefined;
   blobs: Pick<BlobStore, 'has' | 'keep' | 'path' | 'manifest' | 'quarantine' | 'partial'>;
-  published?: { blobs: PublishedBlobs; mayServe(peer: string): boolean } | undefined;
+  published?: { blobs: PublishedBlobs; mayServe(peer: string): boolean; pace?: Pace | undefined } | undefined;
   access: BlobAccess;
   clock: Clock;
   log: Logger;
@@ -134,6 +135,7 @@ class Conversation {
       untilGivenUp,
       chunks.reusing(this.stream),
       toPackets,
+      paced(files && published?.pace),
       send(this.stream, { end: false }),
     );
   }

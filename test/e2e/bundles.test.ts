@@ -181,6 +181,24 @@ it('installs nothing of a changed file, and resumes after a crash while the coor
   await network.startCoordinator();
 });
 
+it("keeps to the sender's bandwidth cap, and speeds up when it is lifted", async () => {
+  const setCap = (value: number | null) =>
+    callControl(at('uppsala'), 'option', { name: 'replication.maxBytesPerSecond', value });
+  const name = 'data:all_fasta/capped';
+  await addGenome('uppsala', 'capped', Buffer.alloc(16 * MiB, 'CAT'));
+  await addGenome('freiburg', 'free', Buffer.alloc(48 * MiB, 'TAG'));
+  await Promise.all([publish('uppsala', name), publish('freiburg', 'data:all_fasta/free')]);
+  await setCap(100_000);
+  const capped = install('melbourne', name);
+  // A larger bundle from an uncapped node starts later and arrives first.
+  expect(await install('melbourne', 'data:all_fasta/free')).toMatchObject({ state: 'installed' });
+  expect(pathOf('melbourne', 'all_fasta', 'capped')).toBe('');
+  await setCap(null);
+  expect(await capped).toMatchObject({ state: 'installed' });
+  for (const id of ['melbourne', 'uppsala'] as const) await bundle(id, 'remove', { names: [name] });
+  for (const id of ['melbourne', 'freiburg'] as const) await bundle(id, 'remove', { names: ['data:all_fasta/free'] });
+});
+
 it('stores a file once, also when two bundles contain it', async () => {
   await addDataTableRow(at('uppsala/tool-data'), 'fasta_indexes', {
     value: 'large',

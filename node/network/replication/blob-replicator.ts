@@ -161,6 +161,11 @@ export class BlobReplicator implements Part {
     this.recount();
   }
 
+  /** Charges bytes that another service sends, such as the files of bundles, to the same caps as the copies. */
+  pace(bytes: number): Promise<void> | undefined {
+    return this.allowance.pacer(false)?.(bytes);
+  }
+
   isPaused(): boolean {
     return this.paused;
   }
